@@ -27,7 +27,7 @@ fn main() {
 }
 
 fn batch() -> Batch {
-    BatchBuilder::new().with_value(1_000, &[7; BATCH_BYTES]).build().expect("a batch")
+    BatchBuilder::new().with_keyless_record(1_000, &[7; BATCH_BYTES]).build().expect("a batch")
 }
 
 fn header(api: ApiKey, version: i16) -> RequestHeader {

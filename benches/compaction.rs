@@ -35,7 +35,7 @@ impl Bench {
         if !out.is_empty() {
             self.store.persist(self.sequences.persist, false);
         }
-        while !self.store.has_capacity() {
+        while !self.store.has_write_capacity() {
             std::thread::yield_now();
         }
         result
@@ -58,12 +58,12 @@ fn measure(codec: Compression, megabytes: usize) {
     let mut log = bench.step(|cx| PartitionLog::create(cx, LogId(1), partition, "bench"));
     let mut keys = Prng::new(7);
     for _ in 0..megabytes * 1_000_000 / (RECORDS_PER_BATCH * VALUE_BYTES) {
-        let mut builder = BatchBuilder::new().compression(codec);
+        let mut builder = BatchBuilder::new().with_compression(codec);
         for _ in 0..RECORDS_PER_BATCH {
-            let key = keys.range(0, KEYS as u64 - 1).to_be_bytes();
+            let key = keys.next_between(0, KEYS as u64 - 1).to_be_bytes();
             // Every other byte is random, so that enough of it is left when it is compressed.
             let value: Vec<u8> =
-                (0..VALUE_BYTES).map(|at| if at % 2 == 0 { 0 } else { keys.range(0, 255) as u8 }).collect();
+                (0..VALUE_BYTES).map(|at| if at % 2 == 0 { 0 } else { keys.next_between(0, 255) as u8 }).collect();
             builder.push(1_704_067_200_000, Some(&key), Some(&value), &[]);
         }
         let batch = builder.build().expect("a batch");

@@ -25,7 +25,7 @@ fn main() {
 }
 
 fn model(cluster: &mut FakeCluster, columns: u16, rows: u16) -> Model {
-    let commands = commands::palette_commands(cluster.commands()).into();
+    let commands = commands::palette_commands(cluster.command_docs()).into();
     let mut model = Model::new(Theme::new(ThemeName::Dark), commands, Rect::new(0, 0, columns, rows));
     let view = cluster.view(&model.view_request());
     update(&mut model, Msg::View(view));
@@ -107,7 +107,7 @@ fn wire_fixture() -> (InteractiveSim, Model) {
     for line in ["demo", "run 5s"] {
         assert!(stage.execute(parse_line(line).expect("a command")).is_success(), "{line}");
     }
-    let commands = commands::palette_commands(stage.commands()).into();
+    let commands = commands::palette_commands(stage.command_docs()).into();
     let mut model = Model::new(Theme::new(ThemeName::Dark), commands, Rect::new(0, 0, 160, 45));
     model.screen = Screen::Wire;
     model.wire.shows_routine = true;

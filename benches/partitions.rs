@@ -346,8 +346,10 @@ impl Connection {
     /// A record into each of these partitions of a topic, on all replicas.
     fn produce(&mut self, topic: &str, partitions: &[i32]) -> io::Result<()> {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_millis();
-        let batch =
-            BatchBuilder::new().with_value(i64::try_from(now).expect("a time"), &[7; 100]).build().expect("a batch");
+        let batch = BatchBuilder::new()
+            .with_keyless_record(i64::try_from(now).expect("a time"), &[7; 100])
+            .build()
+            .expect("a batch");
         let records = batch.to_bytes();
         let data = partitions.iter();
         let data =

@@ -61,7 +61,7 @@ fn main() {
 /// Records that resemble real orders, and compress about as well.
 fn batch(compression: Compression, records: usize, value_bytes: usize) -> Batch {
     let mut random = Prng::new(7);
-    let mut builder = BatchBuilder::new().compression(compression);
+    let mut builder = BatchBuilder::new().with_compression(compression);
     for number in 0..records {
         let mut value = String::new();
         while value.len() < value_bytes {
@@ -122,7 +122,7 @@ fn run(frame: &Bytes, count: usize, validate: bool) -> f64 {
             if store.persist(sequences.persist, false) {
                 persisted = sequences.persist;
             }
-            while persisted < sequences.persist || !store.has_capacity() {
+            while persisted < sequences.persist || !store.has_write_capacity() {
                 wait_for_note(&notes, &mut persisted);
             }
         }

@@ -74,7 +74,7 @@ fn write(durability: Durability, directory: &std::path::Path, body: &Bytes, coun
             if store.persist(seq, false) {
                 persisted = seq;
             }
-            while seq - persisted > 4 || !store.has_capacity() {
+            while seq - persisted > 4 || !store.has_write_capacity() {
                 wait_for_note(&notes, &mut persisted);
             }
         }

@@ -20,7 +20,7 @@ use kafka_protocol::messages::offset_fetch_response::{
 };
 use kafka_protocol::messages::{self as m, BrokerId, GroupId};
 use kafka_protocol::protocol::StrBytes;
-use kafkarium_client::metadata::topic_name;
+use kafkarium_client::metadata::to_topic_name;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{Request, Response, decode_request, encode_response};
 use kafkarium_protocol::consumer_protocol::encode_assignment;
@@ -171,7 +171,7 @@ impl SyntheticCluster {
                 .with_isr_nodes(ids(&replicas))
         };
         MetadataResponseTopic::default()
-            .with_name(Some(topic_name(name)))
+            .with_name(Some(to_topic_name(name)))
             .with_topic_id(uuid::Uuid::from_u128(1 + number as u128))
             .with_is_internal(name == GROUPS_TOPIC)
             .with_partitions((0..PARTITIONS).map(partition).collect())
@@ -420,7 +420,7 @@ impl SyntheticCluster {
             .with_current_voters((1..=VOTERS).map(replica).collect())
             .with_observers((VOTERS + 1..=self.size.brokers).map(replica).collect());
         let topic =
-            TopicData::default().with_topic_name(topic_name("__cluster_metadata")).with_partitions(vec![partition]);
+            TopicData::default().with_topic_name(to_topic_name("__cluster_metadata")).with_partitions(vec![partition]);
         m::DescribeQuorumResponse::default().with_topics(vec![topic])
     }
 }

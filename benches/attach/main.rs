@@ -168,7 +168,7 @@ fn measure(size: ClusterSize) {
     let started = Instant::now();
     let watched = AttachedCluster::open(options).expect("threads");
     let backend = AttachedBackend::open(&watched);
-    let commands = commands::palette_commands(backend.commands()).into();
+    let commands = commands::palette_commands(backend.command_docs()).into();
     let mut console = BenchConsole { backend, model: Model::new(Theme::new(ThemeName::Dark), commands, TERMINAL) };
     let named = console.open(Screen::Cluster, |view| !view.rows.rows.is_empty());
     console.open(Screen::Cluster, has_partitions);

@@ -105,7 +105,7 @@ impl AclListing {
 }
 
 /// The request for the ACLs that apply to a resource, or for all.
-pub fn describe_request(filter: &AclFilter, principal: Option<&str>) -> DescribeAclsRequest {
+pub fn build_describe_request(filter: &AclFilter, principal: Option<&str>) -> DescribeAclsRequest {
     DescribeAclsRequest::default()
         .with_resource_type_filter(filter.kind.map_or(ANY, ResourceType::code))
         .with_resource_name_filter(filter.name.as_deref().map(str_bytes))
@@ -122,7 +122,8 @@ fn describe_acls(
     principal: Option<&str>,
     transport: &mut dyn Transport,
 ) -> Result<AclListing, AdminError> {
-    let response = send_request!(transport, RequestTarget::Any, DescribeAcls, describe_request(filter, principal))?;
+    let response =
+        send_request!(transport, RequestTarget::Any, DescribeAcls, build_describe_request(filter, principal))?;
     check_acl_error(response.error_code, response.error_message.as_ref())?;
     Ok(AclListing::from_response(&response))
 }
@@ -145,7 +146,7 @@ fn list(
     let rows: Vec<Vec<String>> = found.acls.iter().map(row).collect();
     let mut output = if rows.is_empty() { "no ACLs".to_owned() } else { format_table(&HEADS, &rows) };
     found.unknown_acls_note().iter().for_each(|note| output.push_str(&format!("\n{note}")));
-    Ok(Reply::with_data(output, found.acls.iter().map(|acl| json!(AclJson::from(acl))).collect()))
+    Ok(Reply::done_with_data(output, found.acls.iter().map(|acl| json!(AclJson::from(acl))).collect()))
 }
 
 /// The authorizer's settings that decide access besides the ACLs, as far as the cluster reports them.
@@ -289,7 +290,7 @@ fn explain(query: AccessQuery<'_>, transport: &mut dyn Transport) -> Result<Repl
     let mut data = decision_json(query, decision);
     data["other_hosts"] = others.iter().map(other).collect();
     data["not_known"] = json!(unreported);
-    Ok(Reply::with_data(lines.join("\n"), data))
+    Ok(Reply::done_with_data(lines.join("\n"), data))
 }
 
 /// The result as JSON.
@@ -321,10 +322,7 @@ fn kafka_acls_command(change: &AclChange, verb: &str, transport: &dyn Transport)
 }
 
 /// The ACLs of a change that exist, and those that do not.
-fn partition_existing_acls(
-    change: &AclChange,
-    transport: &mut dyn Transport,
-) -> Result<(Vec<Acl>, Vec<Acl>), AdminError> {
+fn split_by_existence(change: &AclChange, transport: &mut dyn Transport) -> Result<(Vec<Acl>, Vec<Acl>), AdminError> {
     let filter = AclFilter { kind: Some(change.resource.kind), name: None };
     let known = describe_acls(&filter, Some(&change.principal), transport)?.acls;
     Ok(change.acls().into_iter().partition(|acl| known.contains(acl)))
@@ -335,7 +333,7 @@ fn partition_existing_acls(
 /// # Errors
 /// Why this is not known.
 pub fn preview_removal(change: &AclChange, transport: &mut dyn Transport) -> Result<String, String> {
-    let compared = with_retries(transport, |transport| partition_existing_acls(change, transport));
+    let compared = with_retries(transport, |transport| split_by_existence(change, transport));
     compared.map(|(existing, _)| format_acls(&existing)).map_err(|error| error.into_message(transport))
 }
 
@@ -344,11 +342,14 @@ fn format_acls(acls: &[Acl]) -> String {
 }
 
 /// The changed ACLs, with the equivalent command of Kafka's own tool.
-fn change_reply(verb: &str, acls: &[Acl], kafka_command: Option<String>) -> Reply {
+fn changed_acls_reply(verb: &str, acls: &[Acl], kafka_command: Option<String>) -> Reply {
     let data: Vec<Value> = acls.iter().map(|acl| json!(AclJson::from(acl))).collect();
     let line = kafka_command.iter().map(|line| format!("\nSame as {line}")).collect::<String>();
     let key = verb.to_lowercase();
-    Reply::with_data(format!("{verb}:\n{}{line}", format_acls(acls)), json!({ key: data, "same_as": kafka_command }))
+    Reply::done_with_data(
+        format!("{verb}:\n{}{line}", format_acls(acls)),
+        json!({ key: data, "same_as": kafka_command }),
+    )
 }
 
 /// An ACL as a request to create it contains it.
@@ -370,11 +371,11 @@ fn add(change: &AclChange, transport: &mut dyn Transport) -> Result<Reply, Admin
     for result in &response.results {
         check_acl_error(result.error_code, result.error_message.as_ref())?;
     }
-    Ok(change_reply("Added", &acls, kafka_acls_command(change, "add", transport)))
+    Ok(changed_acls_reply("Added", &acls, kafka_acls_command(change, "add", transport)))
 }
 
 fn remove(change: &AclChange, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
-    let (existing, missing) = partition_existing_acls(change, transport)?;
+    let (existing, missing) = split_by_existence(change, transport)?;
     if existing.is_empty() {
         return Err(AdminError::new(format!("there is no such ACL:\n{}", format_acls(&missing))));
     }
@@ -396,5 +397,5 @@ fn remove(change: &AclChange, transport: &mut dyn Transport) -> Result<Reply, Ad
             check_acl_error(acl.error_code, acl.error_message.as_ref())?;
         }
     }
-    Ok(change_reply("Removed", &existing, kafka_acls_command(change, "remove", transport)))
+    Ok(changed_acls_reply("Removed", &existing, kafka_acls_command(change, "remove", transport)))
 }

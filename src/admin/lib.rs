@@ -71,7 +71,7 @@ pub trait Transport {
     }
 
     /// Whether a command that only reads may remove leftovers that it finds.
-    fn may_change(&self) -> bool {
+    fn allows_cleanup(&self) -> bool {
         true
     }
 

@@ -13,7 +13,7 @@ use kafka_protocol::messages::{
     AlterPartitionReassignmentsRequest, DeleteRecordsRequest, ElectLeadersRequest, ListPartitionReassignmentsRequest,
 };
 use kafkarium_client::RequestTarget;
-use kafkarium_client::metadata::topic_name;
+use kafkarium_client::metadata::to_topic_name;
 use kafkarium_command::values::join_ids;
 use kafkarium_command::{PartitionArg, Reply};
 use kafkarium_protocol::error::ErrorCode;
@@ -37,7 +37,7 @@ fn join_names(partitions: &[PartitionArg]) -> String {
     partitions.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
 }
 
-fn json_names(partitions: &[PartitionArg]) -> Vec<String> {
+fn partition_names(partitions: &[PartitionArg]) -> Vec<String> {
     partitions.iter().map(ToString::to_string).collect()
 }
 
@@ -70,7 +70,7 @@ pub(super) fn alter_reassignments(
     }
     let topics = topics
         .into_iter()
-        .map(|(name, parts)| ReassignableTopic::default().with_name(topic_name(name)).with_partitions(parts));
+        .map(|(name, parts)| ReassignableTopic::default().with_name(to_topic_name(name)).with_partitions(parts));
     let request =
         AlterPartitionReassignmentsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(topics.collect());
     let response = send_request!(transport, RequestTarget::Any, AlterPartitionReassignments, request)?;
@@ -108,7 +108,7 @@ pub(super) fn reassign(
         return Ok(Reply::failed(format!("{message} {rejection_summary}")));
     }
     let to = to.map(|to| to.iter().map(|id| id.0).collect::<Vec<_>>());
-    Ok(Reply::with_data(message, json!({"partitions": json_names(partitions), "to": to})))
+    Ok(Reply::done_with_data(message, json!({"partitions": partition_names(partitions), "to": to})))
 }
 
 /// The moves in progress.
@@ -134,7 +134,7 @@ pub(super) fn moving_partitions(transport: &mut dyn Transport) -> Result<BTreeSe
 pub(super) fn elect(partitions: &[PartitionArg], kind: i8, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     let topics = group_by_topic(partitions)
         .into_iter()
-        .map(|(name, numbers)| TopicPartitions::default().with_topic(topic_name(name)).with_partitions(numbers));
+        .map(|(name, numbers)| TopicPartitions::default().with_topic(to_topic_name(name)).with_partitions(numbers));
     let topics: Vec<_> = topics.collect();
     let request = ElectLeadersRequest::default()
         .with_election_type(kind)
@@ -159,7 +159,7 @@ pub(super) fn elect(partitions: &[PartitionArg], kind: i8, transport: &mut dyn T
         number if number <= 5 => format!("{}: new leader.", elected.join(", ")),
         number => format!("{} have new leaders.", pluralize(number, "partition")),
     };
-    Ok(Reply::with_data(message, json!({"elected": elected, "unchanged": unchanged})))
+    Ok(Reply::done_with_data(message, json!({"elected": elected, "unchanged": unchanged})))
 }
 
 pub(super) fn delete_records(
@@ -177,7 +177,7 @@ pub(super) fn delete_records(
     // −1 is the high watermark.
     let part =
         DeleteRecordsPartition::default().with_partition_index(partition.partition).with_offset(before.unwrap_or(-1));
-    let topic = DeleteRecordsTopic::default().with_name(topic_name(&partition.topic)).with_partitions(vec![part]);
+    let topic = DeleteRecordsTopic::default().with_name(to_topic_name(&partition.topic)).with_partitions(vec![part]);
     let request = DeleteRecordsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(vec![topic]);
     let response = send_request!(transport, RequestTarget::Broker(leader), DeleteRecords, request)?;
     let mut start = -1;
@@ -186,5 +186,5 @@ pub(super) fn delete_records(
         start = part.low_watermark;
     }
     let data = json!({"partition": partition.to_string(), "log_start_offset": start});
-    Ok(Reply::with_data(format!("{partition} begins at offset {start} now."), data))
+    Ok(Reply::done_with_data(format!("{partition} begins at offset {start} now."), data))
 }

@@ -189,12 +189,12 @@ pub fn required_acls(request: &Request) -> Vec<RequiredAcl> {
             None => cluster("IdempotentWrite"),
         },
         Request::DescribeTransactions(body) => body.transactional_ids.iter().map(|name| id("Describe", name)).collect(),
-        other => cluster_operation(other).map(cluster).unwrap_or_default(),
+        other => required_cluster_operation(other).map(cluster).unwrap_or_default(),
     }
 }
 
 /// The operation on the cluster that a request needs, if it needs no other right.
-fn cluster_operation(request: &Request) -> Option<&'static str> {
+fn required_cluster_operation(request: &Request) -> Option<&'static str> {
     match request {
         Request::WriteTxnMarkers(_)
         | Request::AlterPartitionReassignments(_)

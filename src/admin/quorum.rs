@@ -7,7 +7,7 @@ use kafka_protocol::messages::DescribeQuorumRequest;
 use kafka_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
 use kafka_protocol::messages::describe_quorum_response::ReplicaState;
 use kafkarium_client::RequestTarget;
-use kafkarium_client::metadata::topic_name;
+use kafkarium_client::metadata::to_topic_name;
 use kafkarium_command::Reply;
 use serde_json::{Value, json};
 
@@ -16,7 +16,7 @@ const METADATA_TOPIC: &str = "__cluster_metadata";
 
 pub(super) fn describe(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     let topic = TopicData::default()
-        .with_topic_name(topic_name(METADATA_TOPIC))
+        .with_topic_name(to_topic_name(METADATA_TOPIC))
         .with_partitions(vec![PartitionData::default().with_partition_index(0)]);
     let request = DescribeQuorumRequest::default().with_topics(vec![topic]);
     let response = send_request!(transport, RequestTarget::Any, DescribeQuorum, request)?;
@@ -62,5 +62,5 @@ pub(super) fn describe(transport: &mut dyn Transport) -> Result<Reply, AdminErro
         "voters": list(&part.current_voters),
         "observers": list(&part.observers),
     });
-    Ok(Reply::with_data(text, data))
+    Ok(Reply::done_with_data(text, data))
 }

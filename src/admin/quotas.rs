@@ -12,7 +12,7 @@ use kafkarium_command::values::KeyValueArg;
 use kafkarium_command::{QuotaCommand, Reply};
 use serde_json::json;
 
-fn target(quota: &QuotaJson) -> QuotaTarget {
+fn to_quota_target(quota: &QuotaJson) -> QuotaTarget {
     QuotaTarget { user: quota.user.clone(), client: quota.client_id.clone(), ip: quota.ip.clone() }
 }
 
@@ -47,18 +47,18 @@ fn describe_quotas(transport: &mut dyn Transport) -> Result<Vec<QuotaJson>, Admi
         };
         found.extend(entry.values.iter().map(|value| quota(&value.key, value.value)));
     }
-    found.sort_by_key(|quota| (target(quota), quota.key.clone()));
+    found.sort_by_key(|quota| (to_quota_target(quota), quota.key.clone()));
     Ok(found)
 }
 
 fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     let known = describe_quotas(transport)?;
-    let row = |one: &QuotaJson| vec![target(one).to_string(), one.key.clone(), one.value.to_string()];
+    let row = |one: &QuotaJson| vec![to_quota_target(one).to_string(), one.key.clone(), one.value.to_string()];
     let text = match known.as_slice() {
         [] => "no quotas".to_owned(),
         known => format_table(&["WHOSE", "QUOTA", "VALUE"], &known.iter().map(row).collect::<Vec<_>>()),
     };
-    Ok(Reply::with_data(text, json!(known)))
+    Ok(Reply::done_with_data(text, json!(known)))
 }
 
 /// Sets quotas, and removes those without a value.
@@ -87,5 +87,5 @@ fn alter_quotas(
     };
     let text = format!("{target}: {}.", values.iter().map(render).collect::<Vec<_>>().join(", "));
     let data = json!({ "text": text });
-    Ok(Reply::with_data(text, data))
+    Ok(Reply::done_with_data(text, data))
 }

@@ -6,7 +6,7 @@
 
 use super::{Transport, run};
 use kafkarium_client::metadata::MetadataCache;
-use kafkarium_client::{Client, OutgoingRequest, Output, RequestError, RequestResult, RequestTarget};
+use kafkarium_client::{Client, OutgoingRequest, PollOutput, RequestError, RequestResult, RequestTarget};
 use kafkarium_command::{Command, Reply};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::BrokerId;
@@ -19,39 +19,39 @@ const PAUSE_MS_MIN: u64 = 100;
 
 /// A past event of the command.
 #[derive(Debug, Clone)]
-enum ReplayStep {
+enum CompletedStep {
     Response(Box<Response>),
     Waited,
 }
 
 /// What the command needs next.
 #[derive(Debug, Clone)]
-enum ReplayAction {
+enum PendingStep {
     Send(RequestTarget, Box<Request>),
     Pause(Duration),
 }
 
 /// Replays the past events, and stops after the last one.
-struct Replay<'a> {
-    steps: std::slice::Iter<'a, ReplayStep>,
-    next_action: Option<ReplayAction>,
+struct ReplayTransport<'a> {
+    steps: std::slice::Iter<'a, CompletedStep>,
+    next_action: Option<PendingStep>,
     has_time: bool,
 }
 
-impl Transport for Replay<'_> {
+impl Transport for ReplayTransport<'_> {
     fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, RequestError> {
         match self.steps.next() {
-            Some(ReplayStep::Response(response)) => return Ok((**response).clone()),
-            Some(ReplayStep::Waited) => panic!("the same responses lead to the same requests"),
-            None => _ = self.next_action.get_or_insert(ReplayAction::Send(to, Box::new(request))),
+            Some(CompletedStep::Response(response)) => return Ok((**response).clone()),
+            Some(CompletedStep::Waited) => panic!("the same responses lead to the same requests"),
+            None => _ = self.next_action.get_or_insert(PendingStep::Send(to, Box::new(request))),
         }
-        Err(RequestError::connection("the request is not sent yet"))
+        Err(RequestError::connection_failed("the request is not sent yet"))
     }
 
     fn wait(&mut self, pause: Duration) -> bool {
         let has_waited = self.steps.next().is_some();
         if !has_waited && self.has_time {
-            self.next_action.get_or_insert(ReplayAction::Pause(pause));
+            self.next_action.get_or_insert(PendingStep::Pause(pause));
         }
         has_waited
     }
@@ -63,7 +63,7 @@ pub trait AdminOperation {
     type Outcome;
     fn execute(&self, transport: &mut dyn Transport) -> Self::Outcome;
     /// The result if no broker answered in time.
-    fn on_failure(&self, reason: String) -> Self::Outcome;
+    fn failure_outcome(&self, reason: String) -> Self::Outcome;
 }
 
 impl AdminOperation for Command {
@@ -73,7 +73,7 @@ impl AdminOperation for Command {
         run(self, transport).unwrap_or_else(|| Reply::unavailable(format!("`{self}` is not for a cluster")))
     }
 
-    fn on_failure(&self, reason: String) -> Reply {
+    fn failure_outcome(&self, reason: String) -> Reply {
         Reply::failed(reason)
     }
 }
@@ -82,7 +82,7 @@ impl AdminOperation for Command {
 #[derive(Debug, Clone)]
 pub struct AdminRunner<D: AdminOperation = Command> {
     operation: D,
-    steps: Vec<ReplayStep>,
+    steps: Vec<CompletedStep>,
     deadline_ms: u64,
     not_before_ms: u64,
     request_id: u64,
@@ -119,8 +119,8 @@ impl<D: AdminOperation> AdminRunner<D> {
 }
 
 impl<D: AdminOperation> Client for AdminRunner<D> {
-    fn poll(&mut self, now_ms: u64) -> Output {
-        let mut output = Output { addresses: std::mem::take(&mut self.addresses), ..Output::default() };
+    fn poll(&mut self, now_ms: u64) -> PollOutput {
+        let mut output = PollOutput { addresses: std::mem::take(&mut self.addresses), ..PollOutput::default() };
         if self.reply.is_some() || self.is_in_flight {
             return output;
         }
@@ -129,19 +129,19 @@ impl<D: AdminOperation> Client for AdminRunner<D> {
             return output;
         }
         let has_time = now_ms < self.deadline_ms;
-        let mut replay = Replay { steps: self.steps.iter(), next_action: None, has_time };
+        let mut replay = ReplayTransport { steps: self.steps.iter(), next_action: None, has_time };
         let reply = self.operation.execute(&mut replay);
         match replay.next_action {
             None => self.reply = Some(reply),
-            Some(ReplayAction::Send(to, request)) => {
+            Some(PendingStep::Send(to, request)) => {
                 self.request_id += 1;
                 self.is_in_flight = true;
                 let (id, timeout_ms) = (self.request_id, REQUEST_TIMEOUT_MS);
                 output.requests.push(OutgoingRequest { id, to, request: *request, timeout_ms, expects_response: true });
             }
-            Some(ReplayAction::Pause(pause)) => {
+            Some(PendingStep::Pause(pause)) => {
                 let pause_ms = u64::try_from(pause.as_millis()).unwrap_or(PAUSE_MS_MIN).max(PAUSE_MS_MIN);
-                self.steps.push(ReplayStep::Waited);
+                self.steps.push(CompletedStep::Waited);
                 self.not_before_ms = now_ms + pause_ms;
                 output.wake_at(self.not_before_ms);
             }
@@ -156,10 +156,10 @@ impl<D: AdminOperation> Client for AdminRunner<D> {
         match result {
             RequestResult::Response(response) => {
                 self.addresses = MetadataCache::default().update(&response);
-                self.steps.push(ReplayStep::Response(response));
+                self.steps.push(CompletedStep::Response(response));
             }
             RequestResult::Failed(reason) if now_ms >= self.deadline_ms => {
-                self.reply = Some(self.operation.on_failure(reason.message))
+                self.reply = Some(self.operation.failure_outcome(reason.message))
             }
             RequestResult::Failed(_) => {
                 self.steps.clear();

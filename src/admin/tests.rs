@@ -26,7 +26,7 @@ struct ScriptedTransport {
 impl Transport for ScriptedTransport {
     fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, RequestError> {
         self.requests.push((to, request));
-        self.responses.pop_front().ok_or_else(|| RequestError::connection("nobody answers"))
+        self.responses.pop_front().ok_or_else(|| RequestError::connection_failed("nobody answers"))
     }
 
     fn wait(&mut self, _: Duration) -> bool {
@@ -278,7 +278,7 @@ fn a_polled_command_has_the_same_requests_and_output() {
     let mut ends = vec![
         (RequestTarget::Any, respond(orders_metadata(-1))),
         (RequestTarget::Any, respond(orders_metadata(2))),
-        (leader(2), RequestResult::Failed(RequestError::connection("connection reset"))),
+        (leader(2), RequestResult::Failed(RequestError::connection_failed("connection reset"))),
         // Another may lead now: all requests are repeated.
         (RequestTarget::Any, respond(orders_metadata(3))),
         (leader(3), respond(deleted)),

@@ -20,7 +20,7 @@ use kafka_protocol::messages::{
     ProducerId, TransactionalId,
 };
 use kafkarium_client::RequestTarget;
-use kafkarium_client::metadata::{TopicPartition, topic_name};
+use kafkarium_client::metadata::{TopicPartition, to_topic_name};
 use kafkarium_command::Reply;
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_protocol::error::ErrorCode;
@@ -133,7 +133,10 @@ pub fn broker_ids(transport: &mut dyn Transport) -> Result<Vec<BrokerId>, String
 ///
 /// # Errors
 /// Why they are unknown.
-pub fn settings(names: &[String], transport: &mut dyn Transport) -> Result<BTreeMap<String, TopicConfigs>, String> {
+pub fn fetch_all_configs(
+    names: &[String],
+    transport: &mut dyn Transport,
+) -> Result<BTreeMap<String, TopicConfigs>, String> {
     fetch_configs(names, false, transport)
 }
 
@@ -141,7 +144,7 @@ pub fn settings(names: &[String], transport: &mut dyn Transport) -> Result<BTree
 ///
 /// # Errors
 /// Why the others are unknown.
-pub fn readable_configs(
+pub fn fetch_readable_configs(
     names: &[String],
     transport: &mut dyn Transport,
 ) -> Result<BTreeMap<String, TopicConfigs>, String> {
@@ -255,7 +258,7 @@ fn try_list_offsets(
     }
     let mut found = BTreeMap::new();
     for (leader, wanted) in by_leader {
-        let topic = |(name, parts)| ListOffsetsTopic::default().with_name(topic_name(name)).with_partitions(parts);
+        let topic = |(name, parts)| ListOffsetsTopic::default().with_name(to_topic_name(name)).with_partitions(parts);
         let request = ListOffsetsRequest::default()
             .with_replica_id(m::BrokerId(-1))
             .with_isolation_level(i8::from(is_committed))
@@ -318,7 +321,7 @@ fn validate_create(
         CreatableTopicConfig::default().with_name(str_bytes(&setting.key)).with_value(Some(str_bytes(&setting.value)))
     };
     let topic = CreatableTopic::default()
-        .with_name(topic_name(name))
+        .with_name(to_topic_name(name))
         .with_num_partitions(1)
         .with_replication_factor(1)
         .with_configs(settings.iter().map(config).collect());

@@ -20,7 +20,7 @@ use kafka_protocol::messages::{
     BrokerId as WireBrokerId, CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest, ListOffsetsRequest,
 };
 use kafkarium_client::RequestTarget;
-use kafkarium_client::metadata::{MetadataCache, topic_name};
+use kafkarium_client::metadata::{MetadataCache, to_topic_name};
 use kafkarium_command::values::{KeyValueArg, ReplicaAssignment};
 use kafkarium_command::{ConfigEntity, PartitionArg, Reply};
 use kafkarium_protocol::codec::{Request, Response};
@@ -57,7 +57,7 @@ pub(super) fn list(internal: bool, transport: &mut dyn Transport) -> Result<Repl
     } else {
         format_table(&["TOPIC", "PARTITIONS", "REPLICAS"], &rows)
     };
-    Ok(Reply::with_data(text, Value::Array(data.collect())))
+    Ok(Reply::done_with_data(text, Value::Array(data.collect())))
 }
 
 fn topic_name_of(topic: &MetadataResponseTopic) -> String {
@@ -96,7 +96,7 @@ pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Repl
             return Err(AdminError::new(format!("there is no partition {name}-{number}")));
         }
     }
-    let (starts, ends) = offset_ranges(&topic, transport);
+    let (starts, ends) = fetch_offset_ranges(&topic, transport);
     let mut lines = Vec::new();
     if only.is_none() {
         let partitions = pluralize(topic.partitions.len(), "partition");
@@ -146,7 +146,7 @@ pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Repl
         let map = |own: Vec<KeyValueArg>| own.into_iter().map(|setting| (setting.key, Value::String(setting.value)));
         data["settings"] = own.map_or(Value::Null, |own| Value::Object(map(own).collect()));
     }
-    Ok(Reply::with_data(lines.join("\n"), data))
+    Ok(Reply::done_with_data(lines.join("\n"), data))
 }
 
 /// A value for each partition of these topics, without topics that do not exist.
@@ -169,7 +169,7 @@ fn map_partitions<T>(
 }
 
 /// The replicas of each partition of these topics.
-pub(super) fn replicas(
+pub(super) fn fetch_replicas(
     names: &[String],
     transport: &mut dyn Transport,
 ) -> Result<BTreeMap<PartitionArg, Vec<BrokerId>>, AdminError> {
@@ -177,7 +177,7 @@ pub(super) fn replicas(
 }
 
 /// The leader of each partition of these topics.
-pub(super) fn partition_leaders(
+pub(super) fn fetch_leaders(
     names: &[String],
     transport: &mut dyn Transport,
 ) -> Result<BTreeMap<PartitionArg, BrokerId>, AdminError> {
@@ -189,7 +189,7 @@ fn leader_as_list(partition: &MetadataResponsePartition) -> Vec<WireBrokerId> {
 }
 
 /// The first and the next offset of every partition whose leader answers.
-pub(super) fn offset_ranges(
+pub(super) fn fetch_offset_ranges(
     topic: &MetadataResponseTopic,
     transport: &mut dyn Transport,
 ) -> (BTreeMap<i32, i64>, BTreeMap<i32, i64>) {
@@ -216,7 +216,7 @@ pub(super) fn list_offsets(
     let mut found = BTreeMap::new();
     for (leader_as_list, partitions) in by_leader {
         let topic =
-            ListOffsetsTopic::default().with_name(topic_name(&topic_name_of(topic))).with_partitions(partitions);
+            ListOffsetsTopic::default().with_name(to_topic_name(&topic_name_of(topic))).with_partitions(partitions);
         let request = ListOffsetsRequest::default().with_replica_id(WireBrokerId(-1)).with_topics(vec![topic]);
         // If a leader does not answer, its offsets are unknown: the rest is still useful.
         let result =
@@ -244,7 +244,7 @@ pub(super) fn create(
         CreatableTopicConfig::default().with_name(str_bytes(&setting.key)).with_value(Some(str_bytes(&setting.value)))
     });
     let topic = CreatableTopic::default()
-        .with_name(topic_name(name))
+        .with_name(to_topic_name(name))
         .with_num_partitions(partitions.unwrap_or(-1))
         .with_replication_factor(replicas.unwrap_or(-1))
         .with_assignments(manual.collect())
@@ -268,7 +268,7 @@ pub(super) fn create(
     let output =
         format!("{name} is created: {}, {}.", pluralize(partitions, "partition"), pluralize(replicas, "replica"));
     let data = json!({"name": name, "id": topic.topic_id.to_string(), "partitions": partitions, "replicas": replicas});
-    Ok(Reply::with_data(output, data))
+    Ok(Reply::done_with_data(output, data))
 }
 
 /// Increases the partitions of a topic to `wanted`, or only validates this.
@@ -278,7 +278,8 @@ fn create_partitions(
     validate_only: bool,
     transport: &mut dyn Transport,
 ) -> Result<(), AdminError> {
-    let topic = CreatePartitionsTopic::default().with_name(topic_name(name)).with_count(wanted).with_assignments(None);
+    let topic =
+        CreatePartitionsTopic::default().with_name(to_topic_name(name)).with_count(wanted).with_assignments(None);
     let request = CreatePartitionsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(vec![topic]);
     let response =
         send_request!(transport, RequestTarget::Any, CreatePartitions, request.with_validate_only(validate_only))?;
@@ -305,11 +306,11 @@ pub(super) fn alter(
         output.push(format!("{wanted} partitions now"));
     }
     let data = json!({"name": name, "partitions": partitions, "settings": config.len()});
-    Ok(Reply::with_data(format!("{name}: {}.", output.join(", ")), data))
+    Ok(Reply::done_with_data(format!("{name}: {}.", output.join(", ")), data))
 }
 
 pub(super) fn delete(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
-    let topic = DeleteTopicState::default().with_name(Some(topic_name(name)));
+    let topic = DeleteTopicState::default().with_name(Some(to_topic_name(name)));
     let request = DeleteTopicsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(vec![topic]);
     let response = send_request!(transport, RequestTarget::Any, DeleteTopics, request)?;
     for topic in &response.responses {
@@ -323,5 +324,5 @@ pub(super) fn delete(name: &str, transport: &mut dyn Transport) -> Result<Reply,
             return Err(AdminError::new(format!("{name} is deleted, but not every broker knows it yet")));
         }
     }
-    Ok(Reply::with_data(format!("{name} is deleted."), json!({"name": name})))
+    Ok(Reply::done_with_data(format!("{name} is deleted."), json!({"name": name})))
 }

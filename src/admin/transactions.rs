@@ -19,7 +19,7 @@ use kafka_protocol::messages::{
     ListTransactionsRequest, ProducerId, TransactionalId, WriteTxnMarkersRequest,
 };
 use kafkarium_client::RequestTarget;
-use kafkarium_client::metadata::topic_name;
+use kafkarium_client::metadata::to_topic_name;
 use kafkarium_command::{PartitionArg, Reply, TransactionCommand};
 use kafkarium_engine::time::format_duration;
 use kafkarium_protocol::error::ErrorCode;
@@ -78,16 +78,16 @@ fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     });
     let data = Value::Array(data.collect());
     if rows.is_empty() {
-        return Ok(Reply::with_data("no transactional ids", data));
+        return Ok(Reply::done_with_data("no transactional ids", data));
     }
-    Ok(Reply::with_data(format_table(&["TRANSACTIONAL ID", "STATE", "PRODUCER", "COORDINATOR"], &rows), data))
+    Ok(Reply::done_with_data(format_table(&["TRANSACTIONAL ID", "STATE", "PRODUCER", "COORDINATOR"], &rows), data))
 }
 
-fn transactional_id(name: &str) -> TransactionalId {
+fn to_transactional_id(name: &str) -> TransactionalId {
     TransactionalId(str_bytes(name))
 }
 
-fn coordinator(name: &str, transport: &mut dyn Transport) -> Result<BrokerId, AdminError> {
+fn find_coordinator(name: &str, transport: &mut dyn Transport) -> Result<BrokerId, AdminError> {
     let request = FindCoordinatorRequest::default()
         .with_key_type(TRANSACTION_KEY_TYPE)
         .with_coordinator_keys(vec![str_bytes(name)]);
@@ -102,7 +102,7 @@ fn describe_transaction(
     coordinator: BrokerId,
     transport: &mut dyn Transport,
 ) -> Result<TransactionState, AdminError> {
-    let request = DescribeTransactionsRequest::default().with_transactional_ids(vec![transactional_id(name)]);
+    let request = DescribeTransactionsRequest::default().with_transactional_ids(vec![to_transactional_id(name)]);
     let response = send_request!(transport, RequestTarget::Broker(coordinator), DescribeTransactions, request)?;
     let found = response.transaction_states.into_iter().next();
     let found = found.ok_or_else(|| AdminError::new("the transactional id is not described"))?;
@@ -123,7 +123,7 @@ fn partition_names(state: &TransactionState) -> Vec<String> {
 }
 
 fn describe(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
-    let coordinator = coordinator(name, transport)?;
+    let coordinator = find_coordinator(name, transport)?;
     let state = describe_transaction(name, coordinator, transport)?;
     let partitions = partition_names(&state);
     let mut lines = vec![format!(
@@ -143,7 +143,7 @@ fn describe(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminErr
         "timeout_ms": state.transaction_timeout_ms, "started_at_ms": state.transaction_start_time_ms,
         "partitions": partitions,
     });
-    Ok(Reply::with_data(lines.join("\n"), data))
+    Ok(Reply::done_with_data(lines.join("\n"), data))
 }
 
 /// Formats a heading and a list of items, wrapped at 80 columns.
@@ -163,14 +163,14 @@ fn format_wrapped_list(heading: &str, items: &[String]) -> String {
 
 /// Aborts an open transaction as a restarted producer does.
 fn abort(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
-    let coordinator = coordinator(name, transport)?;
+    let coordinator = find_coordinator(name, transport)?;
     let state = describe_transaction(name, coordinator, transport)?;
     if state.transaction_state.as_str() != "Ongoing" {
         let is = state.transaction_state.as_str();
         return Err(AdminError::new(format!("{name} has no open transaction: it is {is}")));
     }
     let request = InitProducerIdRequest::default()
-        .with_transactional_id(Some(transactional_id(name)))
+        .with_transactional_id(Some(to_transactional_id(name)))
         .with_transaction_timeout_ms(state.transaction_timeout_ms)
         .with_producer_id(ProducerId(-1))
         .with_producer_epoch(-1);
@@ -182,7 +182,7 @@ fn abort(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError>
             _ => {
                 check_error(name, response.error_code, None)?;
                 let text = format!("The transaction of {name} is aborted, and its producer fenced.");
-                return Ok(Reply::with_data(
+                return Ok(Reply::done_with_data(
                     text,
                     json!({"transactional_id": name, "partitions": partition_names(&state)}),
                 ));
@@ -203,7 +203,7 @@ fn abort_hanging(partition: &PartitionArg, start: i64, transport: &mut dyn Trans
     }
     let to = RequestTarget::Broker(from_wire_id(leader));
     let topic = TopicRequest::default()
-        .with_name(topic_name(&partition.topic))
+        .with_name(to_topic_name(&partition.topic))
         .with_partition_indexes(vec![partition.partition]);
     let request = DescribeProducersRequest::default().with_topics(vec![topic]);
     let response = send_request!(transport, to, DescribeProducers, request)?;
@@ -213,7 +213,7 @@ fn abort_hanging(partition: &PartitionArg, start: i64, transport: &mut dyn Trans
     let producer = producers.active_producers.iter().find(|producer| producer.current_txn_start_offset == start);
     let producer = producer.ok_or_else(|| AdminError::new(format!("no transaction of {name} begins at {start}")))?;
     let topic = WritableTxnMarkerTopic::default()
-        .with_name(topic_name(&partition.topic))
+        .with_name(to_topic_name(&partition.topic))
         .with_partition_indexes(vec![partition.partition]);
     let marker = WritableTxnMarker::default()
         .with_producer_id(producer.producer_id)
@@ -228,5 +228,8 @@ fn abort_hanging(partition: &PartitionArg, start: i64, transport: &mut dyn Trans
         check_error(&name, result.error_code, None)?;
     }
     let text = format!("The transaction that begins at {start} in {name} is aborted.");
-    Ok(Reply::with_data(text, json!({"partition": name, "start_offset": start, "producer_id": producer.producer_id.0})))
+    Ok(Reply::done_with_data(
+        text,
+        json!({"partition": name, "start_offset": start, "producer_id": producer.producer_id.0}),
+    ))
 }

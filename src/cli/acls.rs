@@ -7,7 +7,7 @@
 
 use super::exit::{CliError, CliResult};
 use super::input;
-use super::remote_args::RemoteArgs;
+use super::remote_args::ClusterCommandArgs;
 use clap::{Arg, ArgAction, ArgMatches, Command, FromArgMatches, Subcommand};
 use kafkarium_admin::acls;
 use kafkarium_command::AclCommand;
@@ -15,7 +15,7 @@ use kafkarium_command::access::AclChange;
 use std::io::{self, IsTerminal};
 
 /// Arguments of `acls`.
-pub type AclsArgs = RemoteArgs<AclSubcommand>;
+pub type AclsArgs = ClusterCommandArgs<AclSubcommand>;
 
 /// A command of the language, and whether it asks for confirmation.
 #[derive(Debug)]

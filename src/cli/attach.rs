@@ -10,7 +10,7 @@ use super::exit::{CliError, CliResult, ExitStatus};
 use super::http::HttpArgs;
 use super::output::{self, OutputFormat};
 use super::schemas::RegistryUrlArgs;
-use super::signals::shutdown_flag;
+use super::signals::register_shutdown_flag;
 use clap::Args;
 use kafkarium_cluster::attached::{AttachOptions, AttachedBackend, AttachedCluster};
 use kafkarium_cluster::player::LessonBackend;
@@ -47,7 +47,7 @@ pub struct AttachArgs {
     #[arg(long, help_heading = "Connection")]
     operate: bool,
     #[command(flatten)]
-    looks: RequestBudgetArgs,
+    looks: RequestRateArgs,
     /// json prints each event as a line of JSON instead of opening the console
     #[arg(long, value_enum, value_name = "FORMAT", default_value_t = OutputFormat::Text, help_heading = "Output")]
     output: OutputFormat,
@@ -61,7 +61,7 @@ pub struct AttachArgs {
 
 /// How much may be asked of a cluster.
 #[derive(Debug, Clone, Args)]
-pub struct RequestBudgetArgs {
+pub struct RequestRateArgs {
     /// The highest number of requests per second, on average, to observe the cluster
     #[arg(long, value_name = "N", default_value_t = 20, help_heading = "Connection")]
     #[arg(value_parser = clap::value_parser!(u32).range(1..=10_000))]
@@ -103,11 +103,11 @@ impl AttachArgs {
         let clusters = ClustersFile::open().map_err(CliError::config)?;
         let chosen =
             cluster_prompt::choose_cluster(&clusters, default_servers, &mut stdin().lock(), &mut escape::stderr())?;
-        Ok(chosen.map_or_else(|| self.cluster.clone(), |name| self.cluster.with_name(&name)))
+        Ok(chosen.map_or_else(|| self.cluster.clone(), |name| self.cluster.with_cluster_name(&name)))
     }
 
     /// The cluster, from at most one of the options.
-    fn cluster(&self, is_line_output: bool) -> Result<ConnectionArgs, CliError> {
+    fn resolve_cluster(&self, is_line_output: bool) -> Result<ConnectionArgs, CliError> {
         let Some(which) = &self.which else { return self.choose_cluster(is_line_output) };
         if let Some(other) = self.cluster.explicit_servers().or(self.cluster.name()) {
             return Err(CliError::usage(format!("{which} or {other}: which cluster is it?")));
@@ -118,16 +118,16 @@ impl AttachArgs {
     /// Shows the cluster until the user quits.
     pub fn run(&self) -> CliResult {
         let is_line_output = self.console.is_plain() || self.output == OutputFormat::Json;
-        let shutdown = if is_line_output { shutdown_flag()? } else { Arc::default() };
+        let shutdown = if is_line_output { register_shutdown_flag()? } else { Arc::default() };
         let listener = self.http.bind()?;
-        let which = self.cluster(is_line_output)?;
+        let which = self.resolve_cluster(is_line_output)?;
         if self.operate {
             which.check_writable()?;
         }
         let may_change = self.operate || which.allows_changes()?;
         let config = self.schemas.connection_config(&which)?;
         let cluster = attach_with_config(&which, config, self.name.as_deref(), self.looks.budget, may_change)?;
-        let http = listener.map(|listener| listener.serve(cluster.api())).transpose()?;
+        let http = listener.map(|listener| listener.serve(cluster.open_api())).transpose()?;
         let url = http.as_ref().map(HttpServer::url);
         // The console itself shows that no broker answers. Plain output starts with a complete view.
         let has_responded = !is_line_output || cluster.wait_for_brokers(FIRST_VIEW_TIMEOUT);

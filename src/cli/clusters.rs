@@ -9,7 +9,7 @@ use clap::{Args, Subcommand};
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_net::client_config::ConnectOverrides;
 use kafkarium_net::client_config::clusters::{self, ClusterEntry};
-use kafkarium_net::connection_check::{self, ConnectionCheck};
+use kafkarium_net::connection_check::{self, ConnectionCheckResult};
 use serde_json::json;
 
 /// Arguments of `clusters`.
@@ -126,7 +126,7 @@ impl ClustersArgs {
 
     fn test(&self, test: &ClusterTestArgs) -> CliResult {
         let config = match &test.name {
-            Some(name) => test.cluster.with_name(name).connection_config()?,
+            Some(name) => test.cluster.with_cluster_name(name).connection_config()?,
             None => test.cluster.connection_config()?,
         };
         let checks = connection_check::run(&config).map_err(CliError::internal)?;
@@ -151,7 +151,7 @@ impl ClustersArgs {
     }
 }
 
-fn format_check(check: &ConnectionCheck) -> String {
+fn format_check(check: &ConnectionCheckResult) -> String {
     format!("{:7}  {:6}  {}", check.step, if check.ok { "ok" } else { "FAILS" }, check.text)
 }
 

@@ -159,7 +159,7 @@ impl ConnectionArgs {
     }
 
     /// The same options for the cluster of a name.
-    pub fn with_name(&self, name: &str) -> ConnectionArgs {
+    pub fn with_cluster_name(&self, name: &str) -> ConnectionArgs {
         let options = RawConnectionArgs { cluster: Some(name.to_owned()), ..self.options.clone() };
         ConnectionArgs { options, is_explicit: self.is_explicit, is_default: false, resolved: OnceLock::new() }
     }
@@ -209,18 +209,20 @@ impl ConnectionArgs {
     }
 
     /// A transport to the cluster. Nothing is sent yet.
-    pub fn transport(&self) -> Result<TcpTransport, CliError> {
+    pub fn open_transport(&self) -> Result<TcpTransport, CliError> {
         TcpTransport::open(self.connection_config()?).map_err(CliError::internal)
     }
 
     /// The same, but it waits until a dead broker is replaced, and prints that it waits.
-    pub fn retrying_transport(&self) -> Result<TcpTransport, CliError> {
-        Ok(self.transport()?.with_endless_retries(|reason| output::print_notice(&format!("{reason}; still asking."))))
+    pub fn open_retrying_transport(&self) -> Result<TcpTransport, CliError> {
+        Ok(self
+            .open_transport()?
+            .with_endless_retries(|reason| output::print_notice(&format!("{reason}; still asking."))))
     }
 
     /// A connection to a cluster that answers, so that an unreachable cluster has its own exit code.
     pub fn connect(&self) -> Result<TcpTransport, CliError> {
-        let mut transport = self.transport()?;
+        let mut transport = self.open_transport()?;
         let response = transport.send(RequestTarget::Any, MetadataCache::build_request(Some(&[]), false));
         response.map_err(|reason| self.unreachable_error(&transport, &reason.message))?;
         Ok(transport)
@@ -263,7 +265,7 @@ impl ConnectionArgs {
     /// Fails unless the cluster answers and has the topic. With `create`, a cluster that makes topics by itself does
     /// so.
     pub fn ensure_topic(&self, topic: &str, create: bool) -> Result<(), CliError> {
-        let mut transport = self.transport()?;
+        let mut transport = self.open_transport()?;
         loop {
             let request = MetadataCache::build_request(Some(&[topic.to_owned()]), create);
             let response = transport
@@ -287,7 +289,7 @@ impl ConnectionArgs {
 
     /// Fails unless the cluster supports this read-only request.
     pub fn check_supported(&self, request: Request) -> Result<(), CliError> {
-        let response = self.transport()?.send(RequestTarget::Any, request);
+        let response = self.open_transport()?.send(RequestTarget::Any, request);
         response.map(drop).map_err(CliError::failed)
     }
 

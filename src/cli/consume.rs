@@ -10,7 +10,7 @@ use super::connection::ConnectionArgs;
 use super::exit::{CliError, CliResult};
 use super::new_runtime;
 use super::output::{self, OutputFormat};
-use super::progress::{ProgressTimer, StallDetector, TERMINAL_INTERVAL, format_rate};
+use super::progress::{ProgressPrinter, StallReporter, TERMINAL_INTERVAL, format_rate};
 use super::records::{RecordField, to_json, to_text};
 use super::schemas::RegistryUrlArgs;
 use clap::Args;
@@ -159,8 +159,8 @@ impl ConsumeArgs {
         let follows = *follow || *from == StartPosition::Latest || membership.reset == AutoOffsetReset::Latest;
         let max_records = usize::try_from(max.unwrap_or(u64::MAX)).unwrap_or(usize::MAX);
         let (mut last_record, mut last_assigned) = (Instant::now(), Instant::now());
-        let mut progress = ProgressTimer::on_terminal(TERMINAL_INTERVAL);
-        let mut stall = StallDetector::new("No broker has answered");
+        let mut progress = ProgressPrinter::terminal_only(TERMINAL_INTERVAL);
+        let mut stall = StallReporter::new("No broker has answered");
         let interrupted = tokio::signal::ctrl_c();
         tokio::pin!(interrupted);
         while *read < max_records {

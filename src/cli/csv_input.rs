@@ -8,7 +8,7 @@
 //!
 //! Not here: rows and cells (`kafkarium_text`).
 
-use super::records::{InputRecordParser, parse_header_cell};
+use super::records::{InputRecordParser, parse_headers_cell};
 use bytes::Bytes;
 use kafkarium_client::producer::ProducerRecord;
 use kafkarium_command::decimal::Decimal;
@@ -133,7 +133,7 @@ fn parse_row(
             }
             _ if cell.is_empty() => {}
             CsvColumnRole::Key => record.key = parser.nullable_bytes(cell),
-            CsvColumnRole::Headers => record.headers.extend(parse_header_cell(text()?).map_err(of_column)?),
+            CsvColumnRole::Headers => record.headers.extend(parse_headers_cell(text()?).map_err(of_column)?),
             CsvColumnRole::Partition => record.partition = Some(parse_partition(text()?).map_err(of_column)?),
             CsvColumnRole::Timestamp => record.timestamp_ms = parse_timestamp_cell(text()?).map_err(of_column)?,
             CsvColumnRole::Unnamed => {

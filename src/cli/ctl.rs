@@ -59,7 +59,7 @@ impl CtlArgs {
 
     /// Fetches the cluster's recording, and writes it to a file.
     fn save_recording(&self, path: &Path) -> CliResult {
-        let response = self.connect()?.recording(&self.command.to_string());
+        let response = self.connect()?.fetch_recording(&self.command.to_string());
         let recording = match response.map_err(|error| CliError::new(ExitStatus::Unreachable, error.to_string()))? {
             Ok(recording) => recording,
             Err(refused) => return self.print_response(&refused),
@@ -67,7 +67,7 @@ impl CtlArgs {
         let saved = file::write_new_file(path, &recording);
         let data = json!({ "file": path.to_string_lossy(), "bytes": recording.len() });
         self.print_response(&CommandReplyJson::from(
-            saved.map_or_else(Reply::failed, |text| Reply::with_data(text, data)),
+            saved.map_or_else(Reply::failed, |text| Reply::done_with_data(text, data)),
         ))
     }
 

@@ -90,7 +90,7 @@ fn format_terms() -> String {
 fn format_course(course: &Course) -> String {
     let mut text = String::from("`kafkarium play NAME --present` shows a lesson to a class, and `#` counts hands.\n");
     let mut at = 0;
-    let options = wrap_options("        ");
+    let options = wrapping_options("        ");
     for item in course.items {
         let time = format!("\n{}:{:02}  ", at / 60, at % 60);
         at += item.minutes;
@@ -136,7 +136,7 @@ fn item_to_json(item: &CourseItem) -> Value {
 }
 
 /// Words stay whole: `under-replicated` is one.
-fn wrap_options(indent: &str) -> textwrap::Options<'_> {
+fn wrapping_options(indent: &str) -> textwrap::Options<'_> {
     textwrap::Options::new(WIDTH)
         .word_splitter(WordSplitter::NoHyphenation)
         .word_separator(WordSeparator::AsciiSpace)
@@ -147,7 +147,8 @@ fn wrap_options(indent: &str) -> textwrap::Options<'_> {
 /// following lines.
 fn format_table<'a>(rows: impl Iterator<Item = (&'a str, String)>, width: usize, hanging_indent: usize) -> String {
     let indent = " ".repeat(width + 2 + hanging_indent);
-    rows.map(|(name, text)| textwrap::fill(&format!("{name:width$}  {text}"), wrap_options(&indent)) + "\n").collect()
+    rows.map(|(name, text)| textwrap::fill(&format!("{name:width$}  {text}"), wrapping_options(&indent)) + "\n")
+        .collect()
 }
 
 #[cfg(test)]

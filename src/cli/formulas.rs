@@ -32,7 +32,7 @@ impl CsvFormulaEscaper {
     }
 
     /// Prints the number of changed cells to standard error, if there are any.
-    pub fn report(&self) {
+    pub fn print_escaped_count(&self) {
         if self.escaped > 0 {
             output::print_notice(&format!(
                 "{} got a leading ', so that a spreadsheet runs no formula; --exact-cells prints cells unchanged.",

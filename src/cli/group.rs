@@ -9,7 +9,7 @@ use super::exit::{CliError, CliResult};
 use super::formulas::{CsvFormulaEscaper, EXACT_CELLS_HELP};
 use super::offsets_file;
 use super::output::{self, OutputFormat};
-use super::remote_args::RemoteArgs;
+use super::remote_args::ClusterCommandArgs;
 use clap::{Arg, ArgAction, ArgMatches, Command, FromArgMatches, Subcommand, value_parser};
 use kafkarium_admin::groups::offsets;
 use kafkarium_command::GroupCommand;
@@ -18,7 +18,7 @@ use serde_json::json;
 use std::path::PathBuf;
 
 /// Arguments of `group`.
-pub type GroupArgs = RemoteArgs<GroupSubcommand>;
+pub type GroupArgs = ClusterCommandArgs<GroupSubcommand>;
 
 /// A command of the language, or one of those that only a command line has.
 #[derive(Debug)]
@@ -134,9 +134,8 @@ impl GroupArgs {
             return Err(CliError::failed(format!("{name} has committed no offsets")));
         }
         match self.output {
-            OutputFormat::Text => {
-                output::print_text(&offsets_file::to_csv(&found, &mut formulas)).map(|()| formulas.report())
-            }
+            OutputFormat::Text => output::print_text(&offsets_file::to_csv(&found, &mut formulas))
+                .map(|()| formulas.print_escaped_count()),
             OutputFormat::Json => found.iter().try_for_each(|(at, offset)| {
                 output::print_json(&json!({"topic": at.topic, "partition": at.partition, "offset": offset}))
             }),

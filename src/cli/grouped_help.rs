@@ -45,25 +45,25 @@ const NOTES: [&str; 2] = [
 ];
 
 /// The program's help, in groups.
-pub fn program_help(command: Command) -> Command {
-    let notes = NOTES.map(|note| format!("\n{}\n", textwrap::fill(note, wrap_options(WIDTH)))).concat();
-    grouped_help(command, SECTIONS, &notes)
+pub fn with_program_help(command: Command) -> Command {
+    let notes = NOTES.map(|note| format!("\n{}\n", textwrap::fill(note, wrapping_options(WIDTH)))).concat();
+    with_grouped_help(command, SECTIONS, &notes)
 }
 
 /// The help of `ctl`, in groups, with the commands that it does not have.
-pub fn ctl_help(command: Command) -> Command {
+pub fn with_ctl_help(command: Command) -> Command {
     let console = manual::SECTIONS.last().map(|section| section.commands.join(", ")).unwrap_or_default();
     let note = format!("Only in the console, at its `:` prompt: {console}.");
-    grouped_help(command, manual::SECTIONS, &format!("\n{}\n", textwrap::fill(&note, wrap_options(WIDTH))))
+    with_grouped_help(command, manual::SECTIONS, &format!("\n{}\n", textwrap::fill(&note, wrapping_options(WIDTH))))
 }
 
 /// Lines of so many columns. Words with hyphens stay whole.
-pub fn wrap_options(width: usize) -> Options<'static> {
+pub fn wrapping_options(width: usize) -> Options<'static> {
     Options::new(width).word_splitter(WordSplitter::NoHyphenation)
 }
 
 /// A command whose help lists its subcommands in groups, with a note below them.
-fn grouped_help(command: Command, sections: &[ManualSection], note: &str) -> Command {
+fn with_grouped_help(command: Command, sections: &[ManualSection], note: &str) -> Command {
     let styles = Styles::styled();
     let (header, literal) = (styles.get_header(), styles.get_literal());
     let is_shown =
@@ -81,7 +81,7 @@ fn grouped_help(command: Command, sections: &[ManualSection], note: &str) -> Com
         let _ = writeln!(list, "{header}{}:{header:#}", section.title);
         for name in names {
             let about = command_summary(&command, name);
-            let text = textwrap::fill(&about, wrap_options(WIDTH - indent.len()));
+            let text = textwrap::fill(&about, wrapping_options(WIDTH - indent.len()));
             let text = text.replace('\n', &format!("\n{indent}"));
             let _ = writeln!(list, "  {literal}{name}{literal:#}{}  {text}", " ".repeat(width - name.len()));
         }
@@ -104,11 +104,11 @@ fn command_summary(command: &Command, name: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cli::grammar;
+    use crate::cli::build_grammar;
 
     #[test]
     fn each_command_is_in_one_group() {
-        let grammar = grammar();
+        let grammar = build_grammar();
         let mut commands: Vec<&str> = grammar.get_subcommands().map(Command::get_name).collect();
         commands.push("help");
         let mut grouped: Vec<&str> = SECTIONS.iter().flat_map(|section| section.commands).copied().collect();

@@ -169,7 +169,7 @@ impl LiveClusterArgs {
             secured_listen: None,
             advertise: self.advertise.clone(),
             advertised_listener: self.also_advertise.clone(),
-            listeners: self.secure.map(|port| ListenerOptions::secure(port, self.port)).into_iter().collect(),
+            listeners: self.secure.map(|port| ListenerOptions::sasl_ssl(port, self.port)).into_iter().collect(),
             is_secure: self.secure.is_some(),
             durability,
             timing,

@@ -189,7 +189,7 @@ impl HttpListener {
     /// If the address begins with `https://` and the cluster has no CA, or the operating system gives no thread.
     pub fn serve_cluster(self, cluster: &LiveCluster) -> Result<HttpServer, CliError> {
         let tls = self.tls_config(Some(cluster))?.map(|https| https.config);
-        HttpServer::start(self.listener, tls, self.token.as_ref(), cluster.api()).map_err(CliError::from)
+        HttpServer::start(self.listener, tls, self.token.as_ref(), cluster.open_api()).map_err(CliError::from)
     }
 
     /// TLS, if the address asks for it.
@@ -211,7 +211,7 @@ impl HttpListener {
         let https = self.tls_config(Some(cluster))?;
         let (tls, trusted_cas) = https.map(|https| (https.config, vec![https.trusted])).unzip();
         let server = HttpServer::start_registry(self.listener, tls, self.token.as_ref(), registry)?;
-        let authorization = self.token.as_ref().map(SchemaRegistryConfig::bearer_auth);
+        let authorization = self.token.as_ref().map(SchemaRegistryConfig::bearer_auth_header);
         let config = SchemaRegistryConfig { url: server.url(), authorization, trusted_cas };
         cluster.use_schema_registry(config).map_err(CliError::internal)?;
         Ok(server)

@@ -59,7 +59,7 @@ use kafkarium_command::{
     TransactionCommand,
 };
 use kafkarium_text::escape;
-use remote_args::RemoteArgs;
+use remote_args::ClusterCommandArgs;
 use std::ffi::OsString;
 use std::io;
 use std::process::ExitCode;
@@ -92,32 +92,32 @@ enum CliCommand {
     Ctl(ctl::CtlArgs),
     /// List, describe, create, alter and delete topics
     #[command(visible_alias = "topic")]
-    Topics(RemoteArgs<TopicCommand>),
+    Topics(ClusterCommandArgs<TopicCommand>),
     /// Spread partitions evenly over the brokers and racks
     Spread(reassign::SpreadArgs),
     /// Move all leaders and replicas off a running broker
     Drain(reassign::DrainArgs),
     /// Move partitions, show the moves in progress, cancel moves
-    Reassign(RemoteArgs<ReassignCommand>),
+    Reassign(ClusterCommandArgs<ReassignCommand>),
     /// List, describe, reset, export and delete consumer groups
     #[command(visible_alias = "groups")]
     Group(group::GroupArgs),
     /// Show and change settings of topics, brokers and groups
-    Config(RemoteArgs<ConfigCommand>),
+    Config(ClusterCommandArgs<ConfigCommand>),
     /// Elect partition leaders: preferred or unclean
-    Elect(RemoteArgs<ElectCommand>),
+    Elect(ClusterCommandArgs<ElectCommand>),
     /// Show the metadata quorum
-    Quorum(RemoteArgs<QuorumCommand>),
+    Quorum(ClusterCommandArgs<QuorumCommand>),
     /// List, explain, add and remove ACLs
     #[command(visible_alias = "acl")]
     Acls(acls::AclsArgs),
     /// List, add and remove SCRAM users
     Users(users::UsersArgs),
     /// List, set and remove quotas of users and clients
-    Quotas(RemoteArgs<QuotaCommand>),
+    Quotas(ClusterCommandArgs<QuotaCommand>),
     /// List, describe and abort transactions
     #[command(visible_alias = "transactions")]
-    Transaction(RemoteArgs<TransactionCommand>),
+    Transaction(ClusterCommandArgs<TransactionCommand>),
     /// Write records from a file, standard input or generated
     Produce(Box<produce::ProduceArgs>),
     /// Read records
@@ -154,18 +154,18 @@ impl CliCommand {
             CliCommand::Attach(attach) => attach.run(),
             CliCommand::Status(status) => status.run(),
             CliCommand::Ctl(ctl) => ctl.run(),
-            CliCommand::Topics(topics) => topics.run_as(Command::Topic),
+            CliCommand::Topics(topics) => topics.run_as_command(Command::Topic),
             CliCommand::Spread(spread) => spread.run(),
             CliCommand::Drain(drain) => drain.run(),
-            CliCommand::Reassign(reassign) => reassign.run_as(Command::Reassign),
+            CliCommand::Reassign(reassign) => reassign.run_as_command(Command::Reassign),
             CliCommand::Group(group) => group.run(),
-            CliCommand::Config(config) => config.run_as(Command::Config),
-            CliCommand::Elect(elect) => elect.run_as(Command::Elect),
-            CliCommand::Quorum(quorum) => quorum.run_as(Command::Quorum),
+            CliCommand::Config(config) => config.run_as_command(Command::Config),
+            CliCommand::Elect(elect) => elect.run_as_command(Command::Elect),
+            CliCommand::Quorum(quorum) => quorum.run_as_command(Command::Quorum),
             CliCommand::Acls(acls) => acls.run(),
             CliCommand::Users(users) => users.run(),
-            CliCommand::Quotas(quotas) => quotas.run_as(Command::Quota),
-            CliCommand::Transaction(transaction) => transaction.run_as(Command::Transaction),
+            CliCommand::Quotas(quotas) => quotas.run_as_command(Command::Quota),
+            CliCommand::Transaction(transaction) => transaction.run_as_command(Command::Transaction),
             CliCommand::Produce(produce) => produce.run(),
             CliCommand::Consume(consume) => consume.run(),
             CliCommand::Sql(sql) => sql.run(),
@@ -196,15 +196,16 @@ fn exit_codes_help() -> String {
 }
 
 /// The grammar of the whole command line, with the texts of the command language. The help of `ctl` names the commands that only a console has.
-pub fn grammar() -> clap::Command {
+pub fn build_grammar() -> clap::Command {
     let hide = |verb: clap::Command| {
         let name = verb.get_name();
         let is_local =
             kafkarium_command::Command::is_console_verb(name) && !kafkarium_command::Command::is_shared_with_ctl(name);
         verb.hide(is_local)
     };
-    let ctl = |ctl: clap::Command| grouped_help::ctl_help(kafkarium_command::add_help_texts(ctl).mut_subcommands(hide));
-    grouped_help::program_help(Cli::command().mut_subcommand("ctl", ctl))
+    let ctl =
+        |ctl: clap::Command| grouped_help::with_ctl_help(kafkarium_command::add_help_texts(ctl).mut_subcommands(hide));
+    grouped_help::with_program_help(Cli::command().mut_subcommand("ctl", ctl))
 }
 
 /// Parses a command line, which starts with the program's name. Without a command it is `up`.
@@ -213,7 +214,7 @@ pub fn grammar() -> clap::Command {
 /// Clap's own: what is wrong with it, or the help that it asks for.
 pub fn parse(args: &[OsString]) -> Result<Cli, clap::Error> {
     let args = with_default_command(args.to_vec());
-    grammar().try_get_matches_from(args).and_then(|matches| Cli::from_arg_matches(&matches))
+    build_grammar().try_get_matches_from(args).and_then(|matches| Cli::from_arg_matches(&matches))
 }
 
 /// Runs the command line of this process.
@@ -225,7 +226,7 @@ fn run_args(args: Vec<OsString>) -> ExitStatus {
     let args = with_default_command(args);
     let cli = match parse(&args) {
         Ok(cli) => cli,
-        Err(error) => return print_clap_error(&error.format(&mut grammar()), &args),
+        Err(error) => return print_clap_error(&error.format(&mut build_grammar()), &args),
     };
     match cli.verb.run() {
         Ok(()) => ExitStatus::Done,
@@ -287,6 +288,6 @@ mod tests {
 
     #[test]
     fn the_grammar_is_valid() {
-        grammar().debug_assert();
+        build_grammar().debug_assert();
     }
 }

@@ -4,11 +4,11 @@
 
 use super::console::ConsoleArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
-use super::signals::shutdown_flag;
+use super::signals::register_shutdown_flag;
 use clap::Args;
 use kafkarium_cluster::player::LessonBackend;
-use kafkarium_cluster::recorded::RecordingBackend;
-use kafkarium_observer::observation::file::{Recording, RecordingError};
+use kafkarium_cluster::recorded::PlaybackBackend;
+use kafkarium_observer::observation::file::{Recording, RecordingFileError};
 use kafkarium_tui::terminal::run;
 use std::fs::File;
 use std::io;
@@ -25,15 +25,15 @@ pub struct OpenRecordingArgs {
 }
 
 fn read_recording(path: &Path) -> Result<Recording, CliError> {
-    let to_error = |error: RecordingError| {
+    let to_error = |error: RecordingFileError| {
         let exit = match &error {
-            RecordingError::Io(error) if error.kind() == io::ErrorKind::NotFound => ExitStatus::NoInput,
-            RecordingError::Io(_) => ExitStatus::Io,
+            RecordingFileError::Io(error) if error.kind() == io::ErrorKind::NotFound => ExitStatus::NoInput,
+            RecordingFileError::Io(_) => ExitStatus::Io,
             _ => ExitStatus::Failed,
         };
         CliError::at_path(exit, path, error)
     };
-    File::open(path).map_err(RecordingError::Io).and_then(Recording::read).map_err(to_error)
+    File::open(path).map_err(RecordingFileError::Io).and_then(Recording::read).map_err(to_error)
 }
 
 impl OpenRecordingArgs {
@@ -41,9 +41,9 @@ impl OpenRecordingArgs {
     pub fn run(&self) -> CliResult {
         let recording = read_recording(&self.file)?;
         let name = self.file.file_name().unwrap_or_default().to_string_lossy();
-        let mut backend = RecordingBackend::open(recording, &name);
+        let mut backend = PlaybackBackend::open(recording, &name);
         if self.console.is_plain() {
-            return self.console.run_plain(&mut backend, &shutdown_flag()?, true);
+            return self.console.run_plain(&mut backend, &register_shutdown_flag()?, true);
         }
         run::run(LessonBackend::new(backend), self.console.options()).map(|_| ()).map_err(CliError::from)
     }

@@ -83,7 +83,7 @@ impl PlayArgs {
         if self.check {
             let all = || lessons().iter().map(|lesson| Lesson::clone(lesson)).collect();
             let demos = if demos.is_empty() { all() } else { demos };
-            return if self.attached { self.check_attached(demos) } else { self.check(demos) };
+            return if self.attached { self.check_attached(demos) } else { self.check_lessons(demos) };
         }
         for lesson in demos {
             if self.update {
@@ -125,7 +125,7 @@ impl PlayArgs {
             durability: Durability::Memory,
             demo_load: false,
             settings: lesson.settings.clone(),
-            listeners: lesson.is_secure.then(|| ListenerOptions::secure(None, 0)).into_iter().collect(),
+            listeners: lesson.is_secure.then(|| ListenerOptions::sasl_ssl(None, 0)).into_iter().collect(),
             is_secure: lesson.is_secure,
             ..ClusterOptions::default()
         };
@@ -143,7 +143,7 @@ impl PlayArgs {
     }
 
     /// Whether every demo holds.
-    fn check(&self, lessons: Vec<Lesson>) -> CliResult {
+    fn check_lessons(&self, lessons: Vec<Lesson>) -> CliResult {
         let started_at = Instant::now();
         let (mut passed, mut failed) = (0, 0);
         for lesson in lessons.into_iter().filter(|lesson| !self.live || lesson.is_live) {
@@ -337,7 +337,7 @@ fn update_outputs(lesson: Lesson) -> CliResult {
     let file = lesson.file.clone();
     let before = lesson.source.clone();
     let mut host = initial_timeline(&lesson);
-    let mut player = LessonPlayer::recording_outputs(Arc::new(lesson));
+    let mut player = LessonPlayer::for_recording(Arc::new(lesson));
     if let Some(mismatch) = play_to_end(&mut player, &mut host, |_| Ok(()))? {
         return Err(CliError::failed(mismatch));
     }

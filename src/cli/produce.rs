@@ -12,7 +12,7 @@
 use super::connection::ConnectionArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::output::{self, OutputFormat};
-use super::progress::{ProgressTimer, TERMINAL_INTERVAL, format_rate};
+use super::progress::{ProgressPrinter, TERMINAL_INTERVAL, format_rate};
 use super::records::{InputFormat, InputRecordParser, SchemaEncoders, expand_template};
 use super::schemas::RegistryUrlArgs;
 use super::send_window::InFlightWindow;
@@ -174,7 +174,7 @@ struct ProduceStats {
 
 impl ProduceStats {
     /// Whether the oldest record waits for long, and this was not reported since the last output.
-    fn take_stall(&mut self) -> bool {
+    fn take_unreported_stall(&mut self) -> bool {
         let oldest = self.in_flight.first_key_value();
         let waits = oldest.is_some_and(|(_, (_, since))| since.elapsed() > STALL_TIMEOUT);
         waits && !std::mem::replace(&mut self.is_stall_reported, true)
@@ -231,7 +231,8 @@ impl ProduceArgs {
         if self.compression != CompressionArg::None {
             return Ok(None);
         }
-        let settings = topic_copy::settings(std::slice::from_ref(&self.topic), &mut self.cluster.transport()?);
+        let settings =
+            topic_copy::fetch_all_configs(std::slice::from_ref(&self.topic), &mut self.cluster.open_transport()?);
         // A producer need not have the right to read settings. Then the leader reports records that are too large.
         Ok(settings.ok().and_then(|settings| settings.get(&self.topic).map(|settings| settings.max_message_bytes)))
     }
@@ -246,7 +247,8 @@ impl ProduceArgs {
                 "the schema registry is missing: use --schema-registry, or schema.registry.url in the cluster's entry",
             )
         })?;
-        let writer = |subject: &Option<String>| subject.as_ref().map(|subject| cache.serializer(subject)).transpose();
+        let writer =
+            |subject: &Option<String>| subject.as_ref().map(|subject| cache.fetch_serializer(subject)).transpose();
         Ok(SchemaEncoders {
             key: writer(&self.key_schema).map_err(CliError::failed)?,
             value: writer(&self.schema).map_err(CliError::failed)?,
@@ -354,7 +356,7 @@ impl ProduceArgs {
     async fn produce_loop(&self, mut source: ProduceSource) -> CliResult {
         let mut driver = TcpDriver::open(Producer::new(self.producer_options()), self.cluster.connection_config()?);
         let mut stats = ProduceStats::default();
-        let (started_at, mut progress) = (Instant::now(), ProgressTimer::on_terminal(TERMINAL_INTERVAL));
+        let (started_at, mut progress) = (Instant::now(), ProgressPrinter::terminal_only(TERMINAL_INTERVAL));
         // The progress line would erase what a person types.
         let is_typed =
             matches!(source, ProduceSource::Lines(_)) && self.input_file().is_none() && io::stdin().is_terminal();
@@ -393,7 +395,7 @@ impl ProduceArgs {
             for delivery in driver.client.take_deliveries() {
                 self.on_delivery(&delivery, &mut stats)?;
             }
-            if stats.take_stall() {
+            if stats.take_unreported_stall() {
                 let last_error = driver.client.last_error().map(|error| error.to_string());
                 self.report_stall(last_error.as_deref().or(driver.last_failure()));
             }
@@ -632,10 +634,10 @@ mod tests {
         let mut stats = ProduceStats::default();
         let long_ago = Instant::now().checked_sub(STALL_TIMEOUT * 2).expect("the machine has run for some seconds");
         stats.in_flight.insert(1, (1, long_ago));
-        assert!(stats.take_stall());
+        assert!(stats.take_unreported_stall());
         stats.in_flight.clear();
-        assert!(!stats.take_stall());
+        assert!(!stats.take_unreported_stall());
         stats.in_flight.insert(2, (1, long_ago));
-        assert!(!stats.take_stall(), "none was written since");
+        assert!(!stats.take_unreported_stall(), "none was written since");
     }
 }

@@ -18,21 +18,21 @@ pub fn report_interval() -> Duration {
 }
 
 /// Prints the progress at intervals.
-pub struct ProgressTimer {
+pub struct ProgressPrinter {
     began: Instant,
     shown_at: Instant,
     interval: Duration,
 }
 
-impl ProgressTimer {
+impl ProgressPrinter {
     /// Reports at this interval, also to pipes and files.
-    pub fn new(interval: Duration) -> ProgressTimer {
-        ProgressTimer { began: Instant::now(), shown_at: Instant::now(), interval }
+    pub fn new(interval: Duration) -> ProgressPrinter {
+        ProgressPrinter { began: Instant::now(), shown_at: Instant::now(), interval }
     }
 
     /// Reports at this interval if standard error is a terminal, and never otherwise.
-    pub fn on_terminal(interval: Duration) -> ProgressTimer {
-        ProgressTimer::new(if io::stderr().is_terminal() { interval } else { Duration::MAX })
+    pub fn terminal_only(interval: Duration) -> ProgressPrinter {
+        ProgressPrinter::new(if io::stderr().is_terminal() { interval } else { Duration::MAX })
     }
 
     /// Prints a line if one is due. `line` gets the time since the start.
@@ -45,7 +45,7 @@ impl ProgressTimer {
 }
 
 /// Prints a message when a counter stops rising, once for each stall.
-pub struct StallDetector {
+pub struct StallReporter {
     /// The start of the message: `Nothing has come`.
     subject: &'static str,
     counter: u64,
@@ -53,10 +53,10 @@ pub struct StallDetector {
     changed_at: Option<Instant>,
 }
 
-impl StallDetector {
+impl StallReporter {
     /// Starts with a counter of zero.
-    pub fn new(subject: &'static str) -> StallDetector {
-        StallDetector { subject, counter: 0, changed_at: Some(Instant::now()) }
+    pub fn new(subject: &'static str) -> StallReporter {
+        StallReporter { subject, counter: 0, changed_at: Some(Instant::now()) }
     }
 
     /// Takes the counter's value. `reason` returns the last error for the message.

@@ -109,8 +109,8 @@ impl InputRecordParser {
     pub fn parse_line(&self, line: &[u8], number: u64, timestamp_ms: i64) -> Result<ProducerRecord, String> {
         let mut record = self.default_record(number, timestamp_ms);
         match self.format {
-            InputFormat::Json => read_json(line, &mut record)?,
-            InputFormat::Text | InputFormat::Csv => self.read_text(line, &mut record)?,
+            InputFormat::Json => parse_json_line(line, &mut record)?,
+            InputFormat::Text | InputFormat::Csv => self.parse_text_line(line, &mut record)?,
         }
         self.encoders.encode(&mut record)?;
         self.check_size(&record)?;
@@ -132,7 +132,7 @@ impl InputRecordParser {
         }
     }
 
-    fn read_text(&self, line: &[u8], record: &mut ProducerRecord) -> Result<(), String> {
+    fn parse_text_line(&self, line: &[u8], record: &mut ProducerRecord) -> Result<(), String> {
         let mut value = line;
         if let Some(separator) = self.key_separator.as_ref().map(String::as_bytes).filter(|between| !between.is_empty())
         {
@@ -162,7 +162,7 @@ fn min_batch_size(record: &ProducerRecord) -> usize {
 }
 
 /// The error of the JSON parser, without its own line numbers.
-fn json_error(error: &serde_json::Error) -> String {
+fn format_json_error(error: &serde_json::Error) -> String {
     let (line, column) = (error.line(), error.column());
     let message = error.to_string();
     let message = message.strip_suffix(&format!(" at line {line} column {column}")).unwrap_or(&message);
@@ -170,10 +170,10 @@ fn json_error(error: &serde_json::Error) -> String {
 }
 
 fn from_json<'a, T: Deserialize<'a>>(text: &'a str) -> Result<T, String> {
-    serde_json::from_str(text).map_err(|error| json_error(&error))
+    serde_json::from_str(text).map_err(|error| format_json_error(&error))
 }
 
-fn read_json(line: &[u8], record: &mut ProducerRecord) -> Result<(), String> {
+fn parse_json_line(line: &[u8], record: &mut ProducerRecord) -> Result<(), String> {
     let OrderedJsonFields(fields) = from_json(input::as_utf8(line)?)?;
     for (name, field) in fields {
         match name.as_str() {
@@ -234,7 +234,7 @@ fn parse_header(pair: &RawValue) -> Result<(String, Option<Bytes>), String> {
 }
 
 /// Headers in a cell of a table: as JSON, or as `consume --with headers` writes them.
-pub fn parse_header_cell(cell: &str) -> Result<Vec<(String, Option<Bytes>)>, String> {
+pub fn parse_headers_cell(cell: &str) -> Result<Vec<(String, Option<Bytes>)>, String> {
     if cell.starts_with(['{', '[']) {
         return parse_headers(from_json(cell)?);
     }

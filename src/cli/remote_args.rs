@@ -11,7 +11,7 @@ use kafkarium_command::Command;
 
 /// The arguments of such a noun.
 #[derive(Debug, Args)]
-pub struct RemoteArgs<V: Subcommand> {
+pub struct ClusterCommandArgs<V: Subcommand> {
     #[command(flatten)]
     pub(super) cluster: ConnectionArgs,
     /// The format of the result
@@ -23,9 +23,9 @@ pub struct RemoteArgs<V: Subcommand> {
     pub(super) verb: V,
 }
 
-impl<V: Subcommand + Clone> RemoteArgs<V> {
+impl<V: Subcommand + Clone> ClusterCommandArgs<V> {
     /// Runs the subcommand, which `noun` makes a command of the language.
-    pub fn run_as(&self, noun: fn(V) -> Command) -> CliResult {
+    pub fn run_as_command(&self, noun: fn(V) -> Command) -> CliResult {
         self.cluster.execute(&noun(self.verb.clone()), self.output)
     }
 }

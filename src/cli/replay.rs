@@ -10,7 +10,7 @@ use super::exit::{CliError, CliResult};
 use super::http::HttpListener;
 use super::output;
 use super::serve::bind_control;
-use super::signals::shutdown_flag;
+use super::signals::register_shutdown_flag;
 use super::world::{SimWorldArgs, read_plan};
 use clap::{Args, ValueEnum};
 use kafkarium_cluster::player::LessonBackend;
@@ -67,7 +67,7 @@ impl ReplayArgs {
                 (SimOptions::for_seed(seed), None, seed.to_string())
             }
         };
-        let mut sim = InteractiveSim::paused(SimRun::new(self.world.apply_to(options), plan), options.seed);
+        let mut sim = InteractiveSim::new_paused(SimRun::new(self.world.apply_to(options), plan), options.seed);
         if self.at == ReplayStart::Violation && !sim.show_violation() {
             return Err(CliError::failed(format!("every rule holds in the run of seed {}", options.seed)));
         }
@@ -94,7 +94,7 @@ pub(super) fn run_sim_console(
     http: Option<HttpListener>,
     repro_command: &str,
 ) -> CliResult {
-    let shutdown = if console.is_plain() { Some(shutdown_flag()?) } else { None };
+    let shutdown = if console.is_plain() { Some(register_shutdown_flag()?) } else { None };
     let is_paused = sim.time_to_next_event().is_none();
     let mut backend = SimBackend::open(sim)?;
     let _control = socket.map(|path| bind_control(path, backend.api())).transpose()?;

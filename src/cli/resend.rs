@@ -9,7 +9,7 @@ use super::connection::ConnectionArgs;
 use super::exit::{CliError, CliResult};
 use super::new_runtime;
 use super::output::{self, OutputFormat};
-use super::signals::shutdown_flag;
+use super::signals::register_shutdown_flag;
 use clap::Args;
 use kafkarium_admin::groups::offsets;
 use kafkarium_admin::topic_copy::{self, OffsetSpec};
@@ -107,13 +107,14 @@ impl ResendArgs {
     }
 
     /// The records already resent from each partition, and its current end offset.
-    fn partition_states(&self) -> Result<BTreeMap<TopicPartition, ResendPartitionState>, CliError> {
+    fn fetch_partition_states(&self) -> Result<BTreeMap<TopicPartition, ResendPartitionState>, CliError> {
         let names = [self.topic.clone()];
-        let list_offsets =
-            |which| topic_copy::list_offsets(&names, which, &mut self.cluster.transport()?).map_err(CliError::failed);
+        let list_offsets = |which| {
+            topic_copy::list_offsets(&names, which, &mut self.cluster.open_transport()?).map_err(CliError::failed)
+        };
         let (starts, ends) = (list_offsets(OffsetSpec::Earliest)?, list_offsets(OffsetSpec::LastStable)?);
         let partitions: Vec<TopicPartition> = starts.keys().cloned().collect();
-        let committed = offsets::fetch_stable_offsets(&self.group, &partitions, &mut self.cluster.transport()?)
+        let committed = offsets::fetch_stable_offsets(&self.group, &partitions, &mut self.cluster.open_transport()?)
             .map_err(CliError::failed)?;
         let committed =
             committed.ok_or_else(|| CliError::failed(format!("{}: a transaction is under way", self.group)))?;
@@ -141,7 +142,7 @@ impl ResendArgs {
         let starts = topic_copy::list_offsets(
             std::slice::from_ref(&self.topic),
             OffsetSpec::Earliest,
-            &mut self.cluster.transport()?,
+            &mut self.cluster.open_transport()?,
         );
         let partitions: Vec<TopicPartition> = starts.map_err(CliError::failed)?.into_keys().collect();
         TopicLock::acquire(self.cluster.connection_config()?, &self.group, &partitions).map_err(|error| {
@@ -153,7 +154,7 @@ impl ResendArgs {
     }
 
     fn send(&self, options: &ResendOptions, by_topic: &mut BTreeMap<String, u64>) -> Result<ResendStats, CliError> {
-        let shutdown = shutdown_flag().map_err(CliError::internal)?;
+        let shutdown = register_shutdown_flag().map_err(CliError::internal)?;
         let runtime = new_runtime().map_err(CliError::internal)?;
         let mut closed = None;
         let mut on_sent = |sent: &ResentRecord| {
@@ -177,11 +178,11 @@ impl ResendArgs {
                     lock = Some(self.acquire_lock()?);
                 }
                 // An earlier process may still have a transaction open.
-                let mut transport = self.cluster.transport()?;
+                let mut transport = self.cluster.open_transport()?;
                 topic_copy::fence_producers(&[&options.transactional_id], TRANSACTION_TIMEOUT_MS, &mut transport)
                     .map_err(CliError::failed)?;
             }
-            let states = self.partition_states()?;
+            let states = self.fetch_partition_states()?;
             match runtime.block_on(resend::run(options, lock.as_ref(), states, &mut stats, &shutdown, &mut on_sent)) {
                 TransferOutcome::Done => break,
                 TransferOutcome::Interrupted => {

@@ -8,13 +8,13 @@ use super::buffered_output::BackgroundWriter;
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::host::LiveClusterArgs;
 use super::ready_file::ReadyFile;
-use super::signals::shutdown_flag;
+use super::signals::register_shutdown_flag;
 use super::{output, ports};
 use clap::Args;
 use kafkarium_cluster::control_socket::ControlSocketServer;
 use kafkarium_cluster::data_dir::DataDir;
 use kafkarium_cluster::live::events::{self, JsonEventEncoder};
-use kafkarium_cluster::live::{ClusterEventSource, ClusterStartError, HostEvent, LiveCluster};
+use kafkarium_cluster::live::{ClusterEventKind, ClusterStartError, HostEvent, LiveCluster};
 use kafkarium_cluster::options::ClusterOptions;
 use kafkarium_http::HttpServer;
 use kafkarium_observer::cluster_api::ClusterApi;
@@ -56,33 +56,33 @@ pub struct HostedCluster {
 
 impl HostedCluster {
     /// Where HTTP is answered, if it is.
-    pub fn http_server(&self) -> Option<String> {
+    pub fn http_url(&self) -> Option<String> {
         self.http_server.as_ref().map(HttpServer::url)
     }
 
     /// Where its schema registry is, if it has one.
-    pub fn registry(&self) -> Option<String> {
+    pub fn registry_url(&self) -> Option<String> {
         self.registry.as_ref().map(HttpServer::url)
     }
 
     /// The addresses besides the bootstrap servers, each after a comma.
     pub fn format_extra_addresses(&self) -> String {
-        let http = self.http_server().map(|url| format!(", HTTP at {url}")).unwrap_or_default();
-        let registry = self.registry().map(|url| format!(", schema registry at {url}")).unwrap_or_default();
+        let http = self.http_url().map(|url| format!(", HTTP at {url}")).unwrap_or_default();
+        let registry = self.registry_url().map(|url| format!(", schema registry at {url}")).unwrap_or_default();
         let secured = self
-            .secure_bootstrap()
+            .secure_endpoint()
             .map(|(servers, folder)| format!(", secured at {servers} with the settings in {}", folder.display()));
         http + &registry + &secured.unwrap_or_default()
     }
 
     /// Where secured clients connect, and the folder with their settings, if there are any.
-    pub fn secure_bootstrap(&self) -> Option<(String, PathBuf)> {
+    pub fn secure_endpoint(&self) -> Option<(String, PathBuf)> {
         self.cluster.secure_endpoint()
     }
 
     /// The lines of the ready file.
     pub fn ready_file_lines(&self) -> Vec<String> {
-        [Some(self.cluster.bootstrap_servers()), self.http_server(), self.registry()].into_iter().flatten().collect()
+        [Some(self.cluster.bootstrap_servers()), self.http_url(), self.registry_url()].into_iter().flatten().collect()
     }
 }
 
@@ -97,7 +97,7 @@ pub fn start_cluster(args: &LiveClusterArgs, options: ClusterOptions) -> Result<
     // The file can be read in another folder.
     data.record_lock_owner(Some(std::path::absolute(&socket)?)).map_err(CliError::from)?;
     data.register_running();
-    let cluster = LiveCluster::start(options, data).map_err(start_error)?;
+    let cluster = LiveCluster::start(options, data).map_err(to_cli_error)?;
     let control = bind_control(&socket, cluster.control_api()).inspect_err(|_| cluster.shut_down())?;
     let http_server =
         listener.map(|listener| listener.serve_cluster(&cluster)).transpose().inspect_err(|_| cluster.shut_down())?;
@@ -115,7 +115,7 @@ pub fn bind_control(socket: &Path, executor: Arc<dyn ClusterApi>) -> Result<Cont
     ControlSocketServer::bind(socket, executor).map_err(failed)
 }
 
-fn start_error(error: ClusterStartError) -> CliError {
+fn to_cli_error(error: ClusterStartError) -> CliError {
     match &error {
         ClusterStartError::PortInUse { address, free, port_count: needed, .. } => {
             let port = address.port();
@@ -138,7 +138,7 @@ impl ServeArgs {
     /// Runs until a signal comes.
     pub fn run(&self) -> CliResult {
         let options = self.host.options(false)?;
-        let shutdown = shutdown_flag()?;
+        let shutdown = register_shutdown_flag()?;
         if self.end_with_stdin {
             end_with_stdin(Arc::clone(&shutdown))?;
         }
@@ -157,17 +157,17 @@ impl ServeArgs {
         cluster.create_users().map_err(CliError::failed)?;
         cluster.restore_preferred_leaders();
         let mut ready_event = json!({ "event": "ready", "bootstrap_servers": bootstrap });
-        for (name, url) in [("http", hosted.http_server()), ("schema_registry", hosted.registry())] {
+        for (name, url) in [("http", hosted.http_url()), ("schema_registry", hosted.registry_url())] {
             if let Some(url) = url {
                 ready_event[name] = json!(url);
             }
         }
-        if let Some((servers, folder)) = hosted.secure_bootstrap() {
+        if let Some((servers, folder)) = hosted.secure_endpoint() {
             ready_event["secure"] = json!({ "bootstrap_servers": servers, "folder": folder });
         }
         output::print_notice(&format!("kafkarium: ready at {bootstrap}{}", hosted.format_extra_addresses()));
         if let Some(ready) = &ready {
-            ready.write(&hosted.ready_file_lines(), hosted.secure_bootstrap())?;
+            ready.write(&hosted.ready_file_lines(), hosted.secure_endpoint())?;
         }
         printer.print_line(&ready_event);
         let mut version = 0;
@@ -249,7 +249,7 @@ impl EventPrinter<'_> {
                 }
             }
             *last_event = event.number;
-            if let ClusterEventSource::Host(HostEvent::Warning { text }) = &event.kind {
+            if let ClusterEventKind::Host(HostEvent::Warning { text }) = &event.kind {
                 output::print_notice(&format!("kafkarium: warning: {text}"));
             }
             if let Some(line) = line {

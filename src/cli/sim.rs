@@ -2,7 +2,7 @@
 //! it.
 
 use crate::cli::exit::{CliError, CliResult, ExitStatus};
-use crate::cli::progress::ProgressTimer;
+use crate::cli::progress::ProgressPrinter;
 use crate::cli::world::{SimWorldArgs, read_plan};
 use crate::cli::{mutant_search, output};
 use clap::Args;
@@ -287,7 +287,7 @@ fn run(args: &SimArgs) -> Result<SimSummary, CliError> {
             });
         }
         drop(sender);
-        let mut progress = ProgressTimer::on_terminal(PROGRESS_INTERVAL);
+        let mut progress = ProgressPrinter::terminal_only(PROGRESS_INTERVAL);
         for (report, is_deterministic) in sort_by_seed(first, reports) {
             if args.hashes || args.log || !is_deterministic || report.failure.is_some() {
                 output::clear_progress();

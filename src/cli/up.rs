@@ -5,7 +5,7 @@ use super::exit::{CliError, CliResult, ExitStatus};
 use super::host::LiveClusterArgs;
 use super::ready_file::ReadyFile;
 use super::serve::HostedCluster;
-use super::signals::shutdown_flag;
+use super::signals::register_shutdown_flag;
 use super::{output, ports, replay, serve};
 use clap::Args;
 use kafkarium_cluster::live::LiveBackend;
@@ -73,7 +73,7 @@ fn announce_when_ready(hosted: &HostedCluster, ready: Option<&ReadyFile>, stoppe
             // The console shows why, if they cannot be let in.
             let _ = cluster.create_users();
             // That it can be written was tried before.
-            let _ = ready.map(|ready| ready.write(&hosted.ready_file_lines(), hosted.secure_bootstrap()));
+            let _ = ready.map(|ready| ready.write(&hosted.ready_file_lines(), hosted.secure_endpoint()));
             return;
         }
     }
@@ -86,7 +86,7 @@ impl UpArgs {
         if self.sim {
             return self.run_simulated();
         }
-        let shutdown = if self.console.is_plain() { shutdown_flag()? } else { Arc::default() };
+        let shutdown = if self.console.is_plain() { register_shutdown_flag()? } else { Arc::default() };
         let mut options = self.host.options(!self.empty)?;
         let ready = self.host.ready_file.as_deref().map(ReadyFile::prepare).transpose()?;
         let hosted = loop {
@@ -102,7 +102,7 @@ impl UpArgs {
             }
         };
         let cluster = &hosted.cluster;
-        if let Some(warning) = options.open_plaintext_warning() {
+        if let Some(warning) = options.exposed_plaintext_warning() {
             output::print_notice(&format!("kafkarium: warning: {warning}"));
         }
         if let Some(also) = hosted.format_extra_addresses().strip_prefix(", ").filter(|_| self.console.is_plain()) {
@@ -110,13 +110,11 @@ impl UpArgs {
         }
         // What keeps a broker from it, the console shows.
         let is_ready = cluster.wait_ready(READY_TIMEOUT).err().is_none_or(|error| error.is_partial());
-        let must_announce = ready.is_some() || hosted.secure_bootstrap().is_some();
+        let must_announce = ready.is_some() || hosted.secure_endpoint().is_some();
         if must_announce && is_ready {
             cluster.wait_for_leaders();
             cluster.create_users().map_err(CliError::failed)?;
-            ready
-                .as_ref()
-                .map_or(Ok(()), |ready| ready.write(&hosted.ready_file_lines(), hosted.secure_bootstrap()))?;
+            ready.as_ref().map_or(Ok(()), |ready| ready.write(&hosted.ready_file_lines(), hosted.secure_endpoint()))?;
         }
         cluster.restore_preferred_leaders();
         let mut backend = LiveBackend::open(cluster)?;

@@ -7,7 +7,7 @@
 
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::output;
-use super::remote_args::RemoteArgs;
+use super::remote_args::ClusterCommandArgs;
 use clap::{Subcommand, ValueEnum};
 use kafkarium_client::sasl::SaslMechanism;
 use kafkarium_client::secret::Secret;
@@ -19,7 +19,7 @@ use std::num::NonZeroU32;
 use std::path::PathBuf;
 
 /// Arguments of `users`.
-pub type UsersArgs = RemoteArgs<UsersSubcommand>;
+pub type UsersArgs = ClusterCommandArgs<UsersSubcommand>;
 
 /// A verb.
 #[derive(Debug, Subcommand)]

@@ -1,6 +1,6 @@
 //! One admin request and its response, repeated while the error is retriable.
 
-use crate::{Client, OutgoingRequest, Output, RequestError, RequestResult, RequestTarget};
+use crate::{Client, OutgoingRequest, PollOutput, RequestError, RequestResult, RequestTarget};
 use kafkarium_protocol::codec::{Request, Response};
 
 /// Wait before a repetition, in milliseconds.
@@ -29,8 +29,8 @@ impl RetryingRequest {
 }
 
 impl Client for RetryingRequest {
-    fn poll(&mut self, now_ms: u64) -> Output {
-        let mut output = Output::default();
+    fn poll(&mut self, now_ms: u64) -> PollOutput {
+        let mut output = PollOutput::default();
         if self.outcome.is_some() || self.is_in_flight {
             return output;
         }

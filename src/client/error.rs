@@ -32,7 +32,7 @@ impl RequestError {
     }
 
     /// An error of the kind [`RequestErrorKind::Connection`].
-    pub fn connection(message: impl Into<String>) -> RequestError {
+    pub fn connection_failed(message: impl Into<String>) -> RequestError {
         RequestError::new(RequestErrorKind::Connection, message)
     }
 }

@@ -10,7 +10,7 @@
 use crate::consumer::{Consumer, ConsumerOptions, ConsumerRecord, OffsetResetStrategy, StartOffset};
 use crate::member::{GroupMember, MemberOptions, MembershipEvent, OffsetAndEpoch};
 use crate::metadata::TopicPartition;
-use crate::{Client, ConsumerError, Output, RequestResult};
+use crate::{Client, ConsumerError, PollOutput, RequestResult};
 use std::collections::{BTreeMap, VecDeque};
 
 /// A consumer in a group: it fetches the partitions that are assigned to its member, and commits processed offsets.
@@ -58,7 +58,7 @@ impl GroupConsumer {
             let position = OffsetAndEpoch { offset: waiting.record.offset, leader_epoch: waiting.leader_epoch };
             ahead.insert(&waiting.partition, position);
         }
-        for partition in self.member.owned() {
+        for partition in self.member.owned_partitions() {
             let read = self.consumer.position(partition);
             let end = read.map(|(offset, leader_epoch)| OffsetAndEpoch { offset, leader_epoch });
             if let Some(position) = ahead.get(partition).copied().or(end) {
@@ -71,7 +71,7 @@ impl GroupConsumer {
     /// Marks the records from the last call as processed, so that they can be committed.
     pub fn mark_processed(&mut self) {
         for (partition, position) in std::mem::take(&mut self.returned_positions) {
-            self.member.processed(&partition, position);
+            self.member.mark_processed(&partition, position);
         }
     }
 
@@ -93,9 +93,9 @@ impl GroupConsumer {
     }
 
     /// Sets what to do without a valid committed offset.
-    pub fn set_reset(&mut self, reset: OffsetResetStrategy) {
+    pub fn set_reset_strategy(&mut self, reset: OffsetResetStrategy) {
         self.reset = reset;
-        self.consumer.set_reset(reset);
+        self.consumer.set_reset_strategy(reset);
     }
 
     /// Leaves the group; see [`GroupMember::leave`].
@@ -116,7 +116,10 @@ impl GroupConsumer {
     /// Whether the assigned partitions were read to their last known end, and all records were returned.
     pub fn is_at_end(&self) -> bool {
         let known = self.consumer.positions().count();
-        self.buffered.is_empty() && known > 0 && known == self.member.owned().len() && self.consumer.is_at_end()
+        self.buffered.is_empty()
+            && known > 0
+            && known == self.member.owned_partitions().len()
+            && self.consumer.is_at_end()
     }
 
     /// Whether the leaders of all assigned partitions have reported, since a time in milliseconds, that no transaction
@@ -162,10 +165,10 @@ impl GroupConsumer {
 }
 
 impl Client for GroupConsumer {
-    fn poll(&mut self, now_ms: u64) -> Output {
+    fn poll(&mut self, now_ms: u64) -> PollOutput {
         let mut output = self.member.poll(now_ms);
         self.handle_member_events();
-        let mut reading = if self.is_paused { Output::default() } else { self.consumer.poll(now_ms) };
+        let mut reading = if self.is_paused { PollOutput::default() } else { self.consumer.poll(now_ms) };
         // Each has numbers of its own for its calls: even ones are the member's.
         output.requests.iter_mut().for_each(|call| call.id *= 2);
         reading.requests.iter_mut().for_each(|call| call.id = call.id * 2 + 1);

@@ -65,7 +65,7 @@ pub enum RequestResult {
 
 /// The output of [`Client::poll`].
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct Output {
+pub struct PollOutput {
     /// Requests to send.
     pub requests: Vec<OutgoingRequest>,
     /// When its next timer expires, in milliseconds of the driver's clock.
@@ -74,7 +74,7 @@ pub struct Output {
     pub addresses: Vec<(BrokerId, String, u16)>,
 }
 
-impl Output {
+impl PollOutput {
     /// Adds a timer. The earliest one counts.
     pub fn wake_at(&mut self, at_ms: u64) {
         self.wake_at_ms = Some(self.wake_at_ms.map_or(at_ms, |earlier| earlier.min(at_ms)));
@@ -90,12 +90,19 @@ struct InFlightRequests<P> {
 
 impl<P> InFlightRequests<P> {
     /// No requests. The ids follow `last_id`.
-    fn after(last_id: u64) -> InFlightRequests<P> {
+    fn with_last_id(last_id: u64) -> InFlightRequests<P> {
         InFlightRequests { pending: BTreeMap::new(), last_id }
     }
 
     /// Adds a request to the output. A request without a purpose gets no response.
-    fn send(&mut self, output: &mut Output, to: RequestTarget, request: Request, timeout_ms: u64, purpose: Option<P>) {
+    fn send(
+        &mut self,
+        output: &mut PollOutput,
+        to: RequestTarget,
+        request: Request,
+        timeout_ms: u64,
+        purpose: Option<P>,
+    ) {
         self.last_id += 1;
         let (id, expects_response) = (self.last_id, purpose.is_some());
         self.pending.extend(purpose.map(|purpose| (id, purpose)));
@@ -110,7 +117,7 @@ impl<P> InFlightRequests<P> {
 /// A client that is driven from outside.
 pub trait Client {
     /// Advances the client. The driver calls it at the start, at the returned wake time, and after any input.
-    fn poll(&mut self, now_ms: u64) -> Output;
+    fn poll(&mut self, now_ms: u64) -> PollOutput;
     /// Handles the result of the request with this id.
     fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult);
 }

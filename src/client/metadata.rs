@@ -37,7 +37,7 @@ impl std::fmt::Display for TopicPartition {
 }
 
 /// A topic's name on the wire.
-pub fn topic_name(name: &str) -> TopicName {
+pub fn to_topic_name(name: &str) -> TopicName {
     TopicName(StrBytes::from_string(name.to_owned()))
 }
 
@@ -52,7 +52,7 @@ pub struct MetadataCache {
 impl MetadataCache {
     /// Requests topics; `None` for all.
     pub fn build_request(topics: Option<&[String]>, create: bool) -> Request {
-        let topic = |name: &String| MetadataRequestTopic::default().with_name(Some(topic_name(name)));
+        let topic = |name: &String| MetadataRequestTopic::default().with_name(Some(to_topic_name(name)));
         let topics = topics.map(|names| names.iter().map(topic).collect());
         Request::Metadata(MetadataRequest::default().with_topics(topics).with_allow_auto_topic_creation(create))
     }

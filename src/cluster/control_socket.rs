@@ -55,11 +55,13 @@ pub struct ControlRequest {
 
 fn handle_request(request: &ControlRequest, api: &dyn ClusterApi) -> Reply {
     if request.facts {
-        return api.recent_events().map_or_else(Reply::failed, |events| Reply::with_data("", Value::Array(events)));
+        return api
+            .recent_events()
+            .map_or_else(Reply::failed, |events| Reply::done_with_data("", Value::Array(events)));
     }
     match request.recording {
         true => match api.recording() {
-            Ok(file) => Reply::with_data("", Value::String(BASE64_STANDARD.encode(file))),
+            Ok(file) => Reply::done_with_data("", Value::String(BASE64_STANDARD.encode(file))),
             Err(reason) => Reply::failed(reason),
         },
         false => execute_line(&request.line, |command| api.execute(command)),
@@ -253,7 +255,7 @@ impl ControlSocketClient {
     }
 
     /// Requests the recording that a line names. `Err`: the error response.
-    pub fn recording(&mut self, line: &str) -> io::Result<Result<Vec<u8>, CommandReplyJson>> {
+    pub fn fetch_recording(&mut self, line: &str) -> io::Result<Result<Vec<u8>, CommandReplyJson>> {
         let response = self.send(&ControlRequest { line: line.to_owned(), recording: true, facts: false })?;
         match response.data.as_str().filter(|_| response.ok) {
             Some(file) => BASE64_STANDARD.decode(file).map(Ok).map_err(io::Error::other),
@@ -262,7 +264,7 @@ impl ControlSocketClient {
     }
 
     /// Requests its recent events. `Err`: the error message.
-    pub fn events(&mut self) -> io::Result<Result<Vec<Value>, String>> {
+    pub fn fetch_events(&mut self) -> io::Result<Result<Vec<Value>, String>> {
         let response = self.send(&ControlRequest { facts: true, ..ControlRequest::default() })?;
         match response.data {
             Value::Array(events) if response.ok => Ok(Ok(events)),
@@ -298,7 +300,7 @@ mod tests {
         fn execute(&self, command: Command) -> Reply {
             match command.to_string().as_str() {
                 "kill 9" => Reply::failed("there is no broker 9"),
-                line => Reply::with_data(line, json!({ "line": line })),
+                line => Reply::done_with_data(line, json!({ "line": line })),
             }
         }
 
@@ -354,7 +356,7 @@ mod tests {
             let path = folder.path().join("control.sock");
             let server = ControlSocketServer::bind(&path, Arc::new(EchoExecutor(recorded.clone()))).expect("bound");
             let mut client = ControlSocketClient::connect(server.path()).expect("connected");
-            let result = client.recording("keep crash.krec").expect("answered");
+            let result = client.fetch_recording("keep crash.krec").expect("answered");
             assert_eq!(result.map_err(|response| response.text), recorded);
         }
     }

@@ -284,9 +284,9 @@ fn has_foreign_files(folder: &Path) -> Result<bool, DataDirError> {
 fn ensure_marker(folder: &Path, has_log_dirs: bool) -> Result<(), DataDirError> {
     let path = folder.join(MARKER_FILE);
     let known = durable_file::read_json::<DataDirMarker>(&path).ok().flatten().map(|marker| marker.format);
-    let has_log_dirs = has_log_dirs || known == Some(JBOD_FORMAT) || known.is_none() && has_log_dirs_in(folder);
+    let has_log_dirs = has_log_dirs || known == Some(JBOD_FORMAT) || known.is_none() && has_multiple_log_dirs(folder);
     let format = if has_log_dirs { JBOD_FORMAT } else { FORMAT };
-    if known == Some(format) && durable_file::matches_copy(&path) {
+    if known == Some(format) && durable_file::matches_backup(&path) {
         return Ok(());
     }
     write_marker(folder, format)
@@ -299,7 +299,7 @@ fn write_marker(folder: &Path, format: u32) -> Result<(), DataDirError> {
 }
 
 /// Whether a broker has more than one log directory.
-fn has_log_dirs_in(folder: &Path) -> bool {
+fn has_multiple_log_dirs(folder: &Path) -> bool {
     let brokers = fs::read_dir(folder).into_iter().flatten().flatten();
     brokers.into_iter().any(|broker| broker.path().join("log-dir-2").exists())
 }
@@ -492,7 +492,7 @@ mod tests {
         fs::write(temporary.path().join(ROSTER_FILE), "{}").expect("written");
         drop(held);
         fs::write(temporary.path().join(MARKER_FILE), "").expect("written");
-        fs::write(durable_file::copy_path(&temporary.path().join(MARKER_FILE)), "").expect("written");
+        fs::write(durable_file::backup_path(&temporary.path().join(MARKER_FILE)), "").expect("written");
         let held = in_folder(temporary.path()).expect("ours");
         assert_eq!(format(), Some(JBOD_FORMAT), "the directories are there, whatever the mark says");
         held.reset().expect("reset");

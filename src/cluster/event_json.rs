@@ -3,9 +3,7 @@
 //! Invariant: names and fields keep their meanings; new ones can be added.
 
 use kafkarium_engine::log::CleanerStats;
-use kafkarium_engine::observe::EventKind::{
-    AuthenticationFailed, AuthorizationFailed, ClientThrottled, LeadsWithLoss, LogDamaged, LogRepaired, StoreDamaged,
-};
+use kafkarium_engine::observe::EventKind::{AuthenticationFailed, AuthorizationFailed, ClientThrottled};
 use kafkarium_engine::observe::{
     ElectionReason, EventKind, GroupEvent, QuorumRole, TransactionEvent, TruncationReason,
 };

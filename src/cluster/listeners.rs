@@ -102,7 +102,7 @@ pub fn apply_listener_configs(mut options: ClusterOptions) -> Result<ClusterOpti
             options.advertise = host.or(options.advertise);
             continue;
         }
-        let default = ListenerOptions::secure(Some(port), port);
+        let default = ListenerOptions::sasl_ssl(Some(port), port);
         let mechanisms = enabled.clone().unwrap_or(default.mechanisms);
         options.listeners.push(ListenerOptions { name, protocol, host, first_port: port, mechanisms, ..default });
     }

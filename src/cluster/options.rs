@@ -65,7 +65,7 @@ impl ListenerOptions {
     const SECURE_PORT_OFFSET: u16 = 1_000;
 
     /// The listener of `--secure`: TLS and a login. `first_port`: `None` for the usual distance from the plain ports, which begin at `plain`.
-    pub fn secure(first_port: Option<u16>, plain: u16) -> ListenerOptions {
+    pub fn sasl_ssl(first_port: Option<u16>, plain: u16) -> ListenerOptions {
         let default_port = if plain == 0 { 0 } else { plain.saturating_add(ListenerOptions::SECURE_PORT_OFFSET) };
         ListenerOptions {
             name: "SASL_SSL".to_owned(),
@@ -188,7 +188,7 @@ impl ClusterOptions {
     }
 
     /// The warning for a secured cluster that other machines can use without a login; `None` if they cannot.
-    pub fn open_plaintext_warning(&self) -> Option<String> {
+    pub fn exposed_plaintext_warning(&self) -> Option<String> {
         (!self.listen.is_loopback() && self.listeners.iter().any(ListenerOptions::is_secured)).then(|| {
             format!(
                 "the plain listener on {} is open to the network, and its clients are super users without a login; \
@@ -282,10 +282,10 @@ mod tests {
     fn a_secured_cluster_warns_of_an_open_plain_listener_until_that_is_on_loopback() {
         let (everywhere, advertise) = (IpAddr::V4(Ipv4Addr::UNSPECIFIED), Some("lab".to_owned()));
         let mut options = ClusterOptions { listen: everywhere, advertise, ..ClusterOptions::default() };
-        assert!(options.open_plaintext_warning().is_none() && options.keep_plaintext_on_loopback().is_err());
-        options.listeners.push(ListenerOptions::secure(None, 9_092));
-        assert!(options.open_plaintext_warning().is_some_and(|warning| warning.contains("--plaintext-loopback")));
-        assert_eq!((options.keep_plaintext_on_loopback(), options.open_plaintext_warning()), (Ok(()), None));
+        assert!(options.exposed_plaintext_warning().is_none() && options.keep_plaintext_on_loopback().is_err());
+        options.listeners.push(ListenerOptions::sasl_ssl(None, 9_092));
+        assert!(options.exposed_plaintext_warning().is_some_and(|warning| warning.contains("--plaintext-loopback")));
+        assert_eq!((options.keep_plaintext_on_loopback(), options.exposed_plaintext_warning()), (Ok(()), None));
         assert_eq!((options.listen.is_loopback(), options.advertised_host().as_str()), (true, "127.0.0.1"));
         assert_eq!((options.secured_listen, options.listeners[0].host.as_deref()), (Some(everywhere), Some("lab")));
     }

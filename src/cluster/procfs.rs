@@ -10,7 +10,7 @@ const LISTENING: &str = "0A";
 
 /// A row of `/proc/net/tcp`.
 #[derive(Debug, PartialEq, Eq)]
-pub struct TcpSocket {
+pub struct ProcSocketEntry {
     pub local: SocketAddr,
     pub remote: SocketAddr,
     pub is_listening: bool,
@@ -18,16 +18,21 @@ pub struct TcpSocket {
 }
 
 /// All sockets of IPv4 and IPv6.
-pub fn tcp_sockets() -> Vec<TcpSocket> {
+pub fn tcp_sockets() -> Vec<ProcSocketEntry> {
     let tables = ["/proc/net/tcp", "/proc/net/tcp6"].map(|path| fs::read_to_string(path).unwrap_or_default());
     tables.iter().flat_map(|table| table.lines().skip(1)).filter_map(parse_socket_line).collect()
 }
 
 /// Parses `sl local_address rem_address st queues tr when retrnsmt uid timeout inode …`.
-fn parse_socket_line(line: &str) -> Option<TcpSocket> {
+fn parse_socket_line(line: &str) -> Option<ProcSocketEntry> {
     let mut fields = line.split_whitespace().skip(1);
     let (local, remote) = (parse_hex_address(fields.next()?)?, parse_hex_address(fields.next()?)?);
-    Some(TcpSocket { local, remote, is_listening: fields.next()? == LISTENING, inode: fields.nth(5)?.parse().ok()? })
+    Some(ProcSocketEntry {
+        local,
+        remote,
+        is_listening: fields.next()? == LISTENING,
+        inode: fields.nth(5)?.parse().ok()?,
+    })
 }
 
 /// `0100007F:2384`: words of four bytes in the machine's order, and the port.
@@ -79,7 +84,10 @@ mod tests {
         let line = "   3: 0100007F:C3F8 0100007F:2384 01 00000000:00000000 00:00000000 00000000  1000        0 48213 1 0000 20 4 30 10 -1";
         let local = SocketAddr::from((Ipv4Addr::LOCALHOST, 0xC3F8));
         let remote = SocketAddr::from((Ipv4Addr::LOCALHOST, 0x2384));
-        assert_eq!(parse_socket_line(line), Some(TcpSocket { local, remote, is_listening: false, inode: 48_213 }));
+        assert_eq!(
+            parse_socket_line(line),
+            Some(ProcSocketEntry { local, remote, is_listening: false, inode: 48_213 })
+        );
         assert!(parse_socket_line(&line.replace(" 01 ", " 0A ")).is_some_and(|socket| socket.is_listening));
         let six = "00000000000000000000000001000000:2384";
         assert_eq!(parse_hex_address(six), Some(SocketAddr::from((Ipv6Addr::LOCALHOST, 0x2384))));

@@ -21,7 +21,7 @@ use std::sync::Arc;
 const READ_ONLY_ERROR: &str = "this is a recording, which is read-only";
 
 /// The console's read-only backend for a recording.
-pub struct RecordingBackend {
+pub struct PlaybackBackend {
     recorder: StateRecorder,
     /// The last moment, with everything that happened until then.
     present: Observer,
@@ -30,14 +30,14 @@ pub struct RecordingBackend {
     replies: Vec<CommandReply>,
 }
 
-impl RecordingBackend {
+impl PlaybackBackend {
     /// Shows a recording; `name` says where it is from.
-    pub fn open(recording: Recording, name: &str) -> RecordingBackend {
-        let (recorder, mut present) = recording.open();
-        present.reopen(name, HostCapabilities { recall: true, ..HostCapabilities::default() });
+    pub fn open(recording: Recording, name: &str) -> PlaybackBackend {
+        let (recorder, mut present) = recording.into_parts();
+        present.adapt_for_replay(name, HostCapabilities { recall: true, ..HostCapabilities::default() });
         // Commands of the console itself need no cluster.
         let commands = command_docs().into_iter().filter(|doc| Command::is_console_verb(&doc.name));
-        RecordingBackend { recorder, present, commands: commands.collect(), last_id: 0, replies: Vec::new() }
+        PlaybackBackend { recorder, present, commands: commands.collect(), last_id: 0, replies: Vec::new() }
     }
 
     fn reject(&mut self, line: &str) -> CommandId {
@@ -49,7 +49,7 @@ impl RecordingBackend {
     }
 }
 
-impl ConsoleBackend for RecordingBackend {
+impl ConsoleBackend for PlaybackBackend {
     fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView> {
         let past = request.at_ms.and_then(|at_ms| self.recorder.view_at(&mut self.present, request, at_ms));
         let mut view = past.unwrap_or_else(|| {
@@ -77,7 +77,7 @@ impl ConsoleBackend for RecordingBackend {
         None
     }
 
-    fn undo_command(&self, _line: &str) -> Option<String> {
+    fn inverse_command(&self, _line: &str) -> Option<String> {
         None
     }
 
@@ -85,7 +85,7 @@ impl ConsoleBackend for RecordingBackend {
         complete(line, &self.present)
     }
 
-    fn commands(&self) -> &[CommandDoc] {
+    fn command_docs(&self) -> &[CommandDoc] {
         &self.commands
     }
 

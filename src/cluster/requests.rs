@@ -88,7 +88,7 @@ impl ConsoleTasks {
             return self.reply_now(&line, CommandOutcome::Failed { reason, hint: String::new() });
         }
         let (id, sender) = (self.next_id(), self.replies.0.clone());
-        workload.produce_draft(draft, move |sent| {
+        workload.produce_form_input(draft, move |sent| {
             let outcome = match sent {
                 Ok(summary) => CommandOutcome::Done { summary, output: Vec::new() },
                 Err(reason) => CommandOutcome::Failed { reason, hint: String::new() },
@@ -99,7 +99,7 @@ impl ConsoleTasks {
     }
 
     /// The replies since the last call.
-    pub(super) fn replies(&mut self) -> Vec<CommandReply> {
+    pub(super) fn take_replies(&mut self) -> Vec<CommandReply> {
         self.awaited.take().into_iter().chain(self.replies.1.try_iter()).collect()
     }
 
@@ -111,7 +111,7 @@ impl ConsoleTasks {
     }
 
     /// Starts reading records.
-    pub(super) fn open_reader(&mut self, workload: &Workload, request: &TopicReadRequest) -> TailId {
+    pub(super) fn open_tail(&mut self, workload: &Workload, request: &TopicReadRequest) -> TailId {
         let id = workload.open_tail(request);
         self.tails.push(id);
         id
@@ -157,7 +157,7 @@ impl ConsoleTasks {
     }
 
     /// The state of that query.
-    pub(super) fn sql_state(&self) -> Option<SqlQueryState> {
+    pub(super) fn sql_query_state(&self) -> Option<SqlQueryState> {
         self.sql_query.as_ref().map(RepeatingQuery::state)
     }
 }

@@ -83,11 +83,11 @@ fn line_candidates(before: &[&str], typed: &str, names: &dyn CompletionSource) -
         let mut values: Vec<_> =
             verb.get_subcommands().filter(|verb| verb.get_name() != "help").map(verb_candidate).collect();
         if verb.get_positionals().next().is_some() {
-            values.extend(argument_values(verb, arguments, typed, names).1);
+            values.extend(complete_last_argument(verb, arguments, typed, names).1);
         }
         (String::new(), values)
     } else {
-        argument_values(verb, arguments, typed, names)
+        complete_last_argument(verb, arguments, typed, names)
     }
 }
 
@@ -101,7 +101,7 @@ fn plain_candidate(text: &str) -> CompletionCandidate {
 }
 
 /// The name of the argument that stands at the end, and its values.
-fn argument_values(
+fn complete_last_argument(
     verb: &clap::Command,
     before: &[&str],
     typed: &str,

@@ -216,12 +216,12 @@ impl ConsumeCommand {
         match (requested, names) {
             (Some(name), []) => Reply::failed(format!("no reader {name} runs")),
             (None, []) => Reply::done("no reader runs"),
-            (_, names) => Reply::with_data(format!("stopped {}", names.join(", ")), json!({ "stopped": names })),
+            (_, names) => Reply::done_with_data(format!("stopped {}", names.join(", ")), json!({ "stopped": names })),
         }
     }
 
     /// The command that reverts this one.
-    pub(super) fn undo(&self) -> Option<ConsumeCommand> {
+    pub(super) fn undo_command(&self) -> Option<ConsumeCommand> {
         match self {
             ConsumeCommand::Join(join) => Some(ConsumeCommand::Stop { name: Some(join.name.clone()) }),
             ConsumeCommand::Pause { name } | ConsumeCommand::Slow { name, .. } => {

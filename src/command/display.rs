@@ -5,9 +5,10 @@
 //! Not here: the format of values (`values.rs`, `broker_selector.rs`, `predicate.rs`).
 
 use super::subcommands::{
-    AutoOffsetReset, BrokerCommand, ClockCommand, ClockSkew, ConfigCommand, ConsumeOptions, DiskCommand, DropCommand,
-    ElectCommand, GroupCommand, GroupMemberOptions, GroupProtocol, LinkCommand, MessageCommand, OnOff, ProduceCommand,
-    ProduceOptions, QuorumCommand, ReassignCommand, ReassignOptions, TopicCommand, TransactionCommand,
+    AutoOffsetReset, BrokerCommand, ClockCommand, ClockSkew, ConfigCommand, ConsumeOptions, DiskCommand,
+    DropMessageCommand, ElectCommand, GroupCommand, GroupMemberOptions, GroupProtocol, LinkCommand, MessageCommand,
+    OnOff, ProduceCommand, ProduceOptions, QuorumCommand, ReassignCommand, ReassignOptions, TopicCommand,
+    TransactionCommand,
 };
 use super::values::{KeyValueArg, LinkSelector, format_duration_arg};
 use super::{ClientLibrary, Command, ConsoleCommand, PartitionArg, values};
@@ -85,11 +86,11 @@ impl CommandLine {
         self
     }
 
-    fn partitions(self, partitions: &[PartitionArg]) -> CommandLine {
+    fn partition_args(self, partitions: &[PartitionArg]) -> CommandLine {
         partitions.iter().fold(self, |line, partition| line.arg(&partition.to_string()))
     }
 
-    fn reassign_options(self, options: &ReassignOptions) -> CommandLine {
+    fn reassign_flags(self, options: &ReassignOptions) -> CommandLine {
         let ReassignOptions { plan, throttle, batch } = options;
         self.switch("--plan", *plan).optional_flag("--throttle", *throttle).optional_flag("--batch", *batch)
     }
@@ -132,7 +133,7 @@ fn command_line(command: &Command) -> CommandLine {
         Command::Branch => CommandLine::new("branch"),
         Command::Speed { speed } => CommandLine::new("speed").raw_args(speed),
         Command::Link(command) => link_line(command),
-        Command::Drop(DropCommand::Next { traffic, broker, count }) => {
+        Command::Drop(DropMessageCommand::Next { traffic, broker, count }) => {
             let line = CommandLine::new("drop next").raw_args(traffic).optional_flag("--broker", *broker);
             if *count == 1 { line } else { line.flag("--count", count) }
         }
@@ -156,10 +157,10 @@ fn command_line(command: &Command) -> CommandLine {
         Command::Config(command) => config_line(command),
         Command::Reassign(command) => reassign_line(command),
         Command::Drain { who, leaders, moving } => {
-            CommandLine::new("drain").raw_args(who).switch("--leaders", *leaders).reassign_options(moving)
+            CommandLine::new("drain").raw_args(who).switch("--leaders", *leaders).reassign_flags(moving)
         }
         Command::Spread { topics, moving } => {
-            topics.iter().fold(CommandLine::new("spread"), |line, topic| line.arg(topic)).reassign_options(moving)
+            topics.iter().fold(CommandLine::new("spread"), |line, topic| line.arg(topic)).reassign_flags(moving)
         }
         Command::Elect(command) => elect_line(command),
         Command::Group(command) => group_line(command),
@@ -191,9 +192,9 @@ fn with_optional_arg(line: CommandLine, word: Option<&str>) -> CommandLine {
 
 fn elect_line(command: &ElectCommand) -> CommandLine {
     match command {
-        ElectCommand::Preferred { partitions } => CommandLine::new("elect preferred").partitions(partitions),
+        ElectCommand::Preferred { partitions } => CommandLine::new("elect preferred").partition_args(partitions),
         ElectCommand::Align => CommandLine::new("elect align"),
-        ElectCommand::Unclean { partitions } => CommandLine::new("elect unclean").partitions(partitions),
+        ElectCommand::Unclean { partitions } => CommandLine::new("elect unclean").partition_args(partitions),
     }
 }
 
@@ -278,7 +279,7 @@ fn topic_line(command: &TopicCommand) -> CommandLine {
             .optional_flag("--partitions", *partitions)
             .repeated_flag("--config", config),
         TopicCommand::Replicate { name, replicas, moving } => {
-            CommandLine::new("topic replicate").arg(name).raw_args(replicas).reassign_options(moving)
+            CommandLine::new("topic replicate").arg(name).raw_args(replicas).reassign_flags(moving)
         }
         TopicCommand::Delete { name } => CommandLine::new("topic delete").arg(name),
         TopicCommand::DeleteRecords { partition, before } => {
@@ -290,15 +291,15 @@ fn topic_line(command: &TopicCommand) -> CommandLine {
 fn reassign_line(command: &ReassignCommand) -> CommandLine {
     match command {
         ReassignCommand::Start { partitions, to, moving } => CommandLine::new("reassign start")
-            .partitions(partitions)
+            .partition_args(partitions)
             .flag("--to", values::join_ids(to))
-            .reassign_options(moving),
+            .reassign_flags(moving),
         ReassignCommand::Topic { topics, to, moving } => {
             let line = topics.iter().fold(CommandLine::new("reassign topic"), |line, topic| line.arg(topic));
-            line.flag("--to", values::join_ids(to)).reassign_options(moving)
+            line.flag("--to", values::join_ids(to)).reassign_flags(moving)
         }
         ReassignCommand::List => CommandLine::new("reassign list"),
-        ReassignCommand::Cancel { partitions } => CommandLine::new("reassign cancel").partitions(partitions),
+        ReassignCommand::Cancel { partitions } => CommandLine::new("reassign cancel").partition_args(partitions),
     }
 }
 

@@ -54,7 +54,7 @@ pub use reply::{CommandOutcome, Reply};
 pub use security::{CertCommand, UserCommand};
 pub use subcommands::{
     AutoOffsetReset, BrokerCommand, ClockCommand, ClockSkew, ConfigCommand, ConfigEntity, ConsumeOptions, DiskCommand,
-    DropCommand, ElectCommand, GroupCommand, GroupMemberOptions, GroupProtocol, LinkCommand, MessageCommand,
+    DropMessageCommand, ElectCommand, GroupCommand, GroupMemberOptions, GroupProtocol, LinkCommand, MessageCommand,
     MessageSelector, OnOff, ProduceCommand, ProduceLoadOptions, ProduceOptions, QuorumCommand, ReassignCommand,
     ReassignOptions, RequestOrResponse, RunLimit, TopicCommand, TransactionCommand, parse_acks,
 };
@@ -170,7 +170,7 @@ pub enum Command {
     Link(LinkCommand),
     /// Drop single messages
     #[command(subcommand)]
-    Drop(DropCommand),
+    Drop(DropMessageCommand),
     /// Deliver, drop or delay a message in flight in a simulated cluster
     #[command(subcommand)]
     Message(MessageCommand),
@@ -436,7 +436,7 @@ impl Command {
     }
 
     /// Whether this command does everything that the pending `undo` would do.
-    pub fn completes_undo(&self, undo: &Command) -> bool {
+    pub fn covers_undo(&self, undo: &Command) -> bool {
         match (self, undo) {
             (
                 Command::Start { who: BrokerSelector::Ids(done) },
@@ -452,7 +452,7 @@ impl Command {
 
     /// The command that reverts this one, if it follows from the command alone. Only the host knows earlier settings
     /// and replica lists.
-    pub fn undo(&self) -> Option<Command> {
+    pub fn undo_command(&self) -> Option<Command> {
         match self {
             Command::Stop { who: brokers } | Command::Kill { who: brokers } | Command::Powerloss { who: brokers } => {
                 match brokers {
@@ -490,10 +490,10 @@ impl Command {
                 let name = load.name.clone().unwrap_or_else(|| topic.clone());
                 Some(Command::Produce(ProduceCommand::Stop { name: Some(name) }))
             }
-            Command::Consume(consume) => consume.undo().map(Command::Consume),
+            Command::Consume(consume) => consume.undo_command().map(Command::Consume),
             Command::Demo => Some(Command::Produce(ProduceCommand::Stop { name: Some("demo".to_owned()) })),
-            Command::Cert(cert) => cert.undo().map(Command::Cert),
-            Command::User(user) => user.undo().map(Command::User),
+            Command::Cert(cert) => cert.undo_command().map(Command::Cert),
+            Command::User(user) => user.undo_command().map(Command::User),
             Command::Plant { bug: MutantArg(Some(_)) } => Some(Command::Plant { bug: MutantArg(None) }),
             Command::Break { api: Some(api), off } => Some(Command::Break { api: Some(*api), off: !off }),
             _ => None,

@@ -74,15 +74,15 @@ pub enum LinkDelivery {
 
 impl LinkFaults {
     /// Whether no bytes pass on a connection: it keeps them, and continues when the fault has ended.
-    pub fn is_stopped(&self) -> bool {
+    pub fn is_blocked(&self) -> bool {
         self.is_cut || self.is_held
     }
 
     /// The extra delay of the next message if later ones overtake it.
-    fn reorder_delay(&self, rng: &mut Prng) -> Option<Duration> {
+    fn sample_reorder_delay(&self, rng: &mut Prng) -> Option<Duration> {
         let share = u64::from(self.reordered_per_million);
         let is_one = share > 0 && rng.next_below(1_000_000) < share;
-        is_one.then(|| Duration::from_millis(rng.range(OVERTAKEN_MS_MIN, OVERTAKEN_MS_MAX)))
+        is_one.then(|| Duration::from_millis(rng.next_between(OVERTAKEN_MS_MIN, OVERTAKEN_MS_MAX)))
     }
 }
 
@@ -158,7 +158,7 @@ impl LinkFaultTable {
     }
 
     /// Loses the next messages of a kind.
-    pub fn drop_next(&mut self, drops: MessageDropRule) {
+    pub fn add_drop_rule(&mut self, drops: MessageDropRule) {
         self.drop_rules.push(drops);
     }
 
@@ -167,8 +167,8 @@ impl LinkFaultTable {
         &self.drop_rules
     }
 
-    /// Ends the losses of [`LinkFaultTable::drop_next`].
-    pub fn clear_drops(&mut self) {
+    /// Ends the losses of [`LinkFaultTable::add_drop_rule`].
+    pub fn clear_drop_rules(&mut self) {
         self.drop_rules.clear();
     }
 
@@ -223,7 +223,7 @@ impl LinkFaultTable {
             state.held.push_back(message);
             return LinkDelivery::Held;
         }
-        if let Some(late) = faults.reorder_delay(rng) {
+        if let Some(late) = faults.sample_reorder_delay(rng) {
             return LinkDelivery::Overtaken(now + late, message);
         }
         let at = state.arrival_time(estimated_size(&message), now, rng).max(state.not_before);
@@ -244,7 +244,7 @@ impl LinkFaultTable {
             at = at + RETRANSMIT_TIMEOUT * (1 << losses);
         }
         // The connection keeps its order. Its client closes it, and the next one is faster.
-        at + state.faults.reorder_delay(rng).unwrap_or_default()
+        at + state.faults.sample_reorder_delay(rng).unwrap_or_default()
     }
 }
 
@@ -254,7 +254,7 @@ impl LinkQueue {
         let mut at = now + self.faults.delay;
         let jitter_ns = u64::try_from(self.faults.jitter.as_nanos()).unwrap_or(u64::MAX);
         if jitter_ns > 0 {
-            at = at + Duration::from_nanos(rng.range(0, jitter_ns));
+            at = at + Duration::from_nanos(rng.next_between(0, jitter_ns));
         }
         if let Some(rate) = self.faults.bytes_per_s {
             let nanoseconds = bytes.saturating_mul(1_000_000_000) / rate.max(1);
@@ -369,7 +369,7 @@ mod tests {
         assert_eq!(links.decide_delivery(LINK, message(1), at(0), &mut rng), LinkDelivery::At(at(100), message(1)));
         assert_eq!(links.decide_delivery(LINK, message(2), at(0), &mut rng), LinkDelivery::At(at(200), message(2)));
         let api = "BeginQuorumEpoch".to_owned();
-        links.drop_next(MessageDropRule { drops_responses: false, api, sender: Some(BrokerId(1)), remaining: 1 });
+        links.add_drop_rule(MessageDropRule { drops_responses: false, api, sender: Some(BrokerId(1)), remaining: 1 });
         assert!(!links.consume_drop(BrokerId(2), false, "BeginQuorumEpoch"));
         assert_eq!(links.decide_delivery(LINK, message(3), at(0), &mut rng), LinkDelivery::Lost);
         assert!(links.drop_rules().is_empty());

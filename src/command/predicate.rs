@@ -1,7 +1,7 @@
 //! CONDITION, for `wait` and `expect`.
 //!
 //! Invariants: `FromStr` and `Display` are inverse. All hosts use the same evaluation ([`ClusterPredicate::check`]) of a few
-//! values ([`ClusterQuery`]). A condition on an unknown value is false, also with `!=`.
+//! values ([`ClusterStateSource`]). A condition on an unknown value is false, also with `!=`.
 //!
 //! Not here: waiting, and the source of the values.
 
@@ -328,7 +328,7 @@ pub enum ClusterPredicate {
 
 /// The values of a cluster that predicates are evaluated on. `None` from a method means that the value is unknown (no
 /// such partition, no ledger).
-pub trait ClusterQuery {
+pub trait ClusterStateSource {
     /// The leader of a partition; `Some(None)` if it has none.
     fn leader(&self, partition: &PartitionArg) -> Option<Option<BrokerId>>;
     /// The active controller.
@@ -343,7 +343,7 @@ pub trait ClusterQuery {
         None
     }
     /// The applications that write or read a topic, by name; `None` if there is no such topic.
-    fn applications(&self, _access: TopicAccessKind, _topic: &str) -> Option<Vec<String>> {
+    fn topic_applications(&self, _access: TopicAccessKind, _topic: &str) -> Option<Vec<String>> {
         None
     }
 }
@@ -388,7 +388,7 @@ impl ClusterPredicate {
     }
 
     /// Evaluates the predicate on the current state of a cluster.
-    pub fn check(&self, source: &dyn ClusterQuery) -> PredicateResult {
+    pub fn check(&self, source: &dyn ClusterStateSource) -> PredicateResult {
         match self {
             ClusterPredicate::Leader { partition, negated, broker } => {
                 let observed = source.leader(partition);
@@ -439,7 +439,7 @@ impl ClusterPredicate {
                 evaluate(subject_text, observed, |observed| comparison.holds(observed, value), ToString::to_string)
             }
             ClusterPredicate::Applications { access, topic, negated, names } => {
-                let observed = source.applications(*access, topic);
+                let observed = source.topic_applications(*access, topic);
                 let same = |observed: &Vec<String>| {
                     observed.len() == names.len() && observed.iter().all(|name| names.contains(name))
                 };

@@ -62,7 +62,7 @@ impl Reply {
     }
 
     /// A successful reply with a text and the same content as JSON.
-    pub fn with_data(text: impl Into<String>, data: Value) -> Reply {
+    pub fn done_with_data(text: impl Into<String>, data: Value) -> Reply {
         Reply::Done { text: text.into(), data }
     }
 

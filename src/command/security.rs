@@ -62,7 +62,7 @@ impl CertCommand {
     }
 
     /// The command that reverts this one.
-    pub fn undo(&self) -> Option<CertCommand> {
+    pub fn undo_command(&self) -> Option<CertCommand> {
         match self {
             CertCommand::Expire { who } => Some(CertCommand::Renew { who: who.clone() }),
             CertCommand::Renew { .. } | CertCommand::Rotate => None,
@@ -91,7 +91,7 @@ impl UserCommand {
     }
 
     /// The command that reverts this one.
-    pub fn undo(&self) -> Option<UserCommand> {
+    pub fn undo_command(&self) -> Option<UserCommand> {
         match self {
             UserCommand::Lock { name } | UserCommand::Password { name } => {
                 Some(UserCommand::Restore { name: name.clone() })

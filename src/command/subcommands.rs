@@ -154,7 +154,7 @@ pub struct MessageSelector {
 
 /// Verbs about single messages.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
-pub enum DropCommand {
+pub enum DropMessageCommand {
     /// Drop the next request or response of an API
     Next {
         /// Which kind.
@@ -582,7 +582,7 @@ pub struct ProduceOptions {
 
 impl ProduceOptions {
     /// The options for the records of the console's produce form.
-    pub fn from_draft(draft: &ProduceFormInput) -> ProduceOptions {
+    pub fn from_form(draft: &ProduceFormInput) -> ProduceOptions {
         let header = |(key, value): &(String, String)| KeyValueArg { key: key.clone(), value: value.clone() };
         ProduceOptions {
             topic: draft.topic.clone(),

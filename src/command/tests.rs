@@ -2,8 +2,8 @@
 
 use super::access::{AclChange, AclOperations, AclResource, QuotaTarget};
 use super::predicate::{
-    ClusterMetric, ClusterQuery, ComparisonOp, GroupMetric, GroupMetrics, GroupPhase, PartitionMetric, PredicateResult,
-    ReplicaListKind, ShareRecordCounts, TopicAccessKind,
+    ClusterMetric, ClusterStateSource, ComparisonOp, GroupMetric, GroupMetrics, GroupPhase, PartitionMetric,
+    PredicateResult, ReplicaListKind, ShareRecordCounts, TopicAccessKind,
 };
 use super::values::{
     ApiKeyArg, ByteRate, ByteSize, KeyValueArg, LinkSelector, MessageApiName, Percentage, RateUnit, RecordRate,
@@ -95,7 +95,7 @@ fn faults_take_their_amount_last() {
     let traffic = MessageSelector { direction: RequestOrResponse::Response, api: ApiKeyArg(ApiKey::Produce) };
     assert_eq!(
         parsed("drop next response of produce"),
-        Command::Drop(DropCommand::Next { traffic, broker: None, count: 1 })
+        Command::Drop(DropMessageCommand::Next { traffic, broker: None, count: 1 })
     );
 }
 
@@ -127,7 +127,7 @@ fn predicates_of_every_kind() {
 #[test]
 fn predicate_results_name_the_observed_value() {
     struct FakeCluster;
-    impl ClusterQuery for FakeCluster {
+    impl ClusterStateSource for FakeCluster {
         fn leader(&self, partition: &PartitionArg) -> Option<Option<BrokerId>> {
             (partition == &orders(0)).then_some(None)
         }
@@ -157,7 +157,7 @@ fn predicate_results_name_the_observed_value() {
                 share_stats,
             })
         }
-        fn applications(&self, does: TopicAccessKind, topic: &str) -> Option<Vec<String>> {
+        fn topic_applications(&self, does: TopicAccessKind, topic: &str) -> Option<Vec<String>> {
             let readers = vec!["audit".to_owned(), "billing".to_owned()];
             (topic == "orders").then(|| if does == TopicAccessKind::Read { readers } else { Vec::new() })
         }
@@ -340,7 +340,7 @@ fn undo_is_the_opposite_where_the_line_alone_determines_it() {
         ("pause", Some("run")),
         ("topic delete orders", None),
     ] {
-        assert_eq!(parsed(line).undo().map(|command| command.to_string()).as_deref(), opposite, "{line}");
+        assert_eq!(parsed(line).undo_command().map(|command| command.to_string()).as_deref(), opposite, "{line}");
     }
 }
 
@@ -620,7 +620,7 @@ fn any_fault() -> impl Strategy<Value = Command> {
             ClockCommand::Skew(ClockSkew { brokers: selector, skew: SkewMillis { millis } })
         )),
         (direction, api, proptest::option::of(any_id()), 1..9_u32).prop_map(|(direction, api, broker, count)| {
-            Command::Drop(DropCommand::Next { traffic: MessageSelector { direction, api }, broker, count })
+            Command::Drop(DropMessageCommand::Next { traffic: MessageSelector { direction, api }, broker, count })
         }),
     ]
 }

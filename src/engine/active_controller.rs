@@ -160,7 +160,7 @@ impl ActiveController {
     }
 
     /// The responses whose records are committed and applied.
-    pub fn take_committed(&mut self, applied_end: i64) -> Vec<ReadyControllerReply> {
+    pub fn take_ready_replies(&mut self, applied_end: i64) -> Vec<ReadyControllerReply> {
         let mut responses = Vec::new();
         while let Some(entry) = self.waiting.first_entry() {
             if entry.key().0 > applied_end {
@@ -183,7 +183,7 @@ impl ActiveController {
     }
 
     /// The number of responses that wait for the metadata log.
-    pub fn waiting(&self) -> usize {
+    pub fn pending_reply_count(&self) -> usize {
         self.waiting.len()
     }
 

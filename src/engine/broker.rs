@@ -18,12 +18,12 @@ use crate::group::{GroupCoordinators, OFFSETS_TOPIC};
 use crate::io::{Ctx, Effect, Input, LogReadError, LogReader, Wake};
 use crate::lifecycle::BrokerLifecycle;
 use crate::mutant::Mutant;
-use crate::observe::{BrokerSnapshot, EventKind, LeaderLogRef, SnapshotScope};
+use crate::observe::{BrokerSnapshot, BrokerSnapshotScope, EventKind, LeaderLogStatus};
 use crate::producer_ids::ProducerIdManager;
 use crate::quorum::{CommittedMetadata, Quorum, QuorumRequest};
 use crate::quota::QuotaManager;
 use crate::replica::{ReplicaEnv, ReplicaManager};
-use crate::rpc::{Rpc, RpcPurpose, RpcResult};
+use crate::rpc::{RpcPurpose, RpcResult, RpcTracker};
 use crate::share::ShareCoordinators;
 use crate::share::leader::SharePartitionManager;
 use crate::share::shard::ShareStateRequester;
@@ -49,7 +49,7 @@ use std::sync::Arc;
 pub struct Broker {
     pub(crate) config: BrokerConfig,
     pub(crate) image: Arc<MetadataImage>,
-    pub(crate) rpc: Rpc,
+    pub(crate) rpc: RpcTracker,
     pub(crate) quorum: Quorum,
     pub(crate) controller: Option<ActiveController>,
     pub(crate) lifecycle: BrokerLifecycle,
@@ -96,14 +96,14 @@ impl Broker {
     /// If the store cannot be read.
     pub fn recover(config: BrokerConfig, mut cx: Ctx) -> Result<Broker, LogReadError> {
         cx.mutant = config.cluster.mutant;
-        cx.emit(EventKind::Started { was_clean: cx.log().was_clean() });
-        let losses = StoreDataLoss::read(cx.log());
+        cx.emit(EventKind::Started { was_clean: cx.log_reader().was_closed_cleanly() });
+        let losses = StoreDataLoss::read(cx.log_reader());
         losses.emit_events(&mut cx);
         let mut rng = cx.rng.fork("quorum");
-        let quorum = Quorum::recover(&config, cx.log(), &losses, cx.now, &mut rng)?;
+        let quorum = Quorum::recover(&config, cx.log_reader(), &losses, cx.now, &mut rng)?;
         let mut broker = Broker {
             image: Arc::new(MetadataImage::default()),
-            rpc: Rpc::for_incarnation(config.incarnation),
+            rpc: RpcTracker::for_incarnation(config.incarnation),
             quorum,
             controller: None,
             lifecycle: BrokerLifecycle::recover(&mut cx, &losses),
@@ -140,7 +140,7 @@ impl Broker {
     /// Handles one input. Its effects are pushed to the context.
     pub fn step(&mut self, mut cx: Ctx, input: Input) {
         cx.mutant = self.config.cluster.mutant;
-        self.groups.shared.on_step(cx.now, &self.config.cluster);
+        self.groups.shared.detect_pause(cx.now, &self.config.cluster);
         match input {
             Input::Wake => self.on_wake(&mut cx),
             Input::Request { token, connection, header, request } => {
@@ -180,10 +180,10 @@ impl Broker {
             }
             Input::Persisted { seq } => {
                 self.quorum.on_persisted(&mut cx, &mut self.rpc, seq);
-                self.with_replicas(&mut cx, |replicas, cx, rpc, env| replicas.on_persisted(cx, rpc, env, seq));
+                self.call_replica_manager(&mut cx, |replicas, cx, rpc, env| replicas.on_persisted(cx, rpc, env, seq));
             }
             Input::StoreHasCapacity => {
-                self.with_replicas(&mut cx, |replicas, cx, rpc, env| replicas.on_store_writable(cx, rpc, env));
+                self.call_replica_manager(&mut cx, |replicas, cx, rpc, env| replicas.on_store_writable(cx, rpc, env));
             }
             Input::ControlledShutdown => self.lifecycle.begin_shutdown(&mut cx),
         }
@@ -280,14 +280,14 @@ impl Broker {
     }
 
     /// A snapshot of the broker's state.
-    pub fn snapshot(&self, scope: &SnapshotScope, log: &dyn LogReader, now: Instant) -> BrokerSnapshot {
+    pub fn snapshot(&self, scope: &BrokerSnapshotScope, log: &dyn LogReader, now: Instant) -> BrokerSnapshot {
         BrokerSnapshot {
             broker: self.config.broker,
             at: now,
             broker_epoch: self.lifecycle.broker_epoch(),
             is_fenced: self.lifecycle.is_fenced(),
             is_shutting_down: self.lifecycle.is_shutting_down(),
-            quorum: self.quorum.snapshot(),
+            quorum: self.quorum.status(),
             sessions: self.controller.as_ref().map_or_else(Vec::new, ActiveController::broker_sessions),
             image: Arc::clone(&self.image),
             bytes_in: self.replicas.bytes_in(),
@@ -317,7 +317,7 @@ impl Broker {
     }
 
     /// The states of a share group's records in the partitions that it leads.
-    pub fn share_partitions(&self, group: &str) -> Vec<SharePartitionSnapshot> {
+    pub fn share_partition_snapshots(&self, group: &str) -> Vec<SharePartitionSnapshot> {
         let mut all = self.shares.snapshot(&self.image, &self.config.cluster);
         all.retain(|one| *one.group == *group);
         all
@@ -333,7 +333,7 @@ impl Broker {
     }
 
     /// The log of a partition that this broker leads.
-    pub fn leader_log(&self, id: PartitionId) -> Option<LeaderLogRef> {
+    pub fn leader_log(&self, id: PartitionId) -> Option<LeaderLogStatus> {
         self.replicas.leader_log(id)
     }
 
@@ -383,12 +383,12 @@ impl Broker {
     }
 
     /// The group coordinators on this broker.
-    pub fn groups(&self) -> &GroupCoordinators {
+    pub fn group_coordinators(&self) -> &GroupCoordinators {
         &self.groups
     }
 
     /// The transaction coordinators on this broker.
-    pub fn transactions(&self) -> &TransactionCoordinators {
+    pub fn transaction_coordinators(&self) -> &TransactionCoordinators {
         &self.txns
     }
 
@@ -398,7 +398,7 @@ impl Broker {
     }
 
     /// The share partitions that this broker leads.
-    pub fn shares(&self) -> &SharePartitionManager {
+    pub fn share_partition_manager(&self) -> &SharePartitionManager {
         &self.shares
     }
 
@@ -416,10 +416,10 @@ impl Broker {
     }
 
     /// Calls the replicas with their environment.
-    pub(crate) fn with_replicas<R>(
+    pub(crate) fn call_replica_manager<R>(
         &mut self,
         cx: &mut Ctx,
-        f: impl FnOnce(&mut ReplicaManager, &mut Ctx, &mut Rpc, &ReplicaEnv) -> R,
+        f: impl FnOnce(&mut ReplicaManager, &mut Ctx, &mut RpcTracker, &ReplicaEnv) -> R,
     ) -> R {
         let env = ReplicaEnv {
             config: &self.config.cluster,
@@ -443,7 +443,7 @@ impl Broker {
             controller.on_wake(cx, &mut self.quorum, &self.config.cluster);
         }
         if self.replicas.next_wake().is_some_and(|wake| wake.at <= cx.now) {
-            self.with_replicas(cx, |replicas, cx, rpc, env| replicas.on_wake(cx, rpc, env));
+            self.call_replica_manager(cx, |replicas, cx, rpc, env| replicas.on_wake(cx, rpc, env));
         }
         self.wake_coordinators(cx);
         self.retry_verifications(cx);
@@ -496,7 +496,7 @@ impl Broker {
                 self.on_share_state_request(cx, ShareStateRequester::Peer(from, correlation_id), &request);
             }
             PeerRequest::ReplicaFetch(fetch) => {
-                self.with_replicas(cx, |replicas, cx, rpc, env| {
+                self.call_replica_manager(cx, |replicas, cx, rpc, env| {
                     replicas.on_follower_fetch(cx, rpc, env, from, correlation_id, fetch);
                 });
             }
@@ -508,7 +508,7 @@ impl Broker {
         if let Some(controller) = &mut self.controller {
             controller.on_broker_request(cx, &mut self.quorum, &self.config.cluster, origin, request);
         } else if let RequestOrigin::Peer { broker, correlation_id } = origin {
-            Rpc::respond(cx, broker, correlation_id, request.error_response(ErrorCode::NotController));
+            RpcTracker::respond(cx, broker, correlation_id, request.error_response(ErrorCode::NotController));
         }
     }
 
@@ -522,11 +522,11 @@ impl Broker {
             RpcPurpose::TxnMarkers(number) => self.on_markers_response(cx, number, result.outcome.ok()),
             RpcPurpose::Verification(number) => self.on_verification_response(cx, number, result.outcome.ok()),
             RpcPurpose::ShareState(number) => self.on_share_state_peer_response(cx, number, result.outcome.ok()),
-            RpcPurpose::AlterPartition => self.with_replicas(cx, |replicas, cx, rpc, env| {
+            RpcPurpose::AlterPartition => self.call_replica_manager(cx, |replicas, cx, rpc, env| {
                 replicas.on_alter_partition_result(cx, rpc, env, result);
             }),
             RpcPurpose::ReplicaFetch => {
-                self.with_replicas(cx, |replicas, cx, rpc, env| replicas.on_fetch_result(cx, rpc, env, result));
+                self.call_replica_manager(cx, |replicas, cx, rpc, env| replicas.on_fetch_result(cx, rpc, env, result));
             }
         }
     }
@@ -540,11 +540,11 @@ impl Broker {
         }
         self.update_controller(cx);
         if self.lifecycle.broker_epoch().is_some() && !self.replicas.is_metadata_current() {
-            self.with_replicas(cx, |replicas, cx, rpc, env| replicas.check_metadata(cx, rpc, env));
+            self.call_replica_manager(cx, |replicas, cx, rpc, env| replicas.refresh_metadata_status(cx, rpc, env));
         }
         self.send_controller_requests(cx);
         self.flush_coordinators(cx);
-        if self.replicas.damages.take_new_damage() {
+        if self.replicas.damages.take_has_new_damage() {
             self.lifecycle.heartbeat_now(cx.now);
             self.send_controller_requests(cx);
         }
@@ -560,7 +560,7 @@ impl Broker {
     /// Applies committed metadata. False if it cannot be read.
     fn apply_committed_metadata(&mut self, cx: &mut Ctx) -> bool {
         self.apply_more_at = None;
-        let committed = match self.quorum.take_committed(cx.log(), self.config.cluster.partitions_per_step) {
+        let committed = match self.quorum.take_committed(cx.log_reader(), self.config.cluster.partitions_per_step) {
             Ok(committed) => committed,
             Err(error) if self.quorum.on_log_damaged(cx, &error) => Vec::new(),
             Err(error) => {
@@ -569,7 +569,7 @@ impl Broker {
             }
         };
         if committed.is_empty() {
-            self.quorum.maybe_snapshot(cx, &self.image);
+            self.quorum.snapshot_if_due(cx, &self.image);
             return true;
         }
         self.apply_more_at = self.quorum.has_unapplied().then(|| cx.now.just_after());
@@ -588,9 +588,9 @@ impl Broker {
                 }
             }
         }
-        self.quorum.maybe_snapshot(cx, &self.image);
+        self.quorum.snapshot_if_due(cx, &self.image);
         QuotaManager::apply_image(&mut self.quotas, &self.image.quotas, self.config.cluster.clients.quota);
-        self.with_replicas(cx, |replicas, cx, rpc, env| replicas.apply_metadata(cx, rpc, env, &delta));
+        self.call_replica_manager(cx, |replicas, cx, rpc, env| replicas.apply_metadata(cx, rpc, env, &delta));
         self.on_topics_deleted(cx, &delta);
         self.auto_creating.retain(|name, until| *until > cx.now && !self.image.topic_ids.contains_key(name));
         self.lifecycle.retry_now_if_waiting(cx.now);
@@ -608,7 +608,7 @@ impl Broker {
         if !deleted.is_empty() {
             self.with_groups(cx, |groups, cx, context| {
                 groups.for_each_shard(cx, context, |shard, cx, context| {
-                    shard.remove_deleted_topics(cx, context, &deleted)
+                    shard.remove_deleted_topic_offsets(cx, context, &deleted)
                 });
             });
             self.with_share_coordinators(cx, |states, cx, context| {
@@ -640,7 +640,7 @@ impl Broker {
         // Only after this broker has applied it, so that clients find the change in its metadata.
         let applied_end = self.quorum.applied_end();
         while let Some(controller) = &mut self.controller {
-            let responses = controller.take_committed(applied_end);
+            let responses = controller.take_ready_replies(applied_end);
             if responses.is_empty() {
                 break;
             }
@@ -654,7 +654,7 @@ impl Broker {
     pub(crate) fn deliver_controller_response(&mut self, cx: &mut Ctx, ready: ReadyControllerReply) {
         match (ready.origin, ready.reply) {
             (RequestOrigin::Peer { broker, correlation_id }, Some(ControllerReply::Peer(response))) => {
-                Rpc::respond(cx, broker, correlation_id, response);
+                RpcTracker::respond(cx, broker, correlation_id, response);
             }
             (RequestOrigin::PeerForward { broker, correlation_id }, reply) => {
                 let response = match reply {
@@ -663,13 +663,13 @@ impl Broker {
                     }
                     _ => ForwardResponse { error: ErrorCode::NotController, response: None },
                 };
-                Rpc::respond(cx, broker, correlation_id, PeerResponse::Forward(response));
+                RpcTracker::respond(cx, broker, correlation_id, PeerResponse::Forward(response));
             }
             (RequestOrigin::Client(token), Some(ControllerReply::Client(response))) => {
                 self.forwards.complete(token);
                 cx.respond(token, response);
             }
-            (RequestOrigin::Client(token), _) => self.forwards.retry(cx.now, token),
+            (RequestOrigin::Client(token), _) => self.forwards.schedule_retry(cx.now, token),
             (RequestOrigin::Lifecycle, reply) => {
                 self.lifecycle.on_response(cx, &self.config, reply.and_then(ControllerReply::into_peer));
             }
@@ -678,7 +678,7 @@ impl Broker {
             }
             (RequestOrigin::AlterPartition, reply) => {
                 let ready = reply.and_then(ControllerReply::into_peer);
-                self.with_replicas(cx, |replicas, cx, rpc, env| {
+                self.call_replica_manager(cx, |replicas, cx, rpc, env| {
                     replicas.on_local_alter_partition(cx, rpc, env, ready);
                 });
             }
@@ -695,7 +695,7 @@ impl Broker {
             self.last_controller = controller;
         }
         let Some(controller) = controller else { return };
-        let applied_end = self.replicas.applied_end(&self.image);
+        let applied_end = self.replicas.applied_metadata_end(&self.image);
         if let Some(request) = self.lifecycle.poll(cx.now, &self.config, applied_end, &self.replicas.damages) {
             self.send_to_controller(cx, controller, RpcPurpose::Lifecycle, RequestOrigin::Lifecycle, request);
         }
@@ -738,7 +738,7 @@ impl Broker {
             self.send_to_local_controller(cx, origin, &request);
             // The controller responds to heartbeats of its own broker at once.
             let responses = match &mut self.controller {
-                Some(active) => active.take_committed(self.quorum.applied_end()),
+                Some(active) => active.take_ready_replies(self.quorum.applied_end()),
                 None => Vec::new(),
             };
             for response in responses {

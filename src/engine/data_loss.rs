@@ -96,17 +96,17 @@ impl StoreDataLoss {
 }
 
 /// Removes the loss marker of a partition that is complete again, or leads with its remaining records.
-pub fn clear_partition_loss(partition: PartitionId) -> StorageOp {
+pub fn clear_partition_loss_op(partition: PartitionId) -> StorageOp {
     StorageOp::DeleteMeta { key: loss_key(partition) }
 }
 
 /// Removes the loss marker for named values after the broker has caught up.
-pub fn clear_values_loss() -> StorageOp {
+pub fn clear_meta_loss_op() -> StorageOp {
     StorageOp::DeleteMeta { key: VALUES_KEY.to_owned() }
 }
 
 /// Removes the loss marker for the complete store after all partitions in the metadata were checked.
-pub fn clear_store_loss() -> StorageOp {
+pub fn clear_store_loss_op() -> StorageOp {
     StorageOp::DeleteMeta { key: STORE_KEY.to_owned() }
 }
 
@@ -139,10 +139,10 @@ mod tests {
         losses.to_ops().into_iter().for_each(|op| store.write(op));
         assert_eq!(StoreDataLoss::read(&store), losses);
         for op in [
-            clear_partition_loss(orders),
-            clear_partition_loss(PartitionId::METADATA),
-            clear_values_loss(),
-            clear_store_loss(),
+            clear_partition_loss_op(orders),
+            clear_partition_loss_op(PartitionId::METADATA),
+            clear_meta_loss_op(),
+            clear_store_loss_op(),
         ] {
             store.write(op);
         }

@@ -58,7 +58,7 @@ pub enum Input {
         /// The sequence number of an [`Effect::Persist`].
         seq: u64,
     },
-    /// The store's tail was full ([`LogReader::has_capacity`] was false), and has capacity again.
+    /// The store's tail was full ([`LogReader::has_write_capacity`] was false), and has capacity again.
     StoreHasCapacity,
     /// Starts a controlled shutdown: the broker hands over its leaderships, then emits [`Effect::ShutdownComplete`].
     ControlledShutdown,
@@ -250,7 +250,7 @@ pub trait LogReader {
     /// that fails. Empty from the log end offset on.
     fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, LogReadError>;
     /// Visits the headers of all batches, beginning with the one that contains `from`, until the visitor breaks.
-    fn scan(
+    fn scan_headers(
         &self,
         log: LogId,
         from: i64,
@@ -260,9 +260,9 @@ pub trait LogReader {
     /// The names with a prefix, in order.
     fn meta_keys(&self, prefix: &str) -> Vec<String>;
     /// Whether the tail has capacity: if not, Produce and replica Fetch wait for [`Input::StoreHasCapacity`].
-    fn has_capacity(&self) -> bool;
+    fn has_write_capacity(&self) -> bool;
     /// Whether the store was closed cleanly the last time (KIP-966: otherwise its broker registers as unclean).
-    fn was_clean(&self) -> bool;
+    fn was_closed_cleanly(&self) -> bool;
     /// The size of records above the store's limit (`--memory-limit`), in bytes: retention deletes the oldest at once,
     /// whatever the topics' settings are. Zero without a limit.
     fn excess_bytes(&self) -> u64 {
@@ -341,7 +341,7 @@ impl<'a> Ctx<'a> {
         self.mutant == Some(mutant)
     }
 
-    pub fn log(&self) -> &dyn LogReader {
+    pub fn log_reader(&self) -> &dyn LogReader {
         self.store
     }
 
@@ -378,7 +378,7 @@ impl<'a> Ctx<'a> {
     }
 
     /// The effects so far.
-    pub(crate) fn effects(&mut self) -> &mut Vec<Effect> {
+    pub(crate) fn effects_mut(&mut self) -> &mut Vec<Effect> {
         self.out
     }
 

@@ -42,9 +42,9 @@ impl BrokerLifecycle {
     /// The state at the broker's start.
     pub fn recover(cx: &mut Ctx, losses: &StoreDataLoss) -> BrokerLifecycle {
         let stored =
-            cx.log().meta(EPOCH_KEY).and_then(|bytes| Some(i64::from_be_bytes(bytes.as_ref().try_into().ok()?)));
+            cx.log_reader().meta(EPOCH_KEY).and_then(|bytes| Some(i64::from_be_bytes(bytes.as_ref().try_into().ok()?)));
         // If named values may be outdated, there is no proof of a clean shutdown.
-        let is_clean = cx.log().was_clean() && losses.values.is_none() && losses.everything.is_none();
+        let is_clean = cx.log_reader().was_closed_cleanly() && losses.values.is_none() && losses.everything.is_none();
         if !is_clean && stored.is_some() {
             // This start may end cleanly before the registration, which proves nothing about the previous one.
             cx.write(StorageOp::DeleteMeta { key: EPOCH_KEY.to_owned() });
@@ -147,14 +147,14 @@ impl BrokerLifecycle {
     pub fn on_response(&mut self, cx: &mut Ctx, config: &BrokerConfig, peer_response: Option<PeerResponse>) {
         self.in_flight = false;
         match peer_response {
-            Some(PeerResponse::RegisterBroker(response)) => self.on_registered(cx, config, &response),
-            Some(PeerResponse::BrokerHeartbeat(response)) => self.on_heartbeat(cx, config, &response),
+            Some(PeerResponse::RegisterBroker(response)) => self.on_register_response(cx, config, &response),
+            Some(PeerResponse::BrokerHeartbeat(response)) => self.on_heartbeat_response(cx, config, &response),
             // Without a response it retries soon, so that a failover does not cost a complete interval.
             _ => self.next_attempt = cx.now.plus_millis(config.cluster.broker_heartbeat_interval_ms / 4 + 1),
         }
     }
 
-    fn on_registered(&mut self, cx: &mut Ctx, config: &BrokerConfig, response: &RegisterBrokerResponse) {
+    fn on_register_response(&mut self, cx: &mut Ctx, config: &BrokerConfig, response: &RegisterBrokerResponse) {
         if response.error != ErrorCode::None {
             self.next_attempt = cx.now.plus_millis(config.cluster.broker_heartbeat_interval_ms / 4 + 1);
             return;
@@ -167,7 +167,7 @@ impl BrokerLifecycle {
         cx.emit(EventKind::Registered { broker_epoch: response.broker_epoch });
     }
 
-    fn on_heartbeat(&mut self, cx: &mut Ctx, config: &BrokerConfig, response: &BrokerHeartbeatResponse) {
+    fn on_heartbeat_response(&mut self, cx: &mut Ctx, config: &BrokerConfig, response: &BrokerHeartbeatResponse) {
         match response.error {
             ErrorCode::None => {
                 self.is_fenced = response.is_fenced;
@@ -209,7 +209,7 @@ mod tests {
         let previous_epochs = [true, false, true].map(|was_clean| {
             broker.store.unclean = !was_clean;
             broker.step(|cx| {
-                let losses = StoreDataLoss::read(cx.log());
+                let losses = StoreDataLoss::read(cx.log_reader());
                 BrokerLifecycle::recover(cx, &losses).previous_broker_epoch
             })
         });

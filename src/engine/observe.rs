@@ -218,7 +218,7 @@ impl EventKind {
 
 /// The requested content of a snapshot.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct SnapshotScope {
+pub struct BrokerSnapshotScope {
     /// The requested partitions; `None` for all.
     pub partitions: Option<Vec<PartitionId>>,
     /// The log whose content is requested.
@@ -250,7 +250,7 @@ pub struct BrokerSnapshot {
     /// Whether a controlled shutdown is in progress.
     pub is_shutting_down: bool,
     /// Its state in the quorum.
-    pub quorum: QuorumSnapshot,
+    pub quorum: QuorumNodeStatus,
     /// As the active controller: the unfenced brokers, each with the expiry of its session.
     pub sessions: Vec<(BrokerId, Instant)>,
     /// The metadata that it has applied.
@@ -263,11 +263,11 @@ pub struct BrokerSnapshot {
     pub bytes_out: u64,
     /// Its replicas within the scope.
     pub replicas: Vec<ReplicaSnapshot>,
-    /// The content of the log in [`SnapshotScope::log_range`], if it has a replica of it.
+    /// The content of the log in [`BrokerSnapshotScope::log_range`], if it has a replica of it.
     pub log_detail: Option<LogDetail>,
     /// The groups that it coordinates, within the scope.
     pub groups: Vec<GroupSnapshot>,
-    /// [`SnapshotScope::groups`] of the request: the snapshot omits all other groups.
+    /// [`BrokerSnapshotScope::groups`] of the request: the snapshot omits all other groups.
     pub requested_groups: Option<Vec<Arc<str>>>,
     /// The transactional ids that it coordinates, if the scope has all groups.
     pub transactions: Vec<TransactionSnapshot>,
@@ -281,7 +281,7 @@ pub struct BrokerSnapshot {
 
 /// A broker's state in the metadata quorum.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct QuorumSnapshot {
+pub struct QuorumNodeStatus {
     pub role: QuorumRole,
     pub epoch: i32,
     /// The leader that it knows.
@@ -312,7 +312,7 @@ pub struct QuorumSnapshot {
     #[serde(rename = "answers")]
     pub vote_decisions: Vec<VoteDecision>,
     /// Its requests in flight.
-    pub requests: Vec<(BrokerId, PendingQuorumRequest)>,
+    pub requests: Vec<(BrokerId, QuorumRequestSummary)>,
     /// When it starts an election, ends it, or resigns, unless something happens before.
     pub timer: Option<Wake>,
     /// The latest records that it knows, in order: as the leader all, otherwise the committed ones.
@@ -379,7 +379,7 @@ pub struct LogDetail {
 
 /// A log that a broker leads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct LeaderLogRef {
+pub struct LeaderLogStatus {
     pub log: LogId,
     /// The leader epoch of this broker.
     pub leader_epoch: i32,
@@ -474,7 +474,7 @@ pub struct VoteDecision {
 
 /// A pending request to another broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum PendingQuorumRequest {
+pub enum QuorumRequestSummary {
     /// Requests a vote.
     Vote {
         /// The candidate's epoch.

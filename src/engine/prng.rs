@@ -52,7 +52,7 @@ impl Prng {
     }
 
     /// A number in the closed range `low..=high`.
-    pub fn range(&mut self, low: u64, high: u64) -> u64 {
+    pub fn next_between(&mut self, low: u64, high: u64) -> u64 {
         assert!(low <= high, "a range must not be empty");
         match (high - low).checked_add(1) {
             Some(width) => low + self.next_below(width),
@@ -112,8 +112,8 @@ mod tests {
         let mut a = Prng::new(1);
         let mut b = Prng::new(1);
         assert_ne!(a.fork("links").next_u64(), b.fork("disks").next_u64());
-        let drawn: std::collections::BTreeSet<u64> = (0..200).map(|_| a.range(3, 5)).collect();
+        let drawn: std::collections::BTreeSet<u64> = (0..200).map(|_| a.next_between(3, 5)).collect();
         assert_eq!(drawn.into_iter().collect::<Vec<_>>(), [3, 4, 5]);
-        assert_eq!(a.range(u64::MAX, u64::MAX), u64::MAX);
+        assert_eq!(a.next_between(u64::MAX, u64::MAX), u64::MAX);
     }
 }

@@ -60,16 +60,16 @@ pub struct RpcResult {
 
 /// All requests of a broker in flight.
 #[derive(Debug, Clone, Default)]
-pub struct Rpc {
+pub struct RpcTracker {
     last_id: u64,
     in_flight: BTreeMap<u64, InFlightRpc>,
     deadlines: BTreeSet<(Instant, u64)>,
 }
 
-impl Rpc {
+impl RpcTracker {
     /// Starts with no requests. The ids depend on the incarnation, so that responses to a previous process match nothing.
-    pub fn for_incarnation(incarnation: uuid::Uuid) -> Rpc {
-        Rpc { last_id: incarnation.as_u64_pair().1 >> 8, ..Rpc::default() }
+    pub fn for_incarnation(incarnation: uuid::Uuid) -> RpcTracker {
+        RpcTracker { last_id: incarnation.as_u64_pair().1 >> 8, ..RpcTracker::default() }
     }
 
     /// Sends and stores a request. Returns its correlation id.

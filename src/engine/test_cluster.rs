@@ -11,13 +11,13 @@ use crate::io::{Effect, Input, LogReader, RequestToken, Wake};
 use crate::observe::{BrokerEvent, EventKind};
 use crate::prng::Prng;
 use crate::quorum::VoterSet;
-use crate::rpc::{Rpc, RpcResult};
+use crate::rpc::{RpcResult, RpcTracker};
 use crate::testing::{MemoryStore, START_WALL_MS, StepHarness};
 use crate::time::{Instant, WallTime};
 use kafka_protocol::messages as m;
 use kafkarium_protocol::codec::{Request, RequestHeader, Response, decode_response, encode_response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, DirectoryId, LogId};
-use kafkarium_protocol::messages::text;
+use kafkarium_protocol::messages::to_str_bytes;
 use kafkarium_protocol::peer::{PeerMessage, PeerMessageBody, PeerRequest, PeerResponse};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use uuid::Uuid;
@@ -25,7 +25,7 @@ use uuid::Uuid;
 /// The topic of most tests.
 pub const TOPIC: &str = "orders";
 
-/// The correlation id of [`TestCluster::request_as_peer`]. No [`Rpc`] uses it.
+/// The correlation id of [`TestCluster::request_as_peer`]. No [`RpcTracker`] uses it.
 const TEST_CORRELATION_ID: u64 = 0;
 
 /// Sends a request with the area's `request`, to the broker after `=>` if it has several, and returns the response as the type of its API.
@@ -199,7 +199,7 @@ fn directory(id: BrokerId, generation: u64) -> DirectoryId {
 }
 
 /// The results of the requests in flight that an input ends, for fixtures that run a part of a broker.
-pub fn rpc_results(rpc: &mut Rpc, now: Instant, input: &Input) -> Vec<RpcResult> {
+pub fn rpc_results(rpc: &mut RpcTracker, now: Instant, input: &Input) -> Vec<RpcResult> {
     match input {
         Input::Wake => rpc.expire(now),
         Input::LinkDown { peer } => rpc.fail_peer(*peer),
@@ -557,7 +557,7 @@ impl<F: Fixture> TestCluster<F> {
     /// Requests [`TOPIC`] with two partitions from broker 1. Returns the number of the response.
     pub fn send_create_topic(&mut self) -> u64 {
         let topic = m::create_topics_request::CreatableTopic::default()
-            .with_name(m::TopicName(text(TOPIC)))
+            .with_name(m::TopicName(to_str_bytes(TOPIC)))
             .with_num_partitions(2)
             .with_replication_factor(i16::try_from(self.nodes.len().min(3)).expect("a few"));
         let create = m::CreateTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(1_000);

@@ -35,9 +35,9 @@ pub struct MemoryStore {
     logs: BTreeMap<LogId, MemoryLog>,
     meta: BTreeMap<String, Bytes>,
     ops: Vec<StorageOp>,
-    /// The opposite of [`LogReader::has_capacity`].
+    /// The opposite of [`LogReader::has_write_capacity`].
     pub full: bool,
-    /// The opposite of [`LogReader::was_clean`].
+    /// The opposite of [`LogReader::was_closed_cleanly`].
     pub unclean: bool,
     /// A log whose reads fail, with the reason.
     pub failing_log: Option<(LogId, String)>,
@@ -170,7 +170,7 @@ impl LogReader for MemoryStore {
         Ok(found)
     }
 
-    fn scan(
+    fn scan_headers(
         &self,
         log: LogId,
         from: i64,
@@ -198,11 +198,11 @@ impl LogReader for MemoryStore {
         self.meta.range(from..).map(|(key, _)| key).take_while(|key| key.starts_with(prefix)).cloned().collect()
     }
 
-    fn has_capacity(&self) -> bool {
+    fn has_write_capacity(&self) -> bool {
         !self.full
     }
 
-    fn was_clean(&self) -> bool {
+    fn was_closed_cleanly(&self) -> bool {
         !self.unclean
     }
 }
@@ -324,7 +324,8 @@ mod tests {
     const LOG: LogId = LogId(4);
 
     fn batch(base_offset: i64, records: usize) -> Batch {
-        let builder = (0..records).fold(BatchBuilder::new().base_offset(base_offset), |b, _| b.with_value(1, b"v"));
+        let builder =
+            (0..records).fold(BatchBuilder::new().with_base_offset(base_offset), |b, _| b.with_keyless_record(1, b"v"));
         builder.build().expect("a batch")
     }
 

@@ -29,11 +29,11 @@ pub struct PrometheusMetric {
     /// The help text.
     pub help: &'static str,
     pub labels: &'static [&'static str],
-    write: fn(&MetricSource, &mut MetricSampleWriter),
+    write: fn(&MetricInputs, &mut MetricSampleWriter),
 }
 
 /// The source of all values.
-struct MetricSource<'a> {
+struct MetricInputs<'a> {
     report: &'a ClusterReport,
     watermarks: &'a WatermarkHistory,
 }
@@ -88,27 +88,27 @@ const OFFSET_LABELS: &[&str] = &["consumergroup", "partition", "topic"];
 const GROUP_TOPIC_LABELS: &[&str] = &["consumergroup", "topic"];
 const BROKER_LABELS: &[&str] = &["broker"];
 
-const fn gauge(
+const fn define_gauge(
     name: &'static str,
     labels: &'static [&'static str],
     help: &'static str,
-    write: fn(&MetricSource, &mut MetricSampleWriter),
+    write: fn(&MetricInputs, &mut MetricSampleWriter),
 ) -> PrometheusMetric {
     PrometheusMetric { name, kind: MetricType::Gauge, help, labels, write }
 }
 
-const fn counter(
+const fn define_counter(
     name: &'static str,
     labels: &'static [&'static str],
     help: &'static str,
-    write: fn(&MetricSource, &mut MetricSampleWriter),
+    write: fn(&MetricInputs, &mut MetricSampleWriter),
 ) -> PrometheusMetric {
     PrometheusMetric { name, kind: MetricType::Counter, help, labels, write }
 }
 
 /// Writes a value of each partition where it is known.
 fn write_per_partition<T: Display>(
-    source: &MetricSource,
+    source: &MetricInputs,
     out: &mut MetricSampleWriter,
     value: impl Fn(&PartitionReport) -> Option<T>,
 ) {
@@ -119,7 +119,7 @@ fn write_per_partition<T: Display>(
 
 /// Writes a value of each running broker. A stopped one has none, as if its exporter were gone.
 fn write_per_broker<T: Display>(
-    source: &MetricSource,
+    source: &MetricInputs,
     out: &mut MetricSampleWriter,
     value: impl Fn(&BrokerReport) -> Option<T>,
 ) {
@@ -129,8 +129,8 @@ fn write_per_broker<T: Display>(
 }
 
 /// Counts the partitions of a kind that each running broker leads.
-fn count_by_leader(
-    source: &MetricSource,
+fn write_counts_by_leader(
+    source: &MetricInputs,
     out: &mut MetricSampleWriter,
     matches: impl Fn(&PartitionReport) -> Option<bool>,
 ) {
@@ -144,13 +144,13 @@ fn count_by_leader(
 }
 
 /// A value that the active controller reports.
-fn write_controller_value(source: &MetricSource, out: &mut MetricSampleWriter, value: impl Display) {
+fn write_controller_value(source: &MetricInputs, out: &mut MetricSampleWriter, value: impl Display) {
     out.add_if_known(&[&source.report.controller.unwrap_or_default()], source.report.controller.map(|_| value));
 }
 
 /// The sum of each group's committed offsets, by topic.
 fn write_offset_sums(
-    source: &MetricSource,
+    source: &MetricInputs,
     out: &mut MetricSampleWriter,
     value: impl Fn(&kafkarium_observer::cluster_api::CommittedOffsetReport) -> Option<u64>,
 ) {
@@ -163,7 +163,7 @@ fn write_offset_sums(
 
 /// The response times of each running broker, by API.
 fn write_api_latencies(
-    source: &MetricSource,
+    source: &MetricInputs,
     out: &mut MetricSampleWriter,
     write: impl Fn(&mut MetricSampleWriter, i32, &str, &ResponseLatency),
 ) {
@@ -180,10 +180,10 @@ fn is_up(broker: &&BrokerReport) -> bool {
 
 /// Every metric there is.
 pub static METRICS: &[PrometheusMetric] = &[
-    gauge("kafka_brokers", &[], "Brokers that are up", |seen, out| {
+    define_gauge("kafka_brokers", &[], "Brokers that are up", |seen, out| {
         out.add(&[], seen.report.brokers.iter().filter(is_up).count());
     }),
-    gauge("kafka_broker_info", &["address", "id"], "1 for each broker that is up", |seen, out| {
+    define_gauge("kafka_broker_info", &["address", "id"], "1 for each broker that is up", |seen, out| {
         for broker in seen.report.brokers.iter().filter(is_up) {
             out.add_if_known(
                 &[&broker.address.as_deref().unwrap_or_default(), &broker.id],
@@ -191,21 +191,21 @@ pub static METRICS: &[PrometheusMetric] = &[
             );
         }
     }),
-    gauge("kafka_topic_partitions", &["topic"], "Partitions of a topic", |seen, out| {
+    define_gauge("kafka_topic_partitions", &["topic"], "Partitions of a topic", |seen, out| {
         for topic in seen.report.topics() {
             out.add(&[&topic.name], topic.partitions);
         }
     }),
-    gauge("kafka_topic_partition_current_offset", PARTITION_LABELS, "The high watermark", |seen, out| {
+    define_gauge("kafka_topic_partition_current_offset", PARTITION_LABELS, "The high watermark", |seen, out| {
         write_per_partition(seen, out, |one| one.high_watermark);
     }),
-    gauge("kafka_topic_partition_oldest_offset", PARTITION_LABELS, "The log start offset", |seen, out| {
+    define_gauge("kafka_topic_partition_oldest_offset", PARTITION_LABELS, "The log start offset", |seen, out| {
         write_per_partition(seen, out, |one| one.log_start);
     }),
-    gauge("kafka_topic_partition_in_sync_replica", PARTITION_LABELS, "In-sync replicas", |seen, out| {
+    define_gauge("kafka_topic_partition_in_sync_replica", PARTITION_LABELS, "In-sync replicas", |seen, out| {
         write_per_partition(seen, out, |one| Some(one.isr.len()));
     }),
-    gauge(
+    define_gauge(
         "kafka_topic_partition_leader",
         PARTITION_LABELS,
         "The leader's id; missing without a leader",
@@ -213,7 +213,7 @@ pub static METRICS: &[PrometheusMetric] = &[
             write_per_partition(seen, out, |one| one.leader);
         },
     ),
-    gauge(
+    define_gauge(
         "kafka_topic_partition_leader_is_preferred",
         PARTITION_LABELS,
         "1 if the preferred replica is the leader",
@@ -224,10 +224,10 @@ pub static METRICS: &[PrometheusMetric] = &[
             });
         },
     ),
-    gauge("kafka_topic_partition_replicas", PARTITION_LABELS, "Replicas", |seen, out| {
+    define_gauge("kafka_topic_partition_replicas", PARTITION_LABELS, "Replicas", |seen, out| {
         write_per_partition(seen, out, |one| Some(one.replicas.len()));
     }),
-    gauge(
+    define_gauge(
         "kafka_topic_partition_under_replicated_partition",
         PARTITION_LABELS,
         "1 if the partition is under-replicated",
@@ -235,17 +235,22 @@ pub static METRICS: &[PrometheusMetric] = &[
             write_per_partition(seen, out, |one| Some(u8::from(one.under_replicated)));
         },
     ),
-    gauge("kafka_consumergroup_members", &["consumergroup"], "Members of a group", |seen, out| {
+    define_gauge("kafka_consumergroup_members", &["consumergroup"], "Members of a group", |seen, out| {
         for group in &seen.report.groups {
             out.add_if_known(&[&group.name], group.members.as_ref().map(Vec::len));
         }
     }),
-    gauge("kafka_consumergroup_current_offset", OFFSET_LABELS, "The committed offset of a group", |seen, out| {
-        for group in &seen.report.groups {
-            group.offsets.iter().for_each(|one| out.add(&[&group.name, &one.partition, &one.topic], one.committed));
-        }
-    }),
-    gauge(
+    define_gauge(
+        "kafka_consumergroup_current_offset",
+        OFFSET_LABELS,
+        "The committed offset of a group",
+        |seen, out| {
+            for group in &seen.report.groups {
+                group.offsets.iter().for_each(|one| out.add(&[&group.name, &one.partition, &one.topic], one.committed));
+            }
+        },
+    ),
+    define_gauge(
         "kafka_consumergroup_current_offset_sum",
         GROUP_TOPIC_LABELS,
         "The sum over the partitions of a topic",
@@ -253,15 +258,20 @@ pub static METRICS: &[PrometheusMetric] = &[
             write_offset_sums(seen, out, |one| u64::try_from(one.committed).ok());
         },
     ),
-    gauge("kafka_consumergroup_lag", OFFSET_LABELS, "The lag of a group in records", |seen, out| {
+    define_gauge("kafka_consumergroup_lag", OFFSET_LABELS, "The lag of a group in records", |seen, out| {
         for group in &seen.report.groups {
             group.offsets.iter().for_each(|one| out.add_if_known(&[&group.name, &one.partition, &one.topic], one.lag));
         }
     }),
-    gauge("kafka_consumergroup_lag_sum", GROUP_TOPIC_LABELS, "The sum over the partitions of a topic", |seen, out| {
-        write_offset_sums(seen, out, |one| one.lag);
-    }),
-    gauge(
+    define_gauge(
+        "kafka_consumergroup_lag_sum",
+        GROUP_TOPIC_LABELS,
+        "The sum over the partitions of a topic",
+        |seen, out| {
+            write_offset_sums(seen, out, |one| one.lag);
+        },
+    ),
+    define_gauge(
         "kafka_consumergroup_lag_seconds",
         OFFSET_LABELS,
         "The lag of a group in seconds: the age of the next record; known from the second scrape on",
@@ -277,38 +287,43 @@ pub static METRICS: &[PrometheusMetric] = &[
             }
         },
     ),
-    gauge("kafka_log_log_size", &["broker", "partition", "topic"], "Bytes in a replica's log", |seen, out| {
+    define_gauge("kafka_log_log_size", &["broker", "partition", "topic"], "Bytes in a replica's log", |seen, out| {
         for one in &seen.report.partitions {
             for replica in &one.replicas {
                 out.add_if_known(&[&replica.broker, &one.partition, &one.topic], replica.bytes);
             }
         }
     }),
-    gauge("kafka_server_replicamanager_partitioncount", BROKER_LABELS, "Replicas on a broker", |seen, out| {
+    define_gauge("kafka_server_replicamanager_partitioncount", BROKER_LABELS, "Replicas on a broker", |seen, out| {
         write_per_broker(seen, out, |broker| Some(broker.replicas));
     }),
-    gauge("kafka_server_replicamanager_leadercount", BROKER_LABELS, "Partitions that a broker leads", |seen, out| {
-        write_per_broker(seen, out, |broker| Some(broker.leaders));
-    }),
-    gauge(
+    define_gauge(
+        "kafka_server_replicamanager_leadercount",
+        BROKER_LABELS,
+        "Partitions that a broker leads",
+        |seen, out| {
+            write_per_broker(seen, out, |broker| Some(broker.leaders));
+        },
+    ),
+    define_gauge(
         "kafka_server_replicamanager_underreplicatedpartitions",
         BROKER_LABELS,
         "Under-replicated partitions that a broker leads",
-        |seen, out| count_by_leader(seen, out, |one| Some(one.under_replicated)),
+        |seen, out| write_counts_by_leader(seen, out, |one| Some(one.under_replicated)),
     ),
-    gauge(
+    define_gauge(
         "kafka_server_replicamanager_underminisrpartitioncount",
         BROKER_LABELS,
         "Partitions that a broker leads and that refuse writes with acks=all: fewer in sync than min.insync.replicas",
-        |seen, out| count_by_leader(seen, out, |one| Some(one.isr.len() < one.min_isr? as usize)),
+        |seen, out| write_counts_by_leader(seen, out, |one| Some(one.isr.len() < one.min_isr? as usize)),
     ),
-    gauge(
+    define_gauge(
         "kafka_server_replicamanager_atminisrpartitioncount",
         BROKER_LABELS,
         "Partitions that a broker leads and that refuse writes when one more replica is lost",
-        |seen, out| count_by_leader(seen, out, |one| Some(one.isr.len() == one.min_isr? as usize)),
+        |seen, out| write_counts_by_leader(seen, out, |one| Some(one.isr.len() == one.min_isr? as usize)),
     ),
-    counter(
+    define_counter(
         "kafka_server_brokertopicmetrics_messagesin_total",
         BROKER_LABELS,
         "Records from producers",
@@ -316,13 +331,23 @@ pub static METRICS: &[PrometheusMetric] = &[
             write_per_broker(seen, out, |broker| Some(broker.counts.as_ref()?.records_in));
         },
     ),
-    counter("kafka_server_brokertopicmetrics_bytesin_total", BROKER_LABELS, "Bytes from producers", |seen, out| {
-        write_per_broker(seen, out, |broker| Some(broker.counts.as_ref()?.bytes_in));
-    }),
-    counter("kafka_server_brokertopicmetrics_bytesout_total", BROKER_LABELS, "Bytes to consumers", |seen, out| {
-        write_per_broker(seen, out, |broker| Some(broker.counts.as_ref()?.bytes_out));
-    }),
-    counter(
+    define_counter(
+        "kafka_server_brokertopicmetrics_bytesin_total",
+        BROKER_LABELS,
+        "Bytes from producers",
+        |seen, out| {
+            write_per_broker(seen, out, |broker| Some(broker.counts.as_ref()?.bytes_in));
+        },
+    ),
+    define_counter(
+        "kafka_server_brokertopicmetrics_bytesout_total",
+        BROKER_LABELS,
+        "Bytes to consumers",
+        |seen, out| {
+            write_per_broker(seen, out, |broker| Some(broker.counts.as_ref()?.bytes_out));
+        },
+    ),
+    define_counter(
         "kafka_network_requestmetrics_requests_total",
         &["broker", "request"],
         "Requests of clients",
@@ -334,13 +359,13 @@ pub static METRICS: &[PrometheusMetric] = &[
             }
         },
     ),
-    counter(
+    define_counter(
         "kafka_network_requestmetrics_totaltimems_count",
         &["broker", "request"],
         "Responses to clients",
         |seen, out| write_api_latencies(seen, out, |out, broker, api, took| out.add(&[&broker, &api], took.count)),
     ),
-    gauge(
+    define_gauge(
         "kafka_network_requestmetrics_totaltimems",
         &["broker", "quantile", "request"],
         "Response times in milliseconds, of the last five to ten minutes; a Fetch request waits for records",
@@ -352,7 +377,7 @@ pub static METRICS: &[PrometheusMetric] = &[
             });
         },
     ),
-    gauge(
+    define_gauge(
         "kafka_controller_kafkacontroller_activecontrollercount",
         BROKER_LABELS,
         "1 for the active controller",
@@ -367,7 +392,7 @@ pub static METRICS: &[PrometheusMetric] = &[
             }
         },
     ),
-    gauge(
+    define_gauge(
         "kafka_controller_kafkacontroller_offlinepartitionscount",
         BROKER_LABELS,
         "Partitions without a leader",
@@ -375,16 +400,21 @@ pub static METRICS: &[PrometheusMetric] = &[
             write_controller_value(seen, out, seen.report.partitions.iter().filter(|one| one.leader.is_none()).count());
         },
     ),
-    gauge("kafka_controller_kafkacontroller_globaltopiccount", BROKER_LABELS, "Topics", |seen, out| {
+    define_gauge("kafka_controller_kafkacontroller_globaltopiccount", BROKER_LABELS, "Topics", |seen, out| {
         write_controller_value(seen, out, seen.report.topics().len());
     }),
-    gauge("kafka_controller_kafkacontroller_globalpartitioncount", BROKER_LABELS, "Partitions", |seen, out| {
+    define_gauge("kafka_controller_kafkacontroller_globalpartitioncount", BROKER_LABELS, "Partitions", |seen, out| {
         write_controller_value(seen, out, seen.report.partitions.len());
     }),
-    gauge("kafka_controller_kafkacontroller_activebrokercount", BROKER_LABELS, "Brokers that are up", |seen, out| {
-        write_controller_value(seen, out, seen.report.brokers.iter().filter(is_up).count());
-    }),
-    gauge(
+    define_gauge(
+        "kafka_controller_kafkacontroller_activebrokercount",
+        BROKER_LABELS,
+        "Brokers that are up",
+        |seen, out| {
+            write_controller_value(seen, out, seen.report.brokers.iter().filter(is_up).count());
+        },
+    ),
+    define_gauge(
         "kafka_controller_kafkacontroller_fencedbrokercount",
         BROKER_LABELS,
         "Brokers that are not up",
@@ -392,7 +422,7 @@ pub static METRICS: &[PrometheusMetric] = &[
             write_controller_value(seen, out, seen.report.brokers.iter().filter(|broker| !broker.is_up).count());
         },
     ),
-    gauge(
+    define_gauge(
         "kafka_controller_kafkacontroller_preferredreplicaimbalancecount",
         BROKER_LABELS,
         "Partitions whose leader is not the preferred replica",
@@ -406,7 +436,7 @@ pub static METRICS: &[PrometheusMetric] = &[
 
 /// The page that Prometheus scrapes. `watermarks` has this report already.
 pub(super) fn render_page(report: &ClusterReport, watermarks: &WatermarkHistory) -> String {
-    let source = MetricSource { report, watermarks };
+    let source = MetricInputs { report, watermarks };
     let mut page = String::new();
     for metric in METRICS {
         let kind = if metric.kind == MetricType::Gauge { "gauge" } else { "counter" };

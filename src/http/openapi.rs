@@ -14,17 +14,17 @@ use utoipa::{Modify, ToResponse, ToSchema};
 
 /// An error: 400 for an invalid request, 401 without the token, 403 for requests from pages of other sites, 503 if the cluster does not respond in time
 #[derive(ToResponse)]
-struct Refused(HttpErrorBody);
+struct ErrorResponseSchema(HttpErrorBody);
 
 /// Adds the token, and the error response of each endpoint that needs it.
-pub(super) struct CommonParts;
+pub(super) struct AuthAndErrorDocs;
 
-impl Modify for CommonParts {
+impl Modify for AuthAndErrorDocs {
     fn modify(&self, document: &mut OpenApi) {
         let token = HttpBuilder::new().scheme(HttpAuthScheme::Bearer).description(Some(
             "The token of `--http-token`. Without a token, only programs on the same machine get responses.",
         ));
-        let (name, response) = Refused::response();
+        let (name, response) = ErrorResponseSchema::response();
         let components = document.components.get_or_insert_default();
         components.add_security_scheme("token", SecurityScheme::Http(token.build()));
         components.responses.insert(name.to_owned(), response);
@@ -60,7 +60,7 @@ pub(super) struct StatusSchema {
     #[schema(required = false)]
     faults: usize,
     /// Hosted clusters only: the records of the program's own producers; `null` if there are none.
-    records: Option<RecordCounts>,
+    records: Option<AckedRecordCounts>,
     /// Monitored clusters only: the name.
     #[schema(required = false)]
     cluster: String,
@@ -71,7 +71,7 @@ pub(super) struct StatusSchema {
     silence: Vec<UnreachableAddress>,
     /// Monitored clusters only: data that cannot be read.
     #[schema(required = false)]
-    not_seen: Vec<UnreadableData>,
+    not_seen: Vec<MissingDataSchema>,
 }
 
 fn health_schema() -> ObjectBuilder {
@@ -97,7 +97,8 @@ struct PartitionCounts {
 
 /// The records of the program's own producers.
 #[derive(ToSchema)]
-struct RecordCounts {
+#[schema(as = RecordCounts)]
+struct AckedRecordCounts {
     /// Acknowledged records.
     acked: usize,
     /// Of those, records that can no longer be read.
@@ -121,7 +122,7 @@ struct UnreachableAddress {
 /// Data that cannot be read from a monitored cluster.
 #[derive(ToSchema)]
 #[schema(as = Unseen)]
-struct UnreadableData {
+struct MissingDataSchema {
     /// The missing data.
     part: String,
     /// The reason.

@@ -10,7 +10,7 @@ use super::events::{EventBroadcaster, EventStreamStart};
 use super::guard::HttpAccessGuard;
 use super::lag::WatermarkHistory;
 use super::metrics;
-use super::openapi::{CommonParts, StatusSchema};
+use super::openapi::{AuthAndErrorDocs, StatusSchema};
 use super::request::{HttpError, HttpErrorBody, QueryParams};
 use axum::extract::{Query, Request, State};
 use axum::http::{HeaderMap, StatusCode, header};
@@ -90,10 +90,10 @@ async fn post_command(State(service): SharedApiState, request: Request) -> Handl
 #[utoipa::path(get, path = "/status", operation_id = "status",
     responses((status = 200, description = "The state", body = StatusSchema)))]
 async fn get_status(State(service): SharedApiState) -> HandlerResult<Json<Value>> {
-    reply_data(service.call_api(|api| api.execute(Command::Status)).await?)
+    reply_to_json(service.call_api(|api| api.execute(Command::Status)).await?)
 }
 
-fn reply_data(reply: Reply) -> HandlerResult<Json<Value>> {
+fn reply_to_json(reply: Reply) -> HandlerResult<Json<Value>> {
     match reply {
         Reply::Done { data, .. } => Ok(Json(data)),
         Reply::Failed { reason, .. } => Err(HttpError(StatusCode::SERVICE_UNAVAILABLE, reason)),
@@ -107,7 +107,7 @@ fn reply_data(reply: Reply) -> HandlerResult<Json<Value>> {
     responses((status = 200, description = "The applications and topics", body = PipelineGraph)))]
 async fn get_pipelines(State(service): SharedApiState) -> HandlerResult<Json<Value>> {
     let command = Command::Pipelines { name: None, tapping: PipelineRecordsArgs::default() };
-    reply_data(service.call_api(|api| api.execute(command)).await?)
+    reply_to_json(service.call_api(|api| api.execute(command)).await?)
 }
 
 /// All brokers, ordered by id.
@@ -138,7 +138,7 @@ fn name_filter(name: Option<&str>) -> NameFilter {
     params(("topic" = Option<String>, Query, description = "Only this topic")),
     responses((status = 200, description = "The partitions", body = [PartitionReport])))]
 async fn get_partitions(State(service): SharedApiState, query: Query<QueryParams>) -> HandlerResult {
-    let [topic] = query.only(["topic"])?;
+    let [topic] = query.extract_known(["topic"])?;
     Ok(Json(&service.report(partition_scope(topic)).await?.partitions).into_response())
 }
 
@@ -147,7 +147,7 @@ async fn get_partitions(State(service): SharedApiState, query: Query<QueryParams
     params(("group" = Option<String>, Query, description = "Only the group with this name")),
     responses((status = 200, description = "The groups", body = [GroupReport])))]
 async fn get_groups(State(service): SharedApiState, query: Query<QueryParams>) -> HandlerResult {
-    let [group] = query.only(["group"])?;
+    let [group] = query.extract_known(["group"])?;
     let report = service.report(ReportScope { partitions: NameFilter::None, groups: name_filter(group) }).await?;
     Ok(Json(&report.groups).into_response())
 }
@@ -174,7 +174,7 @@ struct LedgerResponse {
     params(("topic" = Option<String>, Query, description = "Only this topic")),
     responses((status = 200, description = "The ledger", body = LedgerResponse)))]
 async fn get_ledger(State(service): SharedApiState, query: Query<QueryParams>) -> HandlerResult<Json<LedgerResponse>> {
-    let [topic] = query.only(["topic"])?;
+    let [topic] = query.extract_known(["topic"])?;
     let own = service.report(ReportScope::BROKERS).await?.ledger;
     let topics = service.call_api(|api| api.ledger()).await?;
     let is_wanted = |one: &TopicLedger| topic.is_none_or(|topic| topic == one.topic);
@@ -195,7 +195,7 @@ async fn get_ledger(State(service): SharedApiState, query: Query<QueryParams>) -
     ),
     responses((status = 200, description = "The events", body = String, content_type = "text/event-stream")))]
 async fn get_events(State(service): SharedApiState, query: Query<QueryParams>, headers: HeaderMap) -> HandlerResult {
-    let [from_ms, after] = query.only(["from_ms", "after"])?;
+    let [from_ms, after] = query.extract_known(["from_ms", "after"])?;
     let last = headers.get("last-event-id").and_then(|id| id.to_str().ok());
     let wrong = |problem: String| HttpError(StatusCode::BAD_REQUEST, problem);
     let from_ms = from_ms.map(|text| text.parse().map_err(|_| wrong(format!("from_ms={text} is no number"))));
@@ -262,7 +262,7 @@ async fn get_readyz(State(service): SharedApiState) -> HandlerResult<&'static st
         post_command, get_status, get_pipelines, get_brokers, get_topics, get_partitions, get_groups, get_ledger, get_events,
         get_recording, get_metrics, get_healthz, get_readyz,
     ),
-    modifiers(&CommonParts),
+    modifiers(&AuthAndErrorDocs),
 )]
 struct ApiDoc;
 

@@ -19,7 +19,7 @@ use axum::{RequestExt, Router};
 use futures_util::future::BoxFuture;
 use kafkarium_schemas::registry::{
     LENIENT, RegisterSchemaRequest, RegistryError, RegistryMode, RegistryState, SchemaRegistry, SchemaVersion,
-    SoftDeleteFilter, SubjectConfig, policy_name,
+    SoftDeleteFilter, SubjectConfig, compatibility_policy_name,
 };
 use kafkarium_schemas::{CompatibilityLevel, Json, SchemaType};
 use serde::Deserialize;
@@ -113,12 +113,12 @@ impl SchemaRegistryRequest {
         if matches!(json, Json::Object(_)) { Ok(json) } else { Err(registry_error(42201, "the request is no object")) }
     }
 
-    fn param(&self, name: &str) -> Option<&str> {
+    fn query_param(&self, name: &str) -> Option<&str> {
         self.query.values(name).next()
     }
 
     fn bool_param(&self, name: &str) -> bool {
-        self.param(name).is_some_and(|value| value.eq_ignore_ascii_case("true"))
+        self.query_param(name).is_some_and(|value| value.eq_ignore_ascii_case("true"))
     }
 
     fn deleted_filter(&self) -> SoftDeleteFilter {
@@ -131,7 +131,7 @@ impl SchemaRegistryRequest {
 
     /// The requested part of a list.
     fn paginate<T: Into<Json>>(&self, items: impl Iterator<Item = T>) -> Json {
-        let number = |name| self.param(name).and_then(|text| text.parse::<usize>().ok());
+        let number = |name| self.query_param(name).and_then(|text| text.parse::<usize>().ok());
         Json::list(items.skip(number("offset").unwrap_or(0)).take(number("limit").unwrap_or(usize::MAX)))
     }
 }
@@ -158,8 +158,8 @@ fn version_json(subject: &str, version: i32, entry: &SchemaVersion) -> Json {
     Json::Object(fields)
 }
 
-fn subjects(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
-    let prefix = request.param("subjectPrefix").filter(|prefix| *prefix != ":*:").unwrap_or_default();
+fn list_subjects(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
+    let prefix = request.query_param("subjectPrefix").filter(|prefix| *prefix != ":*:").unwrap_or_default();
     registry.query(|state| Ok(request.paginate(state.subjects(prefix, request.deleted_filter()))))
 }
 
@@ -185,10 +185,12 @@ fn lookup_schema(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> 
 }
 
 fn delete_subject(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
-    registry.update(|state| state.delete_subject(request.subject(), request.bool_param("permanent"))).map(Json::list)
+    registry
+        .update(|state| state.plan_delete_subject(request.subject(), request.bool_param("permanent")))
+        .map(Json::list)
 }
 
-fn versions(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
+fn list_versions(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
     registry.query(|state| {
         let versions = state.versions(request.subject(), request.deleted_filter())?;
         Ok(request.paginate(versions.into_iter().map(|(version, _)| version)))
@@ -200,7 +202,7 @@ fn register(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> Handl
         return Err(registry_error(42208, "a subject's name has no control characters"));
     }
     let registration = RegisterSchemaRequest::from_json(&request.json_body()?, request.bool_param("normalize"))?;
-    let (version, entry) = registry.update(|state| state.register(request.subject(), registration))?;
+    let (version, entry) = registry.update(|state| state.plan_register(request.subject(), registration))?;
     let mut fields = vec![("id".to_owned(), entry.id.into()), ("version".to_owned(), version.into())];
     // Python's clients take the schema in this response for the one they sent, a descriptor and no source.
     let is_included = |(name, _): &(String, Json)| name != "schema" || entry.source.kind != SchemaType::Protobuf;
@@ -208,16 +210,16 @@ fn register(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> Handl
     Ok(Json::Object(fields))
 }
 
-fn version(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
+fn get_version(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
     let version = request.version()?;
     registry.query(|state| {
         let (version, entry) = state.version(request.subject(), version, request.bool_param("deleted"))?;
-        let source = state.format_schema(&entry.source, request.param("format"))?;
+        let source = state.format_schema(&entry.source, request.query_param("format"))?;
         Ok(version_json(request.subject(), version, &SchemaVersion { source, ..entry.clone() }))
     })
 }
 
-fn version_text(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult<String> {
+fn get_version_text(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult<String> {
     let version = request.version()?;
     registry.query(|state| {
         Ok(state.version(request.subject(), version, request.bool_param("deleted"))?.1.source.schema.clone())
@@ -225,16 +227,16 @@ fn version_text(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> H
 }
 
 /// The latest version whose metadata has all requested properties: `?key=owner&value=billing`.
-fn version_by_metadata(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
+fn get_version_by_metadata(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
     let pairs: Vec<(&str, &str)> = request.query.values("key").zip(request.query.values("value")).collect();
     registry.query(|state| {
         let (version, entry) = state.version_with_metadata(request.subject(), &pairs, request.bool_param("deleted"))?;
-        let source = state.format_schema(&entry.source, request.param("format"))?;
+        let source = state.format_schema(&entry.source, request.query_param("format"))?;
         Ok(version_json(request.subject(), version, &SchemaVersion { source, ..entry.clone() }))
     })
 }
 
-fn referenced_by(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
+fn list_referencing_ids(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
     let version = request.version()?;
     registry.query(|state| {
         let (version, _) = state.version(request.subject(), version, true)?;
@@ -246,12 +248,12 @@ fn referenced_by(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> 
 fn delete_version(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
     let version = request.version()?;
     let deleted =
-        registry.update(|state| state.delete_version(request.subject(), version, request.bool_param("permanent")));
+        registry.update(|state| state.plan_delete_version(request.subject(), version, request.bool_param("permanent")));
     deleted.map(Json::from)
 }
 
-fn schemas(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
-    let (deleted, prefix) = (request.deleted_filter(), request.param("subjectPrefix").unwrap_or_default());
+fn list_schemas(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
+    let (deleted, prefix) = (request.deleted_filter(), request.query_param("subjectPrefix").unwrap_or_default());
     registry.query(|state| {
         let mut found = Vec::new();
         for subject in state.subjects(prefix, deleted) {
@@ -263,14 +265,14 @@ fn schemas(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> Handle
     })
 }
 
-fn schema_types(_: &SchemaRegistry, _: &SchemaRegistryRequest) -> HandlerResult {
+fn list_schema_types(_: &SchemaRegistry, _: &SchemaRegistryRequest) -> HandlerResult {
     Ok(Json::list(SchemaType::ALL.map(SchemaType::name)))
 }
 
-fn schema(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
+fn get_schema(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
     let id = request.schema_id()?;
     registry.query(|state| {
-        let mut fields = state.format_schema(state.schema(id)?, request.param("format"))?.json_fields();
+        let mut fields = state.format_schema(state.schema(id)?, request.query_param("format"))?.json_fields();
         if request.bool_param("fetchMaxId") {
             fields.push(("maxId".to_owned(), state.last_id().into()));
         }
@@ -278,29 +280,29 @@ fn schema(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> Handler
     })
 }
 
-fn schema_text(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult<String> {
+fn get_schema_text(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult<String> {
     let id = request.schema_id()?;
     registry.query(|state| Ok(state.schema(id)?.schema.clone()))
 }
 
-fn schema_subjects(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
+fn list_schema_subjects(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
     let id = request.schema_id()?;
     registry.query(|state| {
         state.schema(id)?;
         let mut subjects: Vec<&str> =
-            state.versions_of(id, request.bool_param("deleted")).map(|(subject, _)| subject).collect();
+            state.versions_by_id(id, request.bool_param("deleted")).map(|(subject, _)| subject).collect();
         subjects.dedup();
         Ok(request.paginate(subjects.into_iter()))
     })
 }
 
-fn schema_versions(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
+fn list_schema_versions(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
     let id = request.schema_id()?;
     registry.query(|state| {
         state.schema(id)?;
         let to_json =
             |(subject, version): (&str, i32)| Json::object([("subject", subject.into()), ("version", version.into())]);
-        Ok(request.paginate(state.versions_of(id, request.bool_param("deleted")).map(to_json)))
+        Ok(request.paginate(state.versions_by_id(id, request.bool_param("deleted")).map(to_json)))
     })
 }
 
@@ -339,12 +341,14 @@ fn config_json(name: &str, config: SubjectConfig) -> Json {
     let mut fields = Vec::new();
     fields.extend(config.normalize.map(|normalize| ("normalize".to_owned(), normalize.into())));
     fields.extend(config.compatibility.map(|level| (name.to_owned(), level.name().into())));
-    let policy = config.is_lenient.map(|is_lenient| ("compatibilityPolicy".to_owned(), policy_name(is_lenient).into()));
+    let policy = config
+        .is_lenient
+        .map(|is_lenient| ("compatibilityPolicy".to_owned(), compatibility_policy_name(is_lenient).into()));
     fields.extend(policy);
     Json::Object(fields)
 }
 
-fn config(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
+fn get_config(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
     let (subject, or_all) = (request.subject(), request.bool_param("defaultToGlobal"));
     registry.query(|state| {
         let own = state.config(subject);
@@ -393,12 +397,12 @@ fn set_config(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> Han
     let is_lenient = policy.transpose()?;
     let normalize = body.get("normalize").filter(|value| **value != Json::Null).map(|value| *value == Json::Bool(true));
     let config = SubjectConfig { compatibility, is_lenient, normalize };
-    let config = registry.update(|state| Ok(state.set_config(request.subject(), config)))?;
+    let config = registry.update(|state| Ok(state.plan_set_config(request.subject(), config)))?;
     Ok(config_json("compatibility", config))
 }
 
 fn delete_config(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
-    let config = registry.update(|state| state.delete_config(request.subject()))?;
+    let config = registry.update(|state| state.plan_delete_config(request.subject()))?;
     Ok(config_json("compatibilityLevel", config))
 }
 
@@ -406,7 +410,7 @@ fn mode_json(mode: RegistryMode) -> Json {
     Json::object([("mode", mode.name().into())])
 }
 
-fn mode(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
+fn get_mode(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
     let subject = request.subject();
     registry.query(|state| match state.mode(subject) {
         Some(mode) => Ok(mode_json(mode)),
@@ -420,11 +424,11 @@ fn mode(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerRe
 fn set_mode(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
     let body = request.json_body()?;
     let name = body.get_str("mode").unwrap_or_default();
-    registry.update(|state| state.set_mode(request.subject(), name, request.bool_param("force"))).map(mode_json)
+    registry.update(|state| state.plan_set_mode(request.subject(), name, request.bool_param("force"))).map(mode_json)
 }
 
 fn delete_mode(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
-    registry.update(|state| state.delete_mode(request.subject())).map(mode_json)
+    registry.update(|state| state.plan_delete_mode(request.subject())).map(mode_json)
 }
 
 fn index(_: &SchemaRegistry, _: &SchemaRegistryRequest) -> HandlerResult {
@@ -432,23 +436,23 @@ fn index(_: &SchemaRegistry, _: &SchemaRegistryRequest) -> HandlerResult {
 }
 
 /// Which program answers, and for which cluster.
-fn server_id(registry: &SchemaRegistry, _: &SchemaRegistryRequest) -> HandlerResult {
+fn get_server_id(registry: &SchemaRegistry, _: &SchemaRegistryRequest) -> HandlerResult {
     let clusters =
         [("kafka-cluster", registry.cluster_id()?.into()), ("schema-registry-cluster", "schema-registry".into())];
     let scope = Json::object([("path", Json::List(Vec::new())), ("clusters", Json::object(clusters))]);
     Ok(Json::object([("scope", scope), ("id", "".into())]))
 }
 
-fn server_version(_: &SchemaRegistry, _: &SchemaRegistryRequest) -> HandlerResult {
+fn get_server_version(_: &SchemaRegistry, _: &SchemaRegistryRequest) -> HandlerResult {
     Ok(Json::object([("version", env!("CARGO_PKG_VERSION").into()), ("commitId", "".into())]))
 }
 
-fn contexts(_: &SchemaRegistry, _: &SchemaRegistryRequest) -> HandlerResult {
+fn list_contexts(_: &SchemaRegistry, _: &SchemaRegistryRequest) -> HandlerResult {
     Ok(Json::list(["."]))
 }
 
 /// Makes a handler that runs `work` on a thread of its own, because it may wait for brokers.
-fn blocking<T: ToString + 'static>(
+fn blocking_handler<T: ToString + 'static>(
     work: fn(&SchemaRegistry, &SchemaRegistryRequest) -> HandlerResult<T>,
 ) -> impl Fn(State<Arc<SchemaRegistry>>, SchemaRegistryRequest) -> BoxFuture<'static, Response> + Clone {
     move |State(registry), request| {
@@ -474,32 +478,36 @@ async fn check_request(State(guard): State<HttpAccessGuard>, request: Request, n
 
 /// All endpoints of a schema registry.
 pub(super) fn router(registry: Arc<SchemaRegistry>, guard: HttpAccessGuard) -> Router {
-    let config = get(blocking(config)).put(blocking(set_config)).delete(blocking(delete_config));
-    let mode = get(blocking(mode)).put(blocking(set_mode)).delete(blocking(delete_mode));
+    let config =
+        get(blocking_handler(get_config)).put(blocking_handler(set_config)).delete(blocking_handler(delete_config));
+    let mode = get(blocking_handler(get_mode)).put(blocking_handler(set_mode)).delete(blocking_handler(delete_mode));
     let routes = Router::new()
-        .route("/", get(blocking(index)))
-        .route("/subjects", get(blocking(subjects)))
-        .route("/subjects/{subject}", post(blocking(lookup_schema)).delete(blocking(delete_subject)))
-        .route("/subjects/{subject}/metadata", get(blocking(version_by_metadata)))
-        .route("/subjects/{subject}/versions", get(blocking(versions)).post(blocking(register)))
-        .route("/subjects/{subject}/versions/{version}", get(blocking(version)).delete(blocking(delete_version)))
-        .route("/subjects/{subject}/versions/{version}/schema", get(blocking(version_text)))
-        .route("/subjects/{subject}/versions/{version}/referencedby", get(blocking(referenced_by)))
-        .route("/schemas", get(blocking(schemas)))
-        .route("/schemas/types", get(blocking(schema_types)))
-        .route("/schemas/ids/{id}", get(blocking(schema)))
-        .route("/schemas/ids/{id}/schema", get(blocking(schema_text)))
-        .route("/schemas/ids/{id}/subjects", get(blocking(schema_subjects)))
-        .route("/schemas/ids/{id}/versions", get(blocking(schema_versions)))
-        .route("/compatibility/subjects/{subject}/versions", post(blocking(check_compatibility)))
-        .route("/compatibility/subjects/{subject}/versions/{version}", post(blocking(check_compatibility)))
+        .route("/", get(blocking_handler(index)))
+        .route("/subjects", get(blocking_handler(list_subjects)))
+        .route("/subjects/{subject}", post(blocking_handler(lookup_schema)).delete(blocking_handler(delete_subject)))
+        .route("/subjects/{subject}/metadata", get(blocking_handler(get_version_by_metadata)))
+        .route("/subjects/{subject}/versions", get(blocking_handler(list_versions)).post(blocking_handler(register)))
+        .route(
+            "/subjects/{subject}/versions/{version}",
+            get(blocking_handler(get_version)).delete(blocking_handler(delete_version)),
+        )
+        .route("/subjects/{subject}/versions/{version}/schema", get(blocking_handler(get_version_text)))
+        .route("/subjects/{subject}/versions/{version}/referencedby", get(blocking_handler(list_referencing_ids)))
+        .route("/schemas", get(blocking_handler(list_schemas)))
+        .route("/schemas/types", get(blocking_handler(list_schema_types)))
+        .route("/schemas/ids/{id}", get(blocking_handler(get_schema)))
+        .route("/schemas/ids/{id}/schema", get(blocking_handler(get_schema_text)))
+        .route("/schemas/ids/{id}/subjects", get(blocking_handler(list_schema_subjects)))
+        .route("/schemas/ids/{id}/versions", get(blocking_handler(list_schema_versions)))
+        .route("/compatibility/subjects/{subject}/versions", post(blocking_handler(check_compatibility)))
+        .route("/compatibility/subjects/{subject}/versions/{version}", post(blocking_handler(check_compatibility)))
         .route("/config", config.clone())
         .route("/config/{subject}", config)
         .route("/mode", mode.clone())
         .route("/mode/{subject}", mode)
-        .route("/contexts", get(blocking(contexts)))
-        .route("/v1/metadata/id", get(blocking(server_id)))
-        .route("/v1/metadata/version", get(blocking(server_version)))
+        .route("/contexts", get(blocking_handler(list_contexts)))
+        .route("/v1/metadata/id", get(blocking_handler(get_server_id)))
+        .route("/v1/metadata/version", get(blocking_handler(get_server_version)))
         .method_not_allowed_fallback(|| async { error_response(405, "this path does not support the method") })
         .fallback(not_found)
         .with_state(registry);

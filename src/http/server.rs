@@ -62,11 +62,11 @@ impl HttpServer {
         token: Option<&Secret>,
         api: Arc<dyn ClusterApi>,
     ) -> io::Result<HttpServer> {
-        let runtime = runtime(CONCURRENT_COMMANDS_MAX + 8)?;
+        let runtime = build_runtime(CONCURRENT_COMMANDS_MAX + 8)?;
         let (report_requests, requests) = mpsc::channel(REPORT_REQUESTS_MAX);
         let events = Arc::new(EventBroadcaster::default());
         runtime.spawn(Arc::clone(&events).poll_cluster(Arc::clone(&api)));
-        runtime.spawn(serve_reports(Arc::clone(&api), requests));
+        runtime.spawn(serve_report_requests(Arc::clone(&api), requests));
         let connections_max = api.max_connections();
         let commands = Arc::new(Semaphore::new(CONCURRENT_COMMANDS_MAX));
         let cluster = Arc::clone(&api);
@@ -88,7 +88,7 @@ impl HttpServer {
         registry: Arc<SchemaRegistry>,
     ) -> io::Result<HttpServer> {
         let router = schema_registry::router(registry, HttpAccessGuard::new(token));
-        HttpServer::spawn(runtime(REGISTRY_THREADS_MAX)?, listener, tls, router, REGISTRY_CONNECTIONS_MAX)
+        HttpServer::spawn(build_runtime(REGISTRY_THREADS_MAX)?, listener, tls, router, REGISTRY_CONNECTIONS_MAX)
     }
 
     fn spawn(
@@ -135,7 +135,7 @@ impl Drop for HttpServer {
 }
 
 /// One thread serves requests. Work that waits for brokers has up to `waiting` other threads.
-fn runtime(waiting: usize) -> io::Result<Runtime> {
+fn build_runtime(waiting: usize) -> io::Result<Runtime> {
     tokio::runtime::Builder::new_multi_thread()
         .worker_threads(1)
         .max_blocking_threads(waiting)
@@ -197,7 +197,7 @@ async fn serve_connection(stream: impl AsyncRead + AsyncWrite + Unpin + 'static,
 }
 
 /// Builds a report for waiting requests. Those of the same scope that came before it share it.
-async fn serve_reports(api: Arc<dyn ClusterApi>, mut requests: mpsc::Receiver<ReportRequest>) {
+async fn serve_report_requests(api: Arc<dyn ClusterApi>, mut requests: mpsc::Receiver<ReportRequest>) {
     let mut waiting = Vec::new();
     while requests.recv_many(&mut waiting, REPORT_REQUESTS_MAX).await > 0 {
         while let Some((scope, _)) = waiting.first() {

@@ -216,7 +216,7 @@ impl Builder {
     /// Gives each broker a second listener with TLS, logins and ACLs. [`Cluster::secured`] returns what clients need for it.
     pub fn secure(mut self) -> Builder {
         self.options.is_secure = true;
-        self.options.listeners = vec![ListenerOptions::secure(None, 0)];
+        self.options.listeners = vec![ListenerOptions::sasl_ssl(None, 0)];
         self
     }
 
@@ -241,7 +241,7 @@ impl Builder {
         // The test needs none, and the path of its folder may be too long for one.
         let control = ControlSocketServer::bind(&socket, live.control_api()).ok();
         let start_event = live.events_after(0).0.last().map_or(0, |event| event.number);
-        let (bootstrap, api) = (live.bootstrap_servers(), live.api());
+        let (bootstrap, api) = (live.bootstrap_servers(), live.open_api());
         let running = Some(RunningCluster { control, api, live });
         Ok(Cluster { bootstrap, start_event, has_error: AtomicBool::new(false), seeds: Mutex::default(), running })
     }
@@ -288,8 +288,8 @@ impl Cluster {
     /// # Errors
     /// [`Error::Refused`] if there is no such broker.
     pub fn killed(&self, brokers_spec: impl Display) -> Result<Fault<'_>, Error> {
-        let brokers = self.run_for_brokers(&format!("kill {brokers_spec}"))?;
-        Ok(self.fault_until(format!("start {brokers}")))
+        let brokers = self.run_returning_brokers(&format!("kill {brokers_spec}"))?;
+        Ok(self.fault_ended_by(format!("start {brokers}")))
     }
 
     /// Suspends brokers, like `SIGSTOP`, until the fault ends: their connections stay open, and they do not respond. `brokers_spec` is as in
@@ -298,8 +298,8 @@ impl Cluster {
     /// # Errors
     /// [`Error::Refused`] if there is no such broker.
     pub fn suspended(&self, brokers_spec: impl Display) -> Result<Fault<'_>, Error> {
-        let brokers = self.run_for_brokers(&format!("suspend {brokers_spec}"))?;
-        Ok(self.fault_until(format!("resume {brokers}")))
+        let brokers = self.run_returning_brokers(&format!("suspend {brokers_spec}"))?;
+        Ok(self.fault_ended_by(format!("resume {brokers}")))
     }
 
     /// Drops everything that is sent over a link, until the fault ends. The end removes every fault of that link.
@@ -310,7 +310,7 @@ impl Cluster {
     /// [`Error::Refused`] if there is no such link.
     pub fn cut(&self, link: &str) -> Result<Fault<'_>, Error> {
         self.run(&format!("link cut {link}"))?;
-        Ok(self.fault_until(format!("link heal {link}")))
+        Ok(self.fault_ended_by(format!("link heal {link}")))
     }
 
     /// Delays everything that is sent over a link, in whole milliseconds, until the fault ends. `link` and the end are as in [`Cluster::cut`].
@@ -319,7 +319,7 @@ impl Cluster {
     /// [`Error::Refused`] if there is no such link.
     pub fn delayed(&self, link: &str, by: Duration) -> Result<Fault<'_>, Error> {
         self.run(&format!("link delay {link} {}ms", by.as_millis()))?;
-        Ok(self.fault_until(format!("link heal {link}")))
+        Ok(self.fault_ended_by(format!("link heal {link}")))
     }
 
     /// Drops the next message of a kind: `"response of Produce"`, `"request of OffsetCommit"`. A request whose response is dropped has been executed.
@@ -370,7 +370,7 @@ impl Cluster {
     /// # Errors
     /// [`Error::NoTopic`], or [`Error::Unchecked`] if a partition still has no leader.
     pub fn ledger(&self, topic: &str) -> Result<Ledger, Error> {
-        self.record_error(on_own_thread(|| self.count_ledger(topic, Instant::now() + LEDGER_TIMEOUT)))
+        self.flag_if_error(on_own_thread(|| self.count_acked_records(topic, Instant::now() + LEDGER_TIMEOUT)))
     }
 
     /// Runs a line of the command language: `"link lose 1 2 20%"`. `kafkarium ctl --help` lists the commands.
@@ -382,7 +382,7 @@ impl Cluster {
             Ok(command) => on_own_thread(|| self.running().live.execute(command)),
             Err(error) => Reply::failed(error.to_string()),
         };
-        self.record_error(to_result(line, reply))
+        self.flag_if_error(to_result(line, reply))
     }
 
     /// The seeds of [`Cluster::chaos`], then the last 40 events since the cluster was ready, as lines of text with their time in seconds.
@@ -417,17 +417,17 @@ impl Cluster {
     }
 
     /// Runs a command, and returns the ids of the brokers that it affected.
-    fn run_for_brokers(&self, line: &str) -> Result<String, Error> {
+    fn run_returning_brokers(&self, line: &str) -> Result<String, Error> {
         let output = self.run(line)?;
         let brokers = output.data["brokers"].as_array().expect("a command about brokers names them");
         Ok(brokers.iter().map(Value::to_string).collect::<Vec<_>>().join(" "))
     }
 
-    fn fault_until(&self, end: String) -> Fault<'_> {
+    fn fault_ended_by(&self, end: String) -> Fault<'_> {
         Fault { cluster: self, end: Some(end) }
     }
 
-    fn count_ledger(&self, topic: &str, until: Instant) -> Result<Ledger, Error> {
+    fn count_acked_records(&self, topic: &str, until: Instant) -> Result<Ledger, Error> {
         let RunningCluster { live, api, .. } = self.running();
         let scope = ReportScope { partitions: NameFilter::One(topic.to_owned()), groups: NameFilter::None };
         if api.report(&scope).partitions.is_empty() {
@@ -449,7 +449,7 @@ impl Cluster {
     }
 
     /// Records an error: a test that ends with `?` fails without a panic.
-    fn record_error<T>(&self, result: Result<T, Error>) -> Result<T, Error> {
+    fn flag_if_error<T>(&self, result: Result<T, Error>) -> Result<T, Error> {
         self.has_error.fetch_or(result.is_err(), Ordering::Relaxed);
         result
     }
@@ -521,7 +521,7 @@ impl Chaos<'_> {
             thread::sleep(POLL_INTERVAL);
         }
         let reply = chaos_thread.join().unwrap_or_else(|panic| resume_unwind(panic));
-        self.cluster.record_error(to_result(&self.line, reply)).map(drop)
+        self.cluster.flag_if_error(to_result(&self.line, reply)).map(drop)
     }
 }
 

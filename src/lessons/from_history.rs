@@ -86,7 +86,7 @@ fn resolve_undos(entries: &[HistoryEntry]) -> Vec<HistoryEntry> {
             let Some(resolved) = undo.pop() else { continue };
             entry.command = resolved;
         } else if !matches!(entry.command, Command::Resume { .. } | Command::Run { .. }) {
-            undo.extend(entry.command.undo());
+            undo.extend(entry.command.undo_command());
             if entry.command == Command::Heal {
                 undo.clear();
             }
@@ -124,7 +124,7 @@ fn command_topics(command: &Command) -> Vec<String> {
 }
 
 /// Commands that create topics of other clients: those that these commands need, and a few others.
-fn create_external_topics(entries: &[&HistoryEntry], existing: &[TopicCommand]) -> Vec<HistoryEntry> {
+fn external_topic_commands(entries: &[&HistoryEntry], existing: &[TopicCommand]) -> Vec<HistoryEntry> {
     let name_of = |command: &TopicCommand| match command {
         TopicCommand::Create { name, .. } => Some(name.clone()),
         _ => None,
@@ -192,7 +192,7 @@ fn brokers_down(entries: &[HistoryEntry]) -> Vec<HistoryEntry> {
 }
 
 /// The index of the first command after the last heal before the last fault. `None`: there was no fault.
-fn start_index(entries: &[HistoryEntry]) -> Option<usize> {
+fn lesson_start_index(entries: &[HistoryEntry]) -> Option<usize> {
     let is_heal = |entry: &HistoryEntry| entry.command == Command::Heal;
     let last = entries
         .iter()
@@ -212,7 +212,7 @@ fn format_run_line(time: Duration) -> Option<String> {
 }
 
 /// The summary of a command from its manual, for the middle of a sentence.
-fn summary(command: &Command) -> String {
+fn command_summary(command: &Command) -> String {
     let line = command.to_string();
     let begins = |name: &str| line.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with(' '));
     let doc = command_docs().into_iter().filter(|doc| begins(&doc.name)).max_by_key(|doc| doc.name.len());
@@ -229,7 +229,7 @@ fn summary(command: &Command) -> String {
 /// If there was no fault yet.
 pub fn lesson_from_history(history: &CommandHistory, name: &str) -> Result<String, String> {
     let all = resolve_undos(&history.entries);
-    let begin = start_index(&all).ok_or("nothing was broken yet: break something first")?;
+    let begin = lesson_start_index(&all).ok_or("nothing was broken yet: break something first")?;
     let (before, since) = all.split_at(begin);
     let first = since.iter().position(|entry| command_kind(&entry.command) == LessonCommandKind::Fault).unwrap_or(0);
     let mut set_up: Vec<HistoryEntry> =
@@ -242,7 +242,7 @@ pub fn lesson_from_history(history: &CommandHistory, name: &str) -> Result<Strin
     let done: Vec<&HistoryEntry> =
         since[first..].iter().filter(|entry| command_kind(&entry.command) != LessonCommandKind::Ignored).collect();
     let included: Vec<&HistoryEntry> = set_up.iter().chain(done.iter().copied()).collect();
-    let mut made = create_external_topics(&included, &history.topics);
+    let mut made = external_topic_commands(&included, &history.topics);
     made.append(&mut set_up);
     let lines: Vec<String> = done.iter().map(|entry| entry.command.to_string()).take(3).collect();
     let mut text = lesson_header(history, name, &lines.join(", "));
@@ -262,7 +262,7 @@ pub fn lesson_from_history(history: &CommandHistory, name: &str) -> Result<Strin
 /// The approximate duration of the lesson, in the cluster's time.
 pub fn lesson_duration(history: &CommandHistory) -> Duration {
     let all = resolve_undos(&history.entries);
-    let since = &all[start_index(&all).unwrap_or(0)..];
+    let since = &all[lesson_start_index(&all).unwrap_or(0)..];
     let first = since.iter().find(|entry| command_kind(&entry.command) == LessonCommandKind::Fault);
     history.now.saturating_sub(first.map_or(Duration::ZERO, |entry| entry.started_at))
 }
@@ -298,7 +298,7 @@ fn write_set_up(text: &mut String, set_up: &[HistoryEntry], end: Duration) {
 }
 
 fn write_entry(text: &mut String, entry: &HistoryEntry, after: Duration, has_output: bool) {
-    let summary = summary(&entry.command);
+    let summary = command_summary(&entry.command);
     match format_run_line(after) {
         Some(_) => writeln!(text, "\nAfter {}: {summary}.\n", format_elapsed(after)),
         None => writeln!(text, "\nAnd: {summary}.\n"),

@@ -16,162 +16,190 @@ pub struct GlossaryTerm {
     pub lesson: &'static str,
 }
 
-const fn term(name: &'static str, lesson: &'static str, sentence: &'static str) -> GlossaryTerm {
+const fn define_term(name: &'static str, lesson: &'static str, sentence: &'static str) -> GlossaryTerm {
     GlossaryTerm { name, sentence, lesson }
 }
 
 /// All terms, in alphabetical order.
 pub const GLOSSARY: &[GlossaryTerm] = &[
-    term(
+    define_term(
         "acks=all",
         "leader-failover",
         "The leader answers a producer only when every replica in sync has the record.",
     ),
-    term("advertised.listeners", "cannot-connect", "The addresses of a broker that clients receive and connect to."),
-    term("at least once", "at-most-at-least", "Each record is processed, and after a crash some are processed twice."),
-    term("at most once", "at-most-at-least", "Each record is processed once or, after a crash, not at all."),
-    term("broker", "what-kafka-is-for", "One of Kafka's servers. Several brokers together are a cluster."),
-    term(
+    define_term(
+        "advertised.listeners",
+        "cannot-connect",
+        "The addresses of a broker that clients receive and connect to.",
+    ),
+    define_term(
+        "at least once",
+        "at-most-at-least",
+        "Each record is processed, and after a crash some are processed twice.",
+    ),
+    define_term("at most once", "at-most-at-least", "Each record is processed once or, after a crash, not at all."),
+    define_term("broker", "what-kafka-is-for", "One of Kafka's servers. Several brokers together are a cluster."),
+    define_term(
         "broker epoch",
         "wiped-disk",
         "A number that a broker gets each time it starts, so that it is not taken for what it was before.",
     ),
-    term("candidate", "split-vote", "A voter that asks the other voters to make it the controller."),
-    term("cleaner", "compaction", "The part of a broker that removes old records from compacted topics."),
-    term(
+    define_term("candidate", "split-vote", "A voter that asks the other voters to make it the controller."),
+    define_term("cleaner", "compaction", "The part of a broker that removes old records from compacted topics."),
+    define_term(
         "committed",
         "follow-one-record",
         "Every replica in sync has the record, and enough are in sync: consumers can read it.",
     ),
-    term("compaction", "compaction", "Kafka deletes a record when a newer one has the same key."),
-    term("consumer", "what-kafka-is-for", "A program that reads records."),
-    term(
+    define_term("compaction", "compaction", "Kafka deletes a record when a newer one has the same key."),
+    define_term("consumer", "what-kafka-is-for", "A program that reads records."),
+    define_term(
         "consumer group",
         "one-to-four-consumers",
         "Consumers that share partitions: each partition is read by one of them.",
     ),
-    term(
+    define_term(
         "controlled shutdown",
         "crash-and-shutdown",
         "A broker hands its partitions to other leaders before it stops.",
     ),
-    term("controller", "leader-failover", "The broker that decides which replica leads each partition."),
-    term(
+    define_term("controller", "leader-failover", "The broker that decides which replica leads each partition."),
+    define_term(
         "cooperative",
         "ways-to-share",
         "A way to rebalance in which members keep the partitions that do not move to another member.",
     ),
-    term(
+    define_term(
         "dead letter topic",
         "unreadable-record",
         "Where a consumer puts records that it cannot process, so that it can continue.",
     ),
-    term("eager", "ways-to-share", "A way to rebalance in which all members first give back all their partitions."),
-    term(
+    define_term(
+        "eager",
+        "ways-to-share",
+        "A way to rebalance in which all members first give back all their partitions.",
+    ),
+    define_term(
         "eligible leader replica, ELR",
         "all-replicas-down",
         "A replica that is not in sync now, but is known to have every committed record: it may lead.",
     ),
-    term("fenced", "zombie-leader", "Shut out: the others refuse requests from a server or client that was replaced."),
-    term("follower", "follow-one-record", "A replica that copies what its leader has."),
-    term("generation", "one-to-four-consumers", "A number of a consumer group that rises with each rebalance."),
-    term("group coordinator", "consumer-dies", "The broker that keeps track of a consumer group."),
-    term("heartbeat", "consumer-dies", "A message that says “I am alive”."),
-    term("high watermark", "follow-one-record", "A mark in the log: consumers can read the records below it."),
-    term(
+    define_term(
+        "fenced",
+        "zombie-leader",
+        "Shut out: the others refuse requests from a server or client that was replaced.",
+    ),
+    define_term("follower", "follow-one-record", "A replica that copies what its leader has."),
+    define_term("generation", "one-to-four-consumers", "A number of a consumer group that rises with each rebalance."),
+    define_term("group coordinator", "consumer-dies", "The broker that keeps track of a consumer group."),
+    define_term("heartbeat", "consumer-dies", "A message that says “I am alive”."),
+    define_term("high watermark", "follow-one-record", "A mark in the log: consumers can read the records below it."),
+    define_term(
         "idempotent",
         "exactly-once",
         "A producer that numbers its batches, so that none is written twice when it tries again.",
     ),
-    term("in sync", "follow-one-record", "A replica is in sync while it keeps up with its leader."),
-    term("ISR", "leader-failover", "All replicas of a partition that are in sync."),
-    term("key", "keys-and-partitions", "A part of the record that decides which partition the record goes to."),
-    term(
+    define_term("in sync", "follow-one-record", "A replica is in sync while it keeps up with its leader."),
+    define_term("ISR", "leader-failover", "All replicas of a partition that are in sync."),
+    define_term("key", "keys-and-partitions", "A part of the record that decides which partition the record goes to."),
+    define_term(
         "lag",
         "one-to-four-consumers",
         "How many records there are between a group's committed offset and the end of the log.",
     ),
-    term(
+    define_term(
         "last stable offset, LSO",
         "open-transaction",
         "Consumers with read_committed read up to here: what follows may belong to an open transaction.",
     ),
-    term("leader", "what-kafka-is-for", "The replica that producers write to and that the others copy."),
-    term("leader epoch", "leader-failover", "A number of a partition that rises with each new leader."),
-    term("log", "follow-one-record", "The records of a partition in their order. New ones are added at the end."),
-    term("member", "one-to-four-consumers", "A consumer that belongs to a consumer group."),
-    term(
+    define_term("leader", "what-kafka-is-for", "The replica that producers write to and that the others copy."),
+    define_term("leader epoch", "leader-failover", "A number of a partition that rises with each new leader."),
+    define_term(
+        "log",
+        "follow-one-record",
+        "The records of a partition in their order. New ones are added at the end.",
+    ),
+    define_term("member", "one-to-four-consumers", "A consumer that belongs to a consumer group."),
+    define_term(
         "metadata log",
         "kill-the-controller",
         "The log with every decision of the controller. Each voter keeps a copy.",
     ),
-    term(
+    define_term(
         "min.insync.replicas",
         "follow-one-record",
         "The leader refuses a write with acks=all while fewer replicas than this are in sync.",
     ),
-    term("offset", "follow-one-record", "A record's place in the log of its partition, counted from 0."),
-    term(
+    define_term("offset", "follow-one-record", "A record's place in the log of its partition, counted from 0."),
+    define_term(
         "partition",
         "what-kafka-is-for",
         "A part of a topic with a log of its own. Kafka keeps order only within a partition.",
     ),
-    term("pre-vote", "split-vote", "A voter asks whether it would be elected, before it calls an election."),
-    term(
+    define_term("pre-vote", "split-vote", "A voter asks whether it would be elected, before it calls an election."),
+    define_term(
         "preferred leader",
         "leaders-pile-up",
         "The first broker in a partition's list of replicas. It leads when it can.",
     ),
-    term("producer", "what-kafka-is-for", "A program that writes records."),
-    term("quorum", "lose-the-quorum", "A majority of the voters, which every decision needs."),
-    term(
+    define_term("producer", "what-kafka-is-for", "A program that writes records."),
+    define_term("quorum", "lose-the-quorum", "A majority of the voters, which every decision needs."),
+    define_term(
         "quota",
         "noisy-neighbour",
         "How much a client may write, read or ask for per second before brokers let it wait.",
     ),
-    term("reassignment", "add-a-broker", "Moving a partition's replicas to other brokers."),
-    term(
+    define_term("reassignment", "add-a-broker", "Moving a partition's replicas to other brokers."),
+    define_term(
         "rebalance",
         "one-to-four-consumers",
         "A consumer group assigns its partitions again, because a member has joined or left.",
     ),
-    term("record", "what-kafka-is-for", "What a producer writes: a value, and often a key."),
-    term("replica", "what-kafka-is-for", "One of the copies of a partition, each on another broker."),
-    term("retention", "retention-overtakes", "How long Kafka keeps records before it deletes them."),
-    term("schema", "renamed-on-friday", "Which fields records have, and what they mean."),
-    term(
+    define_term("record", "what-kafka-is-for", "What a producer writes: a value, and often a key."),
+    define_term("replica", "what-kafka-is-for", "One of the copies of a partition, each on another broker."),
+    define_term("retention", "retention-overtakes", "How long Kafka keeps records before it deletes them."),
+    define_term("schema", "renamed-on-friday", "Which fields records have, and what they mean."),
+    define_term(
         "schema registry",
         "renamed-on-friday",
         "A server that keeps schemas, and refuses one that would break readers.",
     ),
-    term("segment", "retention-overtakes", "A piece of a log. Kafka deletes old records only by whole segments."),
-    term("session", "consumer-dies", "The time for which a broker or a consumer is trusted while it is silent."),
-    term(
+    define_term(
+        "segment",
+        "retention-overtakes",
+        "A piece of a log. Kafka deletes old records only by whole segments.",
+    ),
+    define_term("session", "consumer-dies", "The time for which a broker or a consumer is trusted while it is silent."),
+    define_term(
         "session timeout",
         "consumer-dies",
         "How long a consumer group waits for a heartbeat before it continues without a member.",
     ),
-    term(
+    define_term(
         "share group",
         "queue-or-log",
         "Consumers that share records: each record goes to one of them, and comes again if it is not acknowledged.",
     ),
-    term(
+    define_term(
         "static member",
         "rolling-deployment",
         "A member with a name that stays: its partitions wait for it while it restarts.",
     ),
-    term("tombstone", "compaction", "A record with a key and no value. It deletes the key from a compacted topic."),
-    term("topic", "what-kafka-is-for", "A named collection of records, divided into partitions."),
-    term("transaction", "exactly-once", "Records and offsets that count together: all of them or none."),
-    term(
+    define_term(
+        "tombstone",
+        "compaction",
+        "A record with a key and no value. It deletes the key from a compacted topic.",
+    ),
+    define_term("topic", "what-kafka-is-for", "A named collection of records, divided into partitions."),
+    define_term("transaction", "exactly-once", "Records and offsets that count together: all of them or none."),
+    define_term(
         "unclean election",
         "acks-all-is-not-enough",
         "A replica that was not in sync is made the leader. Records may be lost.",
     ),
-    term("under-replicated", "rolling-restart", "Some replica of the partition is not in sync."),
-    term("voter", "kill-the-controller", "A server that takes part in electing the controller."),
-    term("zombie", "zombie-leader", "A leader that has been replaced and does not know it."),
+    define_term("under-replicated", "rolling-restart", "Some replica of the partition is not in sync."),
+    define_term("voter", "kill-the-controller", "A server that takes part in electing the controller."),
+    define_term("zombie", "zombie-leader", "A leader that has been replaced and does not know it."),
 ];
 
 impl GlossaryTerm {

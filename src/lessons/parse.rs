@@ -139,7 +139,7 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
                     self.push(LessonPart::Commands(block));
                 }
                 Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(tag))) if tag.as_ref() == PLAN_BLOCK_TAG => {
-                    self.parse_plan().map_err(|reason| (range.start, format!("in the plan: {reason}")))?;
+                    self.parse_fault_plan().map_err(|reason| (range.start, format!("in the plan: {reason}")))?;
                 }
                 Event::Start(Tag::HtmlBlock) => {
                     let block = self.parse_hidden_block(&range)?;
@@ -193,7 +193,7 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
     }
 
     /// Parses the fault plan.
-    fn parse_plan(&mut self) -> Result<(), String> {
+    fn parse_fault_plan(&mut self) -> Result<(), String> {
         let mut text = String::new();
         for (event, _) in self.events.by_ref() {
             match event {

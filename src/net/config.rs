@@ -55,17 +55,17 @@ impl SchemaRegistryConfig {
         }
         let (authorization, authority) =
             rest.rsplit_once('@').map_or((None, rest), |(authorization, authority)| (Some(authorization), authority));
-        let authorization = authorization.map(SchemaRegistryConfig::basic_auth);
+        let authorization = authorization.map(SchemaRegistryConfig::basic_auth_header);
         Ok(SchemaRegistryConfig { url: format!("{scheme}://{authority}"), authorization, trusted_cas: None })
     }
 
     /// A login of a user and a password, as `user:password`.
-    pub fn basic_auth(login: &str) -> Secret {
+    pub fn basic_auth_header(login: &str) -> Secret {
         Secret::from(format!("Basic {}", BASE64_STANDARD.encode(login)).as_str())
     }
 
     /// A login with a token.
-    pub fn bearer_auth(token: &Secret) -> Secret {
+    pub fn bearer_auth_header(token: &Secret) -> Secret {
         Secret::from(format!("Bearer {}", token.reveal()).as_str())
     }
 }

@@ -288,7 +288,7 @@ impl BrokerStream {
 
     /// Asks for the versions that the other side supports, in version 0, which every broker answers.
     pub async fn fetch_versions(&mut self, client_id: &str) -> Result<ApiVersionRanges, ConnectError> {
-        let header = header(ApiKey::ApiVersions, 0, 0, client_id);
+        let header = request_header(ApiKey::ApiVersions, 0, 0, client_id);
         let request = Request::ApiVersions(ApiVersionsRequest::default());
         let frame = codec::encode_request(&header, &request)
             .map_err(|error| ConnectError::new(ConnectStep::ApiVersions, error))?;
@@ -371,7 +371,7 @@ async fn on_login_error(config: &ConnectionConfig, login_error: &LoginError) -> 
     failure
 }
 
-fn header(api: ApiKey, version: i16, correlation_id: i32, client_id: &str) -> RequestHeader {
+fn request_header(api: ApiKey, version: i16, correlation_id: i32, client_id: &str) -> RequestHeader {
     RequestHeader { api, version, correlation_id, client_id: Some(client_id.to_owned()), client_host: None }
 }
 
@@ -543,7 +543,7 @@ impl RequestWriter<'_> {
         let encoded = match version {
             Some(version) => {
                 self.correlation_id = self.correlation_id.wrapping_add(1);
-                let header = header(api, version, self.correlation_id, &self.config.client_id);
+                let header = request_header(api, version, self.correlation_id, &self.config.client_id);
                 let (older, name) = compat::downgrade_request(&queued.request, version).unzip();
                 let request = older.as_ref().unwrap_or(&queued.request);
                 let frame = codec::encode_request(&header, request)
@@ -638,7 +638,7 @@ async fn read_responses(
                 Some(name) => compat::upgrade_response(response, name),
                 None => response,
             })),
-            Err(error) => RequestResult::Failed(RequestError::connection(error.to_string())),
+            Err(error) => RequestResult::Failed(RequestError::connection_failed(error.to_string())),
         };
         if events.send(ConnectionEvent::Completed { call, result }).is_err() {
             return Ok(());

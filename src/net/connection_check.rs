@@ -27,7 +27,7 @@ use tokio::time::Instant;
 
 /// The result of one step of `clusters test`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct ConnectionCheck {
+pub struct ConnectionCheckResult {
     pub step: &'static str,
     /// The broker of this step; `None`: the cluster.
     pub broker: Option<String>,
@@ -73,7 +73,7 @@ const OPERATIONS: [(u32, &str); 8] = [
 ///
 /// # Errors
 /// If no step is possible: the system has no sockets left.
-pub fn run(config: &ConnectionConfig) -> io::Result<Vec<ConnectionCheck>> {
+pub fn run(config: &ConnectionConfig) -> io::Result<Vec<ConnectionCheckResult>> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let mut checks = Vec::new();
     let mut is_reached = false;
@@ -96,12 +96,12 @@ pub fn run(config: &ConnectionConfig) -> io::Result<Vec<ConnectionCheck>> {
 async fn check_broker(
     address: &BrokerAddress,
     config: &ConnectionConfig,
-) -> (Vec<ConnectionCheck>, Option<ConnectErrorKind>) {
+) -> (Vec<ConnectionCheckResult>, Option<ConnectErrorKind>) {
     let mut checks = Vec::new();
     let ended = run_steps(address, config, &mut checks).await.err().map(|error| error.clarify_cert_error(config));
     let cause = ended.as_ref().map(|error| error.kind);
     if let Some(ConnectError { step, reason, .. }) = ended {
-        checks.push(broker_check(step_name(step), address, false, reason));
+        checks.push(broker_check_result(step_name(step), address, false, reason));
     }
     (checks, cause)
 }
@@ -116,16 +116,16 @@ fn step_name(step: ConnectStep) -> &'static str {
     }
 }
 
-fn broker_check(step: &'static str, address: &BrokerAddress, ok: bool, text: String) -> ConnectionCheck {
-    ConnectionCheck { step, broker: Some(address.to_string()), ok, text }
+fn broker_check_result(step: &'static str, address: &BrokerAddress, ok: bool, text: String) -> ConnectionCheckResult {
+    ConnectionCheckResult { step, broker: Some(address.to_string()), ok, text }
 }
 
 async fn run_steps(
     address: &BrokerAddress,
     config: &ConnectionConfig,
-    checks: &mut Vec<ConnectionCheck>,
+    checks: &mut Vec<ConnectionCheckResult>,
 ) -> Result<(), ConnectError> {
-    let mut done = |step, text| checks.push(broker_check(step_name(step), address, true, text));
+    let mut done = |step, text| checks.push(broker_check_result(step_name(step), address, true, text));
     let found = resolve(address).await?;
     let listed = found.iter().map(|found| found.ip().to_string()).collect::<Vec<_>>().join(", ");
     done(ConnectStep::Resolve, format!("{} is {listed}", address.host));
@@ -161,12 +161,12 @@ async fn run_steps(
 }
 
 /// What the cluster reports: its version, our rights, its brokers.
-fn check_cluster(config: &ConnectionConfig, checks: &mut Vec<ConnectionCheck>) -> io::Result<()> {
+fn check_cluster(config: &ConnectionConfig, checks: &mut Vec<ConnectionCheckResult>) -> io::Result<()> {
     let mut transport = TcpTransport::open(config.clone())?;
     let mut record = |step, outcome: Result<String, String>| {
         let ok = outcome.is_ok();
         let text = outcome.unwrap_or_else(|reason| reason);
-        checks.push(ConnectionCheck { step, broker: None, ok, text });
+        checks.push(ConnectionCheckResult { step, broker: None, ok, text });
         ok
     };
     let outcome = transport.send(RequestTarget::Any, MetadataCache::build_request(None, false));
@@ -202,7 +202,7 @@ fn check_cluster(config: &ConnectionConfig, checks: &mut Vec<ConnectionCheck>) -
     let failed: Vec<String> = found
         .iter()
         .filter_map(|(broker, address, failed)| {
-            let ConnectionCheck { step, text, .. } = failed.as_ref()?;
+            let ConnectionCheckResult { step, text, .. } = failed.as_ref()?;
             Some(format!("broker {broker} advertises {address}, and there {step} fails: {text}"))
         })
         .collect();

@@ -208,7 +208,7 @@ impl<M: Client> TcpDriver<M> {
             if addresses.is_empty() {
                 self.fail_request(
                     call.id,
-                    RequestError::connection(format!("the address of {destination:?} is not known")),
+                    RequestError::connection_failed(format!("the address of {destination:?} is not known")),
                 );
                 return false;
             }
@@ -241,11 +241,11 @@ impl<M: Client> TcpDriver<M> {
             };
             let was_open = ended.as_ref().err().is_none_or(|error| error.step == ConnectStep::Requests);
             let error = match ended {
-                Ok(()) => RequestError::connection(format!("{address}: the connection has ended")),
+                Ok(()) => RequestError::connection_failed(format!("{address}: the connection has ended")),
                 Err(error) if error.kind == ConnectErrorKind::AuthFailed => {
                     RequestError::new(RequestErrorKind::Authentication, format!("{address}: {error}"))
                 }
-                Err(error) => RequestError::connection(format!("{address}: {error}")),
+                Err(error) => RequestError::connection_failed(format!("{address}: {error}")),
             };
             let _ = event_sender.send(ConnectionEvent::Closed { destination: at, connection_id, error, was_open });
         });
@@ -314,7 +314,7 @@ impl<M: Client> TcpDriver<M> {
             }
         }
         for destination in expired {
-            self.close(&destination, RequestError::connection("no answer in time"));
+            self.close(&destination, RequestError::connection_failed("no answer in time"));
         }
     }
 }

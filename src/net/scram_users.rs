@@ -74,7 +74,7 @@ fn mechanism_name(code: i8) -> String {
     mechanism_from_code(code).map_or_else(|| format!("mechanism {code}"), |mechanism| mechanism.name().to_owned())
 }
 
-fn scram_code(mechanism: SaslMechanism) -> Result<i8, String> {
+fn scram_mechanism_code(mechanism: SaslMechanism) -> Result<i8, String> {
     mechanism_code(mechanism).ok_or_else(|| format!("{mechanism} keeps no passwords in the cluster"))
 }
 
@@ -89,7 +89,7 @@ pub fn set_password(
     password: &Secret,
     connection: &mut BlockingConnection,
 ) -> Result<(), String> {
-    let code = scram_code(mechanism)?;
+    let code = scram_mechanism_code(mechanism)?;
     let salt = random_nonce();
     let salted = mechanism.salted_password(password.reveal(), salt.as_bytes(), iterations).unwrap_or_default();
     let credential = ScramCredentialUpsertion::default()
@@ -112,8 +112,9 @@ pub fn delete_credentials(
 ) -> Result<(), String> {
     mechanisms.iter().try_for_each(|mechanism| {
         // One by one: a controller accepts a user once a request (`ScramControlManager`).
-        let deletion =
-            ScramCredentialDeletion::default().with_name(str_bytes(user)).with_mechanism(scram_code(*mechanism)?);
+        let deletion = ScramCredentialDeletion::default()
+            .with_name(str_bytes(user))
+            .with_mechanism(scram_mechanism_code(*mechanism)?);
         alter_credentials(&AlterUserScramCredentialsRequest::default().with_deletions(vec![deletion]), connection)
     })
 }
@@ -133,7 +134,7 @@ pub(crate) fn run_set_password(new: &NewPassword, iterations: NonZeroU32, config
     let result = BlockingConnection::open(config)
         .and_then(|mut connection| set_password(user, *mechanism, iterations, password, &mut connection));
     match result {
-        Ok(()) => Reply::with_data(format!("{user} can log in by {mechanism}."), json!({ "user": user })),
+        Ok(()) => Reply::done_with_data(format!("{user} can log in by {mechanism}."), json!({ "user": user })),
         Err(reason) => Reply::failed(reason),
     }
 }
@@ -154,7 +155,7 @@ fn list_users(connection: &mut BlockingConnection) -> Result<Reply, String> {
         [] => "no users".to_owned(),
         known => format_table(&["USER", "MECHANISM", "ITERATIONS"], &known.iter().map(row).collect::<Vec<_>>()),
     };
-    Ok(Reply::with_data(text, json!(known)))
+    Ok(Reply::done_with_data(text, json!(known)))
 }
 
 fn remove_user(name: &str, connection: &mut BlockingConnection) -> Result<Reply, String> {
@@ -165,5 +166,5 @@ fn remove_user(name: &str, connection: &mut BlockingConnection) -> Result<Reply,
         return Err(format!("there is no user {name}"));
     }
     delete_credentials(name, &mechanisms, connection)?;
-    Ok(Reply::with_data(format!("{name} is removed."), json!({ "user": name })))
+    Ok(Reply::done_with_data(format!("{name} is removed."), json!({ "user": name })))
 }

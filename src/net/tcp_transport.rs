@@ -9,7 +9,9 @@ use crate::config::ConnectionConfig;
 use crate::{TcpDriver, scram_users, wall_ms};
 use kafkarium_admin::{AdminError, Transport, permissions};
 use kafkarium_client::metadata::MetadataCache;
-use kafkarium_client::{Client, OutgoingRequest, Output, RequestError, RequestErrorKind, RequestResult, RequestTarget};
+use kafkarium_client::{
+    Client, OutgoingRequest, PollOutput, RequestError, RequestErrorKind, RequestResult, RequestTarget,
+};
 use kafkarium_command::{CredentialCommand, Reply};
 use kafkarium_observer::view::NewPassword;
 use kafkarium_protocol::api::ApiKey;
@@ -55,8 +57,8 @@ struct SingleRequestClient {
 }
 
 impl Client for SingleRequestClient {
-    fn poll(&mut self, now_ms: u64) -> Output {
-        let mut output = Output { addresses: std::mem::take(&mut self.addresses), ..Output::default() };
+    fn poll(&mut self, now_ms: u64) -> PollOutput {
+        let mut output = PollOutput { addresses: std::mem::take(&mut self.addresses), ..PollOutput::default() };
         let Some((to, request)) = self.pending.as_ref().filter(|_| !self.is_in_flight) else { return output };
         if now_ms < self.not_before_ms {
             output.wake_at_ms = Some(self.not_before_ms);
@@ -241,7 +243,9 @@ impl TcpTransport {
             RequestTarget::Broker(start_fake_broker) | RequestTarget::Coordinator(start_fake_broker)
                 if !client.known_brokers.contains(&start_fake_broker) =>
             {
-                Err(RequestError::connection(format!("there is no broker {start_fake_broker}, or it is not running")))
+                Err(RequestError::connection_failed(format!(
+                    "there is no broker {start_fake_broker}, or it is not running"
+                )))
             }
             // Brokers with KRaft forward changes to the controller, older ones do not.
             RequestTarget::Any if changes => Ok(client.controller.map_or(to, RequestTarget::Broker)),
@@ -259,7 +263,7 @@ impl Transport for TcpTransport {
         Some(wall_ms())
     }
 
-    fn may_change(&self) -> bool {
+    fn allows_cleanup(&self) -> bool {
         self.may_change
     }
 

@@ -37,16 +37,16 @@ pub enum CertVerification {
 }
 
 /// Our client certificate, for brokers that require one.
-pub struct ClientIdentity {
+pub struct TlsIdentity {
     /// Our certificate, and its chain up to an authority.
     pub chain: Vec<CertificateDer<'static>>,
     /// The key of the first one.
     pub key: PrivateKeyDer<'static>,
 }
 
-impl ClientIdentity {
+impl TlsIdentity {
     /// Loads the key, and checks that it is the certificate's. `rustls` does this only for version 3.
-    fn load(self, provider: &CryptoProvider) -> Result<CertifiedKey, String> {
+    fn into_certified_key(self, provider: &CryptoProvider) -> Result<CertifiedKey, String> {
         let certificate = self.chain.first().and_then(|first| x509::parse(first));
         let certificate = certificate.ok_or("the client certificate is damaged")?;
         let key = provider.key_provider.load_private_key(self.key).map_err(|_| {
@@ -68,7 +68,7 @@ pub struct TlsOptions {
     /// The trusted authorities; `None`: those of the system.
     pub trusted_cas: Option<Vec<CertificateDer<'static>>>,
     /// Our certificate.
-    pub identity: Option<ClientIdentity>,
+    pub identity: Option<TlsIdentity>,
     pub verification: CertVerification,
     /// Only these versions, as Java writes them (`TLSv1.2`); any if empty.
     pub protocols: Vec<String>,
@@ -95,7 +95,7 @@ impl TlsClientConfig {
     /// # Errors
     /// Which option is not available.
     pub fn new(options: TlsOptions) -> Result<TlsClientConfig, String> {
-        let provider = Arc::new(provider(&options.cipher_suites)?);
+        let provider = Arc::new(provider_with_ciphers(&options.cipher_suites)?);
         let enabled = protocol_versions(&options.protocols)?;
         let verifier = BrokerCertVerifier::new(options.trusted_cas, options.verification, &provider)?;
         let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
@@ -104,9 +104,8 @@ impl TlsClientConfig {
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(verifier));
         let config = match options.identity {
-            Some(identity) => {
-                builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity.load(&provider)?)))
-            }
+            Some(identity) => builder
+                .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity.into_certified_key(&provider)?))),
             None => builder.with_no_client_auth(),
         };
         Ok(TlsClientConfig { config: Arc::new(config), verification: options.verification })
@@ -139,7 +138,7 @@ pub fn crypto_provider() -> CryptoProvider {
 }
 
 /// The same with only these cipher suites.
-fn provider(names: &[String]) -> Result<CryptoProvider, String> {
+fn provider_with_ciphers(names: &[String]) -> Result<CryptoProvider, String> {
     let mut restricted = crypto_provider();
     if !names.is_empty() {
         // `rustls` names those of TLS 1.3 `TLS13_…`, the standard `TLS_…`.
@@ -503,7 +502,7 @@ mod tests {
         for (certificate, key, reason) in
             [("p521", "p521", "such as P-521 or DSA: use a key of RSA"), ("v1", "ca", "is not that of its certificate")]
         {
-            let identity = Some(ClientIdentity { chain: vec![fixture(certificate, "pem")], key: fixture(key, "key") });
+            let identity = Some(TlsIdentity { chain: vec![fixture(certificate, "pem")], key: fixture(key, "key") });
             let refused = TlsClientConfig::new(TlsOptions {
                 identity,
                 verification: CertVerification::Disabled,

@@ -132,7 +132,7 @@ impl OAuthTokenProvider {
                 let text = std::fs::read_to_string(path).map_err(|error| format!("{}: {error}", path.display()))?;
                 // The program that renews the file knows when.
                 let token = token_parser::parse_token(&text).ok_or(format!("{} holds no token", path.display()))?;
-                return Ok(self.adapt_for_cluster(token)?.token);
+                return Ok(self.to_broker_token(token)?.token);
             }
             OAuthTokenSource::Unsecured(token) => return Ok(token.issue()),
             OAuthTokenSource::Command(command) => run_token_command(command).await?,
@@ -146,14 +146,14 @@ impl OAuthTokenProvider {
             OAuthTokenSource::TokenEndpoint(_) => "the token endpoint's answer holds no token".to_owned(),
             _ => "the command for the token printed none".to_owned(),
         })?;
-        let ParsedToken { token: text, lifetime, .. } = self.adapt_for_cluster(token)?;
+        let ParsedToken { token: text, lifetime, .. } = self.to_broker_token(token)?;
         let refresh_at = Instant::now() + lifetime.map_or(DEFAULT_LIFETIME, |lifetime| lifetime.mul_f64(0.8));
         *cached = Some(CachedToken { text: text.clone(), refresh_at });
         Ok(text)
     }
 
     /// A token in the form that the cluster accepts.
-    fn adapt_for_cluster(&self, token: ParsedToken) -> Result<ParsedToken, String> {
+    fn to_broker_token(&self, token: ParsedToken) -> Result<ParsedToken, String> {
         match &self.google {
             Some(account) => token.to_google_token(account.as_deref()),
             None => Ok(token),

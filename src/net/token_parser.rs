@@ -30,7 +30,7 @@ pub(super) fn parse_token(output: &str) -> Option<ParsedToken> {
     let output = output.trim();
     let (token, lifetime, account) = if output.starts_with('{') {
         parse_json_token(&serde_json::from_str(output).ok()?)?
-    } else if let Some((token, ends_ms)) = parse_aws_pair(output) {
+    } else if let Some((token, ends_ms)) = parse_aws_token(output) {
         (token.to_owned(), Some(time_until(Duration::from_millis(ends_ms))), None)
     } else {
         (output.to_owned(), None, None)
@@ -56,7 +56,7 @@ fn parse_json_token(document: &Value) -> Option<(String, Option<Duration>, Optio
 }
 
 /// `('TOKEN', MS)`: the token and its expiry, in milliseconds since 1970. The tool prints Python's notation of a pair.
-fn parse_aws_pair(output: &str) -> Option<(&str, u64)> {
+fn parse_aws_token(output: &str) -> Option<(&str, u64)> {
     let (token, ends_ms) = output.strip_prefix("('")?.strip_suffix(')')?.split_once("', ")?;
     Some((token, ends_ms.parse().ok()?))
 }

@@ -95,7 +95,7 @@ impl TopicLock {
     }
 
     /// The identity for commits. After the lock is lost, the coordinator refuses it.
-    pub fn membership(&self) -> MemberGeneration {
+    pub fn member_generation(&self) -> MemberGeneration {
         match &self.shared.state().status {
             TopicLockStatus::Held(membership) | TopicLockStatus::Ended(membership, _) => membership.clone(),
             TopicLockStatus::Pending | TopicLockStatus::HeldByOthers => MemberGeneration::default(),

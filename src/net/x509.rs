@@ -54,21 +54,21 @@ pub fn verify_v1(
     let algorithm = &certificate.signature_algorithm;
     // `x509-parser` accepts SHA-1, whose signatures can be forged.
     if [OID_PKCS1_SHA1WITHRSA, OID_SHA1_WITH_RSA].contains(&algorithm.algorithm) {
-        return Err(unsupported_algorithm(algorithm));
+        return Err(unsupported_algorithm_error(algorithm));
     }
     let issuers = trusted.iter().filter_map(|ca| parse(ca));
     let mut error = CertificateError::UnknownIssuer;
     for ca in issuers.filter(|ca| ca.subject().as_raw() == certificate.issuer().as_raw() && is_unconstrained_ca(ca)) {
         error = match certificate.verify_signature(Some(ca.public_key())) {
             Ok(()) => return Ok(()),
-            Err(X509Error::SignatureUnsupportedAlgorithm) => unsupported_algorithm(algorithm),
+            Err(X509Error::SignatureUnsupportedAlgorithm) => unsupported_algorithm_error(algorithm),
             Err(_) => CertificateError::BadSignature,
         };
     }
     Err(error)
 }
 
-fn unsupported_algorithm(algorithm: &AlgorithmIdentifier<'_>) -> CertificateError {
+fn unsupported_algorithm_error(algorithm: &AlgorithmIdentifier<'_>) -> CertificateError {
     CertificateError::UnsupportedSignatureAlgorithmContext {
         signature_algorithm_id: algorithm.algorithm.as_bytes().to_vec(),
         supported_algorithms: Vec::new(),
@@ -137,7 +137,7 @@ pub fn verify_tls12_signature(
     let (info, key) = (parsed.public_key().raw, &parsed.public_key().subject_public_key.data);
     // In TLS 1.2 a scheme does not name the curve.
     let algorithm = candidates.iter().find(|one| public_key_to_spki(&one.public_key_alg_id(), key).as_ref() == info);
-    let algorithm = algorithm.ok_or_else(|| unsupported_algorithm(&parsed.public_key().algorithm))?;
+    let algorithm = algorithm.ok_or_else(|| unsupported_algorithm_error(&parsed.public_key().algorithm))?;
     algorithm.verify_signature(key, message, signed.signature()).map_err(|_| CertificateError::BadSignature)?;
     Ok(HandshakeSignatureValid::assertion())
 }

@@ -157,7 +157,7 @@ impl ClientTrafficCounters {
             Request::Produce(produce) => counters.on_produce(token, produce, image),
             Request::Fetch(fetch) => {
                 let topics = fetch.topics.iter();
-                counters.on_fetch(topics.filter_map(|of| topic_id(image, &of.topic, TopicId(of.topic_id))), now)
+                counters.on_fetch(topics.filter_map(|of| resolve_topic_id(image, &of.topic, TopicId(of.topic_id))), now)
             }
             Request::ShareFetch(fetch) => counters.on_fetch(fetch.topics.iter().map(|of| TopicId(of.topic_id)), now),
             other => counters.update_identity(other),
@@ -300,7 +300,7 @@ impl ConnectionCounters {
 
     fn on_produce(&mut self, token: RequestToken, produce: &ProduceRequest, image: &MetadataImage) -> bool {
         for topic in &produce.topic_data {
-            let id = topic_id(image, &topic.name, TopicId(topic.topic_id)).unwrap_or(TopicId::NONE);
+            let id = resolve_topic_id(image, &topic.name, TopicId(topic.topic_id)).unwrap_or(TopicId::NONE);
             self.pending.extend(topic.partition_data.iter().map(|partition| {
                 let records = partition.records.as_ref();
                 let header = records.and_then(|records| records.first_chunk::<HEADER_SIZE>()).map(BatchHeader::parse);
@@ -340,7 +340,7 @@ impl ConnectionCounters {
             is_sent |= self.update_read_replicas(topic, image);
             let mut batches = topic.partitions.iter().flat_map(|partition| &partition.records).peekable();
             let Some(first) = batches.peek().map(|batch| batch.header.base_timestamp) else { continue };
-            let Some(id) = topic_id(image, &topic.name, topic.id) else { continue };
+            let Some(id) = resolve_topic_id(image, &topic.name, topic.id) else { continue };
             let flow = self.flows.entry((id, TrafficDirection::Reads)).or_default();
             // Clients do not return transaction markers to the application.
             for batch in batches.filter(|batch| !batch.header.is_control()) {
@@ -386,7 +386,7 @@ impl ConnectionCounters {
             if follower.is_none() && (self.followers.is_empty() || partition.records.is_empty()) {
                 continue;
             }
-            let Some(topic) = topic_id(image, &topic.name, topic.id) else { continue };
+            let Some(topic) = resolve_topic_id(image, &topic.name, topic.id) else { continue };
             let id = PartitionId::new(topic, partition.partition);
             let before = match follower {
                 Some(follower) => self.followers.insert(id, follower),
@@ -405,7 +405,7 @@ impl ConnectionCounters {
 }
 
 /// The id of the topic that a request names by id or by name.
-fn topic_id(image: &MetadataImage, name: &str, id: TopicId) -> Option<TopicId> {
+fn resolve_topic_id(image: &MetadataImage, name: &str, id: TopicId) -> Option<TopicId> {
     if id.is_none() { image.topic_ids.get(name).copied() } else { Some(id) }
 }
 

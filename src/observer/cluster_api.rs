@@ -126,7 +126,7 @@ impl ReportScope {
     pub const BROKERS: ReportScope = ReportScope { partitions: NameFilter::None, groups: NameFilter::None };
 
     /// Whether its cost does not depend on the size of the cluster.
-    pub fn is_small(&self) -> bool {
+    pub fn is_bounded(&self) -> bool {
         self.partitions != NameFilter::All && self.groups != NameFilter::All
     }
 }
@@ -345,12 +345,12 @@ pub(super) fn partition_state_name(row: &PartitionRow) -> &'static str {
 
 impl PartitionReport {
     /// Bytes in the leader's log.
-    pub fn bytes(&self) -> Option<u64> {
+    pub fn size_bytes(&self) -> Option<u64> {
         self.replicas.iter().find(|replica| Some(replica.broker) == self.leader)?.bytes
     }
 
     /// Records between its first offset and the high watermark.
-    fn records(&self) -> Option<u64> {
+    fn record_count(&self) -> Option<u64> {
         u64::try_from(self.high_watermark? - self.log_start?).ok()
     }
 }
@@ -374,8 +374,8 @@ impl ClusterReport {
                 .unwrap_or(0),
             leaderless: count(partitions, |one| one.leader.is_none()),
             under_replicated: count(partitions, |one| one.under_replicated),
-            records: partitions.iter().map(PartitionReport::records).sum(),
-            bytes: partitions.iter().map(PartitionReport::bytes).sum(),
+            records: partitions.iter().map(PartitionReport::record_count).sum(),
+            bytes: partitions.iter().map(PartitionReport::size_bytes).sum(),
         };
         of_topic.map(topic).collect()
     }

@@ -48,7 +48,7 @@ impl RateMeter {
     }
 
     /// Whether another reading of the same value would change nothing.
-    pub(crate) fn is_unchanged(&self, value: u64) -> bool {
+    pub(crate) fn is_redundant_sample(&self, value: u64) -> bool {
         self.per_second == 0 && self.from.is_some_and(|(_, from)| from == value) && self.next.1 == value
     }
 }
@@ -124,7 +124,7 @@ impl<T: Copy + Default> TimeSeriesRing<T> {
     }
 
     /// Whether another sample in this slot, of the same value, would change nothing.
-    pub(crate) fn is_unchanged(&self, at_ms: u64, sample: T) -> bool
+    pub(crate) fn is_redundant_sample(&self, at_ms: u64, sample: T) -> bool
     where
         T: PartialEq,
     {
@@ -176,7 +176,7 @@ mod tests {
             rate.record(tick * 100, still);
         }
         assert_eq!(rate.per_second(), 0);
-        assert!(rate.is_unchanged(still) && !rate.is_unchanged(still + 1));
+        assert!(rate.is_redundant_sample(still) && !rate.is_redundant_sample(still + 1));
     }
 
     #[test]

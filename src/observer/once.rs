@@ -2,7 +2,7 @@
 //! number.
 //!
 //! `#[serde(with = "crate::once")]` is for an `Arc`, [`option`] and [`values`] for those in an `Option` or a map. They work
-//! only inside [`with_write_table`] and [`with_read_table`].
+//! only inside [`with_write_deduplication`] and [`with_read_deduplication`].
 //!
 //! Invariant: a number identifies one `Arc`, and is shared again after reading. A reference to nothing, or to another
 //! type, is an error.
@@ -23,7 +23,7 @@ thread_local! {
 }
 
 /// Writes a recording. All written values have to live until the end, because an `Arc` is identified by its address.
-pub(crate) fn with_write_table<T>(write: impl FnOnce() -> T) -> T {
+pub(crate) fn with_write_deduplication<T>(write: impl FnOnce() -> T) -> T {
     WRITTEN.set(Some(HashMap::new()));
     let done = write();
     WRITTEN.set(None);
@@ -31,7 +31,7 @@ pub(crate) fn with_write_table<T>(write: impl FnOnce() -> T) -> T {
 }
 
 /// Reads a recording.
-pub(crate) fn with_read_table<T>(read: impl FnOnce() -> T) -> T {
+pub(crate) fn with_read_deduplication<T>(read: impl FnOnce() -> T) -> T {
     READ.set(Some(HashMap::new()));
     let done = read();
     READ.set(None);
@@ -153,13 +153,13 @@ mod tests {
             other: Some(Arc::clone(&name)),
             numbered: BTreeMap::from([(1, Arc::new("another".to_owned())), (2, name)]),
         };
-        let bytes = with_write_table(|| to_vec_named(&state)).expect("written");
+        let bytes = with_write_deduplication(|| to_vec_named(&state)).expect("written");
         assert_eq!(bytes.windows(6).filter(|part| part == b"a long").count(), 1);
-        let read: State = with_read_table(|| from_slice(&bytes)).expect("read");
+        let read: State = with_read_deduplication(|| from_slice(&bytes)).expect("read");
         assert!(read.other.is_some_and(|other| Arc::ptr_eq(&other, &read.name)));
         assert!(Arc::ptr_eq(&read.numbered[&2], &read.name) && *read.numbered[&1] == "another");
         assert!(to_vec_named(&state).is_err(), "nothing is being written");
         let dangling = to_vec_named(&(7_u32, None::<String>)).expect("written");
-        assert!(with_read_table(|| from_slice::<DeduplicatedArc<Arc<String>>>(&dangling).is_err()));
+        assert!(with_read_deduplication(|| from_slice::<DeduplicatedArc<Arc<String>>>(&dangling).is_err()));
     }
 }

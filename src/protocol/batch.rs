@@ -165,7 +165,7 @@ impl BatchHeader {
     }
 
     /// The compression codec's number: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd; others do not exist.
-    pub fn compression(&self) -> i16 {
+    pub fn compression_number(&self) -> i16 {
         self.attributes & 0x07
     }
 
@@ -477,7 +477,7 @@ mod tests {
         assert_eq!((read.header.base_offset, read.header.leader_epoch, read.header.next_offset()), (40, 3, 43));
         assert_eq!(read.header, stamped.header);
         assert_eq!(
-            (read.header.compression(), read.header.is_transactional(), read.header.is_control()),
+            (read.header.compression_number(), read.header.is_transactional(), read.header.is_control()),
             (2, true, false)
         );
         assert_eq!(read.header.last_sequence(), 0, "sequence numbers wrap to zero");

@@ -265,7 +265,7 @@ pub fn decode_request(mut frame: Bytes) -> Result<(RequestHeader, Request), Deco
 fn to_library_version(api: ApiKey, version: i16, schema: &Schema, body: Bytes) -> Result<(Bytes, i16), String> {
     if let Some(library_version) = newer_versions::fallback_version(api, version) {
         return Ok((
-            newer_versions::to_tagged(&body, schema, version).map_err(|error| error.to_string())?,
+            newer_versions::to_fallback_version(&body, schema, version).map_err(|error| error.to_string())?,
             library_version,
         ));
     }
@@ -285,7 +285,7 @@ fn encode_versioned(
 ) -> Result<Vec<Bytes>, String> {
     if let Some(library_version) = newer_versions::fallback_version(api, version) {
         return Ok(vec![
-            newer_versions::from_tagged(&encode(library_version)?.concat(), schema, library_version)
+            newer_versions::from_fallback_version(&encode(library_version)?.concat(), schema, library_version)
                 .map_err(|error| error.to_string())?,
         ]);
     }

@@ -17,7 +17,7 @@ const ZSTD_WINDOW_LOG_MAX: u32 = 27;
 
 /// Why a batch's body cannot be read or written.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum RecordError {
+pub enum BatchBodyError {
     /// A codec that does not exist.
     #[error("compression codec {0} does not exist")]
     UnknownCompression(i16),
@@ -87,7 +87,7 @@ impl Compression {
     ///
     /// # Errors
     /// If the codec fails.
-    pub fn compress(self, plain: Bytes) -> Result<Bytes, RecordError> {
+    pub fn compress(self, plain: Bytes) -> Result<Bytes, BatchBodyError> {
         let compressed = match self {
             Compression::None => return Ok(plain),
             Compression::Gzip => compress_gzip(&plain),
@@ -95,14 +95,14 @@ impl Compression {
             Compression::Lz4 => compress_lz4(&plain),
             Compression::Zstd => zstd::stream::encode_all(&plain[..], ZSTD_LEVEL),
         };
-        compressed.map(Bytes::from).map_err(|error| RecordError::Compression(error.to_string()))
+        compressed.map(Bytes::from).map_err(|error| BatchBodyError::Compression(error.to_string()))
     }
 
     /// Decompresses bytes, up to [`MAX_DECOMPRESSED_BYTES`]. Without compression they are shared.
     ///
     /// # Errors
     /// If they are invalid, or decompress to more.
-    pub fn decompress(self, compressed: &Bytes) -> Result<Bytes, RecordError> {
+    pub fn decompress(self, compressed: &Bytes) -> Result<Bytes, BatchBodyError> {
         if self == Compression::None {
             return Ok(compressed.clone());
         }
@@ -115,7 +115,7 @@ impl Compression {
     ///
     /// # Errors
     /// If they are invalid, or decompress to more.
-    pub fn decompress_up_to(self, compressed: &[u8], limit: usize) -> Result<Vec<u8>, RecordError> {
+    pub fn decompress_up_to(self, compressed: &[u8], limit: usize) -> Result<Vec<u8>, BatchBodyError> {
         let mut plain = Vec::new();
         self.decompress_into(compressed, &mut plain, limit)?;
         Ok(plain)
@@ -125,7 +125,7 @@ impl Compression {
     ///
     /// # Errors
     /// If they are invalid, or decompress to more.
-    pub fn with_decompressed<T>(self, compressed: &[u8], visit: impl FnOnce(&[u8]) -> T) -> Result<T, RecordError> {
+    pub fn with_decompressed<T>(self, compressed: &[u8], visit: impl FnOnce(&[u8]) -> T) -> Result<T, BatchBodyError> {
         if self == Compression::None {
             return Ok(visit(compressed));
         }
@@ -138,8 +138,8 @@ impl Compression {
     }
 
     /// Decompresses into an empty vector. After an error its content is undefined.
-    fn decompress_into(self, compressed: &[u8], plain: &mut Vec<u8>, limit: usize) -> Result<(), RecordError> {
-        let corrupt_error = |error: std::io::Error| RecordError::Compression(error.to_string());
+    fn decompress_into(self, compressed: &[u8], plain: &mut Vec<u8>, limit: usize) -> Result<(), BatchBodyError> {
+        let corrupt_error = |error: std::io::Error| BatchBodyError::Compression(error.to_string());
         match self {
             Compression::None => plain.extend_from_slice(compressed),
             Compression::Gzip => read_up_to(flate2::read::MultiGzDecoder::new(compressed), plain, limit)?,
@@ -155,10 +155,10 @@ impl Compression {
     }
 }
 
-fn read_up_to(from: impl Read, plain: &mut Vec<u8>, limit: usize) -> Result<(), RecordError> {
+fn read_up_to(from: impl Read, plain: &mut Vec<u8>, limit: usize) -> Result<(), BatchBodyError> {
     let max_bytes = u64::try_from(limit).expect("a limit fits 64 bits") + 1;
-    from.take(max_bytes).read_to_end(plain).map_err(|error| RecordError::Compression(error.to_string()))?;
-    if plain.len() <= limit { Ok(()) } else { Err(RecordError::TooLarge(limit)) }
+    from.take(max_bytes).read_to_end(plain).map_err(|error| BatchBodyError::Compression(error.to_string()))?;
+    if plain.len() <= limit { Ok(()) } else { Err(BatchBodyError::TooLarge(limit)) }
 }
 
 /// Reports an error if the bytes end within an lz4 frame, because its decoder takes that for the end of the frame.
@@ -175,34 +175,34 @@ impl Read for StrictEofReader<'_> {
 
 /// Xerial's format: a header, then blocks with their lengths. Without the header it is a single block, as librdkafka
 /// and others write it.
-fn decompress_snappy(compressed: &[u8], plain: &mut Vec<u8>, limit: usize) -> Result<(), RecordError> {
+fn decompress_snappy(compressed: &[u8], plain: &mut Vec<u8>, limit: usize) -> Result<(), BatchBodyError> {
     if !compressed.starts_with(XERIAL_MAGIC) {
         return decompress_snappy_block(compressed, plain, limit);
     }
-    let (header, mut rest) = compressed.split_at_checked(XERIAL_HEADER_SIZE).ok_or(RecordError::Malformed)?;
+    let (header, mut rest) = compressed.split_at_checked(XERIAL_HEADER_SIZE).ok_or(BatchBodyError::Malformed)?;
     let version = header[XERIAL_MAGIC.len()..].first_chunk().expect("as long as the header");
     if i32::from_be_bytes(*version) < 1 {
-        return Err(RecordError::Malformed);
+        return Err(BatchBodyError::Malformed);
     }
     while !rest.is_empty() {
-        let (length, after) = rest.split_first_chunk::<4>().ok_or(RecordError::Malformed)?;
-        let length = usize::try_from(u32::from_be_bytes(*length)).map_err(|_| RecordError::Malformed)?;
-        let (block, after) = after.split_at_checked(length).ok_or(RecordError::Malformed)?;
+        let (length, after) = rest.split_first_chunk::<4>().ok_or(BatchBodyError::Malformed)?;
+        let length = usize::try_from(u32::from_be_bytes(*length)).map_err(|_| BatchBodyError::Malformed)?;
+        let (block, after) = after.split_at_checked(length).ok_or(BatchBodyError::Malformed)?;
         decompress_snappy_block(block, plain, limit)?;
         rest = after;
     }
     Ok(())
 }
 
-fn decompress_snappy_block(block: &[u8], plain: &mut Vec<u8>, limit: usize) -> Result<(), RecordError> {
-    let corrupt_error = |error: snap::Error| RecordError::Compression(error.to_string());
+fn decompress_snappy_block(block: &[u8], plain: &mut Vec<u8>, limit: usize) -> Result<(), BatchBodyError> {
+    let corrupt_error = |error: snap::Error| BatchBodyError::Compression(error.to_string());
     let claimed = snap::raw::decompress_len(block).map_err(corrupt_error)?;
     if claimed > limit - plain.len() {
-        return Err(RecordError::TooLarge(limit));
+        return Err(BatchBodyError::TooLarge(limit));
     }
     // No element of the format expands two bytes to more than 64: a larger claim is invalid, and nothing is allocated.
     if claimed > block.len().saturating_mul(32) {
-        return Err(RecordError::Malformed);
+        return Err(BatchBodyError::Malformed);
     }
     let start = plain.len();
     plain.resize(start + claimed, 0);
@@ -239,7 +239,7 @@ fn compress_lz4(plain: &[u8]) -> io::Result<Vec<u8>> {
 mod tests {
     use super::*;
 
-    fn decompressed(codec: Compression, compressed: &[u8], limit: usize) -> Result<Vec<u8>, RecordError> {
+    fn decompressed(codec: Compression, compressed: &[u8], limit: usize) -> Result<Vec<u8>, BatchBodyError> {
         let mut plain = Vec::new();
         codec.decompress_into(compressed, &mut plain, limit).map(|()| plain)
     }
@@ -255,7 +255,7 @@ mod tests {
             if codec != Compression::None {
                 assert!(compressed.len() < plain.len() / 10);
                 let refused = decompressed(codec, &compressed, plain.len() - 1);
-                assert_eq!(refused, Err(RecordError::TooLarge(plain.len() - 1)), "{codec:?}");
+                assert_eq!(refused, Err(BatchBodyError::TooLarge(plain.len() - 1)), "{codec:?}");
             }
             assert_eq!(Compression::from_number(codec.number()), Some(codec));
         }
@@ -281,9 +281,9 @@ mod tests {
         assert_eq!(Compression::Snappy.decompress(&Bytes::from(compressed)), Ok(Bytes::from_static(b"plain")));
         // It claims 126 MiB in four bytes, and contains one byte.
         let false_size = Bytes::from_static(&[0x80, 0x80, 0x80, 0x3F, 0x00, b'x']);
-        assert_eq!(Compression::Snappy.decompress(&false_size), Err(RecordError::Malformed));
+        assert_eq!(Compression::Snappy.decompress(&false_size), Err(BatchBodyError::Malformed));
         let huge = Bytes::from_static(&[0xFF, 0xFF, 0xFF, 0xFF, 0x0F, 0x00, b'x']);
-        assert_eq!(Compression::Snappy.decompress(&huge), Err(RecordError::TooLarge(MAX_DECOMPRESSED_BYTES)));
+        assert_eq!(Compression::Snappy.decompress(&huge), Err(BatchBodyError::TooLarge(MAX_DECOMPRESSED_BYTES)));
     }
 
     #[test]
@@ -294,7 +294,7 @@ mod tests {
         assert!(bomb.len() < 20_000, "{} bytes", bomb.len());
         assert_eq!(
             Compression::Zstd.with_decompressed(&bomb, <[u8]>::len),
-            Err(RecordError::TooLarge(MAX_DECOMPRESSED_BYTES))
+            Err(BatchBodyError::TooLarge(MAX_DECOMPRESSED_BYTES))
         );
         let buffer = SCRATCH_BUFFER.take();
         assert!(buffer.is_empty() && buffer.capacity() <= RETAINED_BUFFER_BYTES);

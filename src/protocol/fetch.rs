@@ -118,13 +118,13 @@ const MAX_COPIED_BYTES: usize = 512;
 const PARTITION_FIELDS_BYTES: usize = 64;
 
 /// Writes a response as a list of chunks, so that large record batches are shared and not copied.
-struct ChunkWriter {
+struct FetchReplyWriter {
     chunks: Vec<Bytes>,
     current: BytesMut,
     flexible: bool,
 }
 
-impl ChunkWriter {
+impl FetchReplyWriter {
     fn put_length(&mut self, length: usize) {
         if self.flexible {
             self.put_varint(length + 1);
@@ -173,7 +173,7 @@ pub fn encode(reply: &FetchReply, version: i16) -> Vec<Bytes> {
         batches += partition.records.len();
     }
     let fields = 256 + PARTITION_FIELDS_BYTES * partitions + HEADER_SIZE * batches;
-    let mut to = ChunkWriter {
+    let mut to = FetchReplyWriter {
         chunks: Vec::with_capacity(2 * batches + 1),
         current: BytesMut::with_capacity(fields),
         flexible: version >= FLEXIBLE_FROM,
@@ -207,7 +207,7 @@ pub fn encode(reply: &FetchReply, version: i16) -> Vec<Bytes> {
     to.chunks
 }
 
-fn encode_partition(to: &mut ChunkWriter, partition: &FetchReplyPartition, version: i16) {
+fn encode_partition(to: &mut FetchReplyWriter, partition: &FetchReplyPartition, version: i16) {
     to.current.put_i32(partition.partition);
     to.current.put_i16(partition.error.code());
     to.current.put_i64(partition.high_watermark);
@@ -242,7 +242,7 @@ fn encode_partition(to: &mut ChunkWriter, partition: &FetchReplyPartition, versi
     }
 }
 
-fn encode_partition_tags(to: &mut ChunkWriter, partition: &FetchReplyPartition) {
+fn encode_partition_tags(to: &mut FetchReplyWriter, partition: &FetchReplyPartition) {
     to.put_varint(usize::from(partition.diverging_epoch.is_some()) + usize::from(partition.current_leader.is_some()));
     if let Some(end) = partition.diverging_epoch {
         let mut body = BytesMut::with_capacity(13);
@@ -260,11 +260,11 @@ fn encode_partition_tags(to: &mut ChunkWriter, partition: &FetchReplyPartition) 
     }
 }
 
-fn encode_endpoints(to: &mut ChunkWriter, endpoints: &[NodeEndpoint], version: i16) {
+fn encode_endpoints(to: &mut FetchReplyWriter, endpoints: &[NodeEndpoint], version: i16) {
     if version < 16 || endpoints.is_empty() {
         return to.put_varint(0);
     }
-    let mut inner = ChunkWriter { chunks: Vec::new(), current: BytesMut::new(), flexible: true };
+    let mut inner = FetchReplyWriter { chunks: Vec::new(), current: BytesMut::new(), flexible: true };
     inner.put_length(endpoints.len());
     for endpoint in endpoints {
         inner.current.put_i32(endpoint.broker.0);

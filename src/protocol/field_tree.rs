@@ -72,11 +72,11 @@ pub fn from_request(frame: &[u8], max_nodes: usize) -> Result<FrameFieldTree, De
         ("RequestApiVersion", FieldType::Int16, 2..4),
         ("CorrelationId", FieldType::Int32, 4..8),
     ] {
-        builder.value(name, None, kind, range.clone(), Some(range));
+        builder.visit_value(name, None, kind, range.clone(), Some(range));
     }
     let client_id = header.client_id.map(|id| 10..10 + id.len());
     let end = client_id.as_ref().map_or(10, |range| range.end);
-    builder.value("ClientId", None, FieldType::String, 8..end, client_id);
+    builder.visit_value("ClientId", None, FieldType::String, 8..end, client_id);
     Ok(builder.build(frame, body_at, schema::request(header.api), header.version, walk::MAX_REQUEST_ELEMENTS))
 }
 
@@ -87,7 +87,7 @@ pub fn from_request(frame: &[u8], max_nodes: usize) -> Result<FrameFieldTree, De
 pub fn from_response(api: ApiKey, version: i16, frame: &[u8], max_nodes: usize) -> Result<FrameFieldTree, DecodeError> {
     let (_, body_at) = codec::read_response_header(api, version, frame)?;
     let mut builder = FieldTreeBuilder::new(max_nodes);
-    builder.value("CorrelationId", None, FieldType::Int32, 0..4, Some(0..4));
+    builder.visit_value("CorrelationId", None, FieldType::Int32, 0..4, Some(0..4));
     Ok(builder.build(frame, body_at, schema::response(api), version, walk::MAX_RESPONSE_ELEMENTS))
 }
 
@@ -108,7 +108,7 @@ impl FieldTreeBuilder {
         let error = walk::walk(frame, at, schema, version, elements, &mut self).err();
         // After an error, open fields extend to the frame's end.
         while !self.open.is_empty() {
-            self.close(frame.len());
+            self.exit_container(frame.len());
         }
         FrameFieldTree { nodes: self.nodes, omitted: self.omitted, error }
     }
@@ -131,12 +131,12 @@ impl FieldTreeBuilder {
 }
 
 impl WireFieldVisitor for FieldTreeBuilder {
-    fn open(&mut self, field: &'static str, index: Option<usize>, kind: FieldType, at: usize) {
+    fn enter_container(&mut self, field: &'static str, index: Option<usize>, kind: FieldType, at: usize) {
         let node_index = self.add_node(field, index, kind, at..at, Some(at..at));
         self.open.push(node_index);
     }
 
-    fn close(&mut self, at: usize) {
+    fn exit_container(&mut self, at: usize) {
         if let Some(node_index) = self.open.pop().expect("a close after its open") {
             let node = &mut self.nodes[node_index];
             node.range.end = at;
@@ -144,7 +144,7 @@ impl WireFieldVisitor for FieldTreeBuilder {
         }
     }
 
-    fn value(
+    fn visit_value(
         &mut self,
         field: &'static str,
         index: Option<usize>,

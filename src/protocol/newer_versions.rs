@@ -145,7 +145,7 @@ impl NewVersionField {
     }
 
     /// Sets it in a structure. Only valid in responses of a version with the field.
-    pub fn set(&self, tagged: &mut TaggedFields, value: i64) {
+    pub fn set_tagged_value(&self, tagged: &mut TaggedFields, value: i64) {
         let bytes = value.to_be_bytes();
         tagged.insert(self.tag, Bytes::copy_from_slice(&bytes[bytes.len() - self.default.len()..]));
     }
@@ -165,7 +165,7 @@ pub(super) fn fallback_version(api: ApiKey, version: i16) -> Option<i16> {
 
 /// A structure or an array whose end the walk has not reached yet.
 #[derive(Default)]
-struct OpenStructOrArray {
+struct UnclosedContainer {
     is_structure: bool,
     /// The end of its last field without a tag; the tagged fields follow.
     untagged_end: usize,
@@ -184,7 +184,7 @@ struct TaggedFieldRewriter<'a> {
     fields: Vec<&'static NewVersionField>,
     /// Whether to move the later fields to tags; otherwise it moves them back.
     to_tags: bool,
-    open: Vec<OpenStructOrArray>,
+    open: Vec<UnclosedContainer>,
     edits: Vec<ByteEdit>,
 }
 
@@ -204,7 +204,7 @@ impl TaggedFieldRewriter<'_> {
     }
 
     /// Handles the end of a structure: moves its later fields.
-    fn on_struct_end(&mut self, open: OpenStructOrArray, end: usize) {
+    fn on_struct_end(&mut self, open: UnclosedContainer, end: usize) {
         let mut rest = &self.body[open.untagged_end..end];
         let Ok(count) = take_u32(&mut rest) else { return };
         if self.to_tags {
@@ -266,12 +266,12 @@ impl TaggedFieldRewriter<'_> {
 }
 
 impl WireFieldVisitor for TaggedFieldRewriter<'_> {
-    fn open(&mut self, _: &'static str, _: Option<usize>, kind: FieldType, at: usize) {
+    fn enter_container(&mut self, _: &'static str, _: Option<usize>, kind: FieldType, at: usize) {
         let is_structure = matches!(kind, FieldType::Struct(_));
-        self.open.push(OpenStructOrArray { is_structure, untagged_end: at, ..OpenStructOrArray::default() });
+        self.open.push(UnclosedContainer { is_structure, untagged_end: at, ..UnclosedContainer::default() });
     }
 
-    fn close(&mut self, at: usize) {
+    fn exit_container(&mut self, at: usize) {
         let Some(open) = self.open.pop() else { return };
         if open.is_structure {
             self.on_struct_end(open, at);
@@ -280,7 +280,7 @@ impl WireFieldVisitor for TaggedFieldRewriter<'_> {
         self.on_field_end("", at);
     }
 
-    fn value(
+    fn visit_value(
         &mut self,
         field: &'static str,
         _: Option<usize>,
@@ -306,7 +306,7 @@ fn rewrite_fields(body: &[u8], schema: &Schema, version: i16, to_tags: bool) -> 
     if fields.is_empty() {
         return Ok(Bytes::copy_from_slice(body));
     }
-    let root = OpenStructOrArray { is_structure: true, ..OpenStructOrArray::default() };
+    let root = UnclosedContainer { is_structure: true, ..UnclosedContainer::default() };
     let mut rewriter = TaggedFieldRewriter { body, fields, to_tags, open: vec![root], edits: Vec::new() };
     let end = match walk::walk(body, 0, schema, version, walk::MAX_RESPONSE_ELEMENTS, &mut rewriter) {
         Ok(()) => body.len(),
@@ -323,7 +323,7 @@ fn rewrite_fields(body: &[u8], schema: &Schema, version: i16, to_tags: bool) -> 
 ///
 /// # Errors
 /// If the bytes are not a valid body.
-pub(super) fn to_tagged(body: &Bytes, schema: &Schema, version: i16) -> Result<Bytes, walk::WireFormatError> {
+pub(super) fn to_fallback_version(body: &Bytes, schema: &Schema, version: i16) -> Result<Bytes, walk::WireFormatError> {
     rewrite_fields(body, schema, version, true)
 }
 
@@ -331,7 +331,11 @@ pub(super) fn to_tagged(body: &Bytes, schema: &Schema, version: i16) -> Result<B
 ///
 /// # Errors
 /// If the bytes are not a valid body.
-pub(super) fn from_tagged(body: &[u8], schema: &Schema, fallback: i16) -> Result<Bytes, walk::WireFormatError> {
+pub(super) fn from_fallback_version(
+    body: &[u8],
+    schema: &Schema,
+    fallback: i16,
+) -> Result<Bytes, walk::WireFormatError> {
     rewrite_fields(body, schema, fallback, false)
 }
 
@@ -350,7 +354,7 @@ mod tests {
     #[test]
     fn an_added_field_has_kafkas_position() {
         let mut request = m::ShareFetchRequest::default().with_batch_size(0x0102_0304).with_max_records(5);
-        ACQUIRE_MODE.set(&mut request.unknown_tagged_fields, 1);
+        ACQUIRE_MODE.set_tagged_value(&mut request.unknown_tagged_fields, 1);
         let header = header(ApiKey::ShareFetch, 2);
         let frame = encode_request(&header, &Request::ShareFetch(request.clone())).expect("encodes").to_bytes();
         // The batch size, the mode, no renewals, no topics, none forgotten, no tagged fields.
@@ -368,7 +372,7 @@ mod tests {
         let mut partition =
             m::describe_share_group_offsets_response::DescribeShareGroupOffsetsResponsePartition::default();
         let without_lag = partition.clone();
-        LAG.set(&mut partition.unknown_tagged_fields, 300);
+        LAG.set_tagged_value(&mut partition.unknown_tagged_fields, 300);
         let topic = m::describe_share_group_offsets_response::DescribeShareGroupOffsetsResponseTopic::default()
             .with_partitions(vec![partition, without_lag]);
         let group = m::describe_share_group_offsets_response::DescribeShareGroupOffsetsResponseGroup::default()

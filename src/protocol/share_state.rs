@@ -55,7 +55,7 @@ pub struct ShareStateBatch {
 
 /// A request to the coordinator of a share partition's state.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum ShareStateOp {
+pub enum ShareStateOperation {
     /// Initializes the state, or resets it with a higher epoch.
     Initialize {
         state_epoch: i32,
@@ -93,18 +93,18 @@ pub enum ShareStateOp {
 pub struct ShareStateRequest {
     pub group: Arc<str>,
     pub partition: PartitionId,
-    pub op: ShareStateOp,
+    pub op: ShareStateOperation,
 }
 
 impl ShareStateRequest {
     /// The name of Kafka's API.
     pub fn api_name(&self) -> &'static str {
         match self.op {
-            ShareStateOp::Initialize { .. } => "InitializeShareGroupState",
-            ShareStateOp::Read { .. } => "ReadShareGroupState",
-            ShareStateOp::Write { .. } => "WriteShareGroupState",
-            ShareStateOp::Delete => "DeleteShareGroupState",
-            ShareStateOp::Summary => "ReadShareGroupStateSummary",
+            ShareStateOperation::Initialize { .. } => "InitializeShareGroupState",
+            ShareStateOperation::Read { .. } => "ReadShareGroupState",
+            ShareStateOperation::Write { .. } => "WriteShareGroupState",
+            ShareStateOperation::Delete => "DeleteShareGroupState",
+            ShareStateOperation::Summary => "ReadShareGroupStateSummary",
         }
     }
 }

@@ -48,11 +48,11 @@ struct ClientMetricDef {
     field: fn(&mut ClientMetrics) -> &mut Option<u64>,
 }
 
-const fn mean_metric(name: &'static str, field: fn(&mut ClientMetrics) -> &mut Option<u64>) -> ClientMetricDef {
+const fn define_mean_metric(name: &'static str, field: fn(&mut ClientMetrics) -> &mut Option<u64>) -> ClientMetricDef {
     ClientMetricDef { name, factor: 1e3, is_mean: true, field }
 }
 
-const fn scaled_metric(
+const fn define_scaled_metric(
     name: &'static str,
     factor: f64,
     field: fn(&mut ClientMetrics) -> &mut Option<u64>,
@@ -61,12 +61,12 @@ const fn scaled_metric(
 }
 
 const METRICS: [ClientMetricDef; 6] = [
-    mean_metric("producer.request.latency.avg", |told| &mut told.request_latency_us),
-    mean_metric("producer.record.queue.time.avg", |told| &mut told.queue_time_us),
-    scaled_metric("producer.record.retry.total", 1.0, |told| &mut told.retries),
-    scaled_metric("consumer.time.between.poll.max", 1e3, |told| &mut told.between_polls_us),
-    scaled_metric("consumer.poll.idle.ratio.avg", 1e6, |told| &mut told.idle_ratio),
-    mean_metric("consumer.coordinator.commit.latency.avg", |told| &mut told.commit_latency_us),
+    define_mean_metric("producer.request.latency.avg", |told| &mut told.request_latency_us),
+    define_mean_metric("producer.record.queue.time.avg", |told| &mut told.queue_time_us),
+    define_scaled_metric("producer.record.retry.total", 1.0, |told| &mut told.retries),
+    define_scaled_metric("consumer.time.between.poll.max", 1e3, |told| &mut told.between_polls_us),
+    define_scaled_metric("consumer.poll.idle.ratio.avg", 1e6, |told| &mut told.idle_ratio),
+    define_mean_metric("consumer.coordinator.commit.latency.avg", |told| &mut told.commit_latency_us),
 ];
 
 /// The names of the metrics that brokers request from clients.

@@ -27,12 +27,12 @@ pub(super) fn uses_topic_ids(api: ApiKey, version: i16) -> bool {
 }
 
 /// The name that represents a topic id.
-pub fn id_to_name(id: TopicId) -> TopicName {
+pub fn id_to_placeholder(id: TopicId) -> TopicName {
     TopicName(StrBytes::from_string(id.0.to_string()))
 }
 
 /// The topic id that a name represents.
-pub fn name_to_id(name: &str) -> Option<TopicId> {
+pub fn placeholder_to_id(name: &str) -> Option<TopicId> {
     Uuid::parse_str(name).ok().map(TopicId)
 }
 
@@ -58,9 +58,9 @@ impl FieldByteRanges {
 }
 
 impl WireFieldVisitor for FieldByteRanges {
-    fn open(&mut self, _: &'static str, _: Option<usize>, _: FieldType, _: usize) {}
-    fn close(&mut self, _: usize) {}
-    fn value(
+    fn enter_container(&mut self, _: &'static str, _: Option<usize>, _: FieldType, _: usize) {}
+    fn exit_container(&mut self, _: usize) {}
+    fn visit_value(
         &mut self,
         field: &'static str,
         _: Option<usize>,
@@ -104,7 +104,7 @@ pub(super) fn names_to_ids(body: &[u8], schema: &Schema) -> Result<Bytes, String
     let mut at = 0;
     for (all, content) in positions.ranges {
         to.put_slice(&body[at..all.start]);
-        let id = std::str::from_utf8(&body[content]).ok().and_then(name_to_id);
+        let id = std::str::from_utf8(&body[content]).ok().and_then(placeholder_to_id);
         to.put_slice(id.ok_or("a topic is named where its id has to stand")?.0.as_bytes());
         at = all.end;
     }

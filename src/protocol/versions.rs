@@ -37,7 +37,7 @@ pub fn api_versions_response(
     supported: &[SupportedFeature],
     finalized: &FinalizedFeatures,
 ) -> ApiVersionsResponse {
-    let response = ApiVersionsResponse::default().with_api_keys(api_keys());
+    let response = ApiVersionsResponse::default().with_api_keys(api_version_ranges());
     if version < 3 {
         return response;
     }
@@ -61,7 +61,7 @@ pub fn api_versions_response(
         .with_finalized_features(levels.collect())
 }
 
-fn api_keys() -> Vec<ApiVersion> {
+fn api_version_ranges() -> Vec<ApiVersion> {
     let one = |api: &ApiKey| {
         ApiVersion::default()
             .with_api_key(api.key())
@@ -78,8 +78,9 @@ pub fn unsupported_version_response(error: &DecodeError) -> Option<EncodedFrame>
     let DecodeError::UnsupportedVersion { api: ApiKey::ApiVersions, correlation_id, .. } = *error else { return None };
     let header =
         RequestHeader { api: ApiKey::ApiVersions, version: 0, correlation_id, client_id: None, client_host: None };
-    let response =
-        ApiVersionsResponse::default().with_error_code(ErrorCode::UnsupportedVersion.code()).with_api_keys(api_keys());
+    let response = ApiVersionsResponse::default()
+        .with_error_code(ErrorCode::UnsupportedVersion.code())
+        .with_api_keys(api_version_ranges());
     codec::encode_response(&header, &Response::ApiVersions(response)).ok()
 }
 

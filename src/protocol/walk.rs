@@ -78,11 +78,11 @@ const MAX_STRING_BYTES: usize = 32_767;
 /// Receives the fields during a walk. Positions are byte offsets in the walked bytes.
 pub trait WireFieldVisitor {
     /// A structure or an array starts, or one structure in an array (`index`).
-    fn open(&mut self, field: &'static str, index: Option<usize>, kind: FieldType, at: usize);
+    fn enter_container(&mut self, field: &'static str, index: Option<usize>, kind: FieldType, at: usize);
     /// The structure or array that was opened last ends.
-    fn close(&mut self, at: usize);
+    fn exit_container(&mut self, at: usize);
     /// A value: the position of all its bytes, and of the part without its length; `None` if it is null.
-    fn value(
+    fn visit_value(
         &mut self,
         field: &'static str,
         index: Option<usize>,
@@ -93,9 +93,17 @@ pub trait WireFieldVisitor {
 }
 
 impl WireFieldVisitor for () {
-    fn open(&mut self, _: &'static str, _: Option<usize>, _: FieldType, _: usize) {}
-    fn close(&mut self, _: usize) {}
-    fn value(&mut self, _: &'static str, _: Option<usize>, _: FieldType, _: Range<usize>, _: Option<Range<usize>>) {}
+    fn enter_container(&mut self, _: &'static str, _: Option<usize>, _: FieldType, _: usize) {}
+    fn exit_container(&mut self, _: usize) {}
+    fn visit_value(
+        &mut self,
+        _: &'static str,
+        _: Option<usize>,
+        _: FieldType,
+        _: Range<usize>,
+        _: Option<Range<usize>>,
+    ) {
+    }
 }
 
 /// Checks that `bytes` are exactly one message of a version.
@@ -155,7 +163,7 @@ impl<V: WireFieldVisitor> MessageWalker<'_, V> {
         Ok(range)
     }
 
-    fn read_array<const N: usize>(&mut self, field: &'static str) -> Result<[u8; N], WireFormatError> {
+    fn read_fixed_bytes<const N: usize>(&mut self, field: &'static str) -> Result<[u8; N], WireFormatError> {
         let range = self.read_range(field, N)?;
         Ok(self.bytes[range].try_into().expect("N bytes"))
     }
@@ -177,9 +185,9 @@ impl<V: WireFieldVisitor> MessageWalker<'_, V> {
         let length = if self.is_flexible {
             i64::from(self.read_varint(field)?) - 1
         } else if is_short {
-            i64::from(i16::from_be_bytes(self.read_array(field)?))
+            i64::from(i16::from_be_bytes(self.read_fixed_bytes(field)?))
         } else {
-            i64::from(i32::from_be_bytes(self.read_array(field)?))
+            i64::from(i32::from_be_bytes(self.read_fixed_bytes(field)?))
         };
         match length {
             -1 => Ok(None),
@@ -225,7 +233,7 @@ impl<V: WireFieldVisitor> MessageWalker<'_, V> {
                 }
                 None => {
                     let range = self.read_range(name, size)?;
-                    self.visit.value("unknown tagged field", None, FieldType::Bytes, range.clone(), Some(range));
+                    self.visit.visit_value("unknown tagged field", None, FieldType::Bytes, range.clone(), Some(range));
                 }
             }
         }
@@ -242,18 +250,18 @@ impl<V: WireFieldVisitor> MessageWalker<'_, V> {
         let start = self.at;
         if let Some(size) = kind.fixed_size() {
             let range = self.read_range(field, size)?;
-            self.visit.value(field, index, kind, range.clone(), Some(range));
+            self.visit.visit_value(field, index, kind, range.clone(), Some(range));
             return Ok(());
         }
         let is_present = match kind {
             FieldType::Struct(fields) => {
                 // A nullable structure begins with a byte: negative if it is null.
-                if is_nullable && i8::from_be_bytes(self.read_array(field)?) < 0 {
+                if is_nullable && i8::from_be_bytes(self.read_fixed_bytes(field)?) < 0 {
                     false
                 } else {
-                    self.visit.open(field, index, kind, start);
+                    self.visit.enter_container(field, index, kind, start);
                     self.walk_struct(field, fields)?;
-                    self.visit.close(self.at);
+                    self.visit.exit_container(self.at);
                     true
                 }
             }
@@ -271,7 +279,7 @@ impl<V: WireFieldVisitor> MessageWalker<'_, V> {
                 }
                 Some(length) => {
                     let content = self.read_range(field, length)?;
-                    self.visit.value(field, index, kind, start..content.end, Some(content));
+                    self.visit.visit_value(field, index, kind, start..content.end, Some(content));
                     true
                 }
                 None => false,
@@ -280,7 +288,7 @@ impl<V: WireFieldVisitor> MessageWalker<'_, V> {
         match (is_present, is_nullable) {
             (true, _) => Ok(()),
             (false, true) => {
-                self.visit.value(field, index, kind, start..self.at, None);
+                self.visit.visit_value(field, index, kind, start..self.at, None);
                 Ok(())
             }
             (false, false) => Err(WireFormatError::UnexpectedNull { field }),
@@ -302,11 +310,11 @@ impl<V: WireFieldVisitor> MessageWalker<'_, V> {
         if element.fixed_size().is_none() {
             self.charge_elements(count)?;
         }
-        self.visit.open(field, None, FieldType::Array(&FieldType::Bytes), start);
+        self.visit.enter_container(field, None, FieldType::Array(&FieldType::Bytes), start);
         for index in 0..count {
             self.walk_value(field, Some(index), element, false)?;
         }
-        self.visit.close(self.at);
+        self.visit.exit_container(self.at);
         Ok(())
     }
 }

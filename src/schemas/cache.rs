@@ -6,7 +6,7 @@
 //!
 //! Not here: the use of the decoded text.
 
-use super::{Json, ParsedSchema, SchemaReference, SchemaSource, wire};
+use super::{Json, ParsedSchema, RawSchema, SchemaReference, wire};
 use bytes::Bytes;
 use kafkarium_client::consumer::ConsumerRecord;
 use kafkarium_net::config::{ConnectionConfig, SchemaRegistryConfig};
@@ -55,7 +55,7 @@ impl SchemaCache {
         self.entries.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn get_json(&self, path: &str) -> Result<Json, String> {
+    fn fetch_json(&self, path: &str) -> Result<Json, String> {
         let url = &self.config.url;
         let mut request = self.agent.get(format!("{url}{path}")).header("Accept", "application/json");
         if let Some(login) = &self.config.authorization {
@@ -73,25 +73,25 @@ impl SchemaCache {
     }
 
     fn parse_schema(&self, json: &Json) -> Result<ParsedSchema, String> {
-        let mut text = SchemaSource::from_json(json).map_err(|error| error.message)?;
+        let mut text = RawSchema::from_json(json).map_err(|error| error.message)?;
         let find = |reference: &SchemaReference| {
             let path =
                 format!("/subjects/{}/versions/{}?deleted=true", percent_encode(&reference.subject), reference.version);
-            SchemaSource::from_json(&self.get_json(&path)?).map(Arc::new).map_err(|error| error.message)
+            RawSchema::from_json(&self.fetch_json(&path)?).map(Arc::new).map_err(|error| error.message)
         };
         let others = text.resolve_references(find)?;
         ParsedSchema::parse(&mut text, &others, false)
     }
 
     /// The schema with an id. Waits for the registry if it is not known yet.
-    fn schema(&self, id: i32) -> Result<Arc<ParsedSchema>, String> {
+    fn get_or_fetch(&self, id: i32) -> Result<Arc<ParsedSchema>, String> {
         match self.lock().get(&id) {
             Some(Ok(schema)) => return Ok(Arc::clone(schema)),
             Some(Err((reason, since))) if since.elapsed() < RETRY_BACKOFF => return Err(reason.clone()),
             _ => {}
         }
         let found =
-            self.get_json(&format!("/schemas/ids/{id}")).and_then(|json| self.parse_schema(&json)).map(Arc::new);
+            self.fetch_json(&format!("/schemas/ids/{id}")).and_then(|json| self.parse_schema(&json)).map(Arc::new);
         self.lock().insert(id, found.clone().map_err(|reason| (reason, Instant::now())));
         found
     }
@@ -99,7 +99,7 @@ impl SchemaCache {
     /// A key or value as JSON, or why it does not fit its schema. `None`: it has no schema. May wait for the registry.
     pub fn decode(&self, bytes: &[u8]) -> Option<Result<String, String>> {
         let (id, value) = wire::split_header(bytes)?;
-        let text = self.schema(id).and_then(|schema| schema.decode(value).map_err(|error| error.to_string()));
+        let text = self.get_or_fetch(id).and_then(|schema| schema.decode(value).map_err(|error| error.to_string()));
         Some(text.map_err(|reason| format!("schema {id}: {reason}")))
     }
 
@@ -125,8 +125,8 @@ impl SchemaCache {
     ///
     /// # Errors
     /// If there is none, or the registry does not respond.
-    pub fn serializer(&self, subject: &str) -> Result<SchemaSerializer, String> {
-        let json = self.get_json(&format!("/subjects/{}/versions/latest", percent_encode(subject)))?;
+    pub fn fetch_serializer(&self, subject: &str) -> Result<SchemaSerializer, String> {
+        let json = self.fetch_json(&format!("/subjects/{}/versions/latest", percent_encode(subject)))?;
         let id = json.get("id").and_then(Json::as_i64).and_then(|id| i32::try_from(id).ok());
         let id = id.ok_or_else(|| format!("the schema registry reports no id for {subject}"))?;
         Ok(SchemaSerializer { id, schema: Arc::new(self.parse_schema(&json)?) })
@@ -177,7 +177,7 @@ mod tests {
 
     #[test]
     fn a_serializer_accepts_unquoted_text() {
-        let mut text = SchemaSource::from_json(&Json::object([("schema", "\"string\"".into())])).expect("a schema");
+        let mut text = RawSchema::from_json(&Json::object([("schema", "\"string\"".into())])).expect("a schema");
         let schema = Arc::new(ParsedSchema::parse(&mut text, &[], false).expect("a schema"));
         let serializer = SchemaSerializer { id: 1, schema };
         for (value, expected) in [("Bern", "Bern"), ("\"Bern\"", "Bern"), ("007", "007"), ("7", "7")] {

@@ -31,7 +31,7 @@ impl Json {
     /// # Errors
     /// Why it is not JSON, with the position.
     pub fn parse(text: &str) -> Result<Json, String> {
-        Json::parse_with(text, true)
+        Json::parse_with_options(text, true)
     }
 
     /// Parses a text that must not lose anything: it keeps repeated fields.
@@ -39,10 +39,10 @@ impl Json {
     /// # Errors
     /// Why it is not JSON, with the position.
     pub(crate) fn parse_with_duplicates(text: &str) -> Result<Json, String> {
-        Json::parse_with(text, false)
+        Json::parse_with_options(text, false)
     }
 
-    fn parse_with(text: &str, dedups_fields: bool) -> Result<Json, String> {
+    fn parse_with_options(text: &str, dedups_fields: bool) -> Result<Json, String> {
         let mut parser = JsonParser { text, at: 0, dedups_fields, depth: 0 };
         let value = parser.parse_value();
         let value = value.and_then(|value| {
@@ -157,7 +157,7 @@ impl From<bool> for Json {
 }
 
 /// Writes a string in quotes.
-pub(super) fn quote(text: &str, out: &mut String) {
+pub(super) fn write_quoted(text: &str, out: &mut String) {
     out.push('"');
     for ch in text.chars() {
         match ch {
@@ -178,7 +178,7 @@ impl fmt::Display for Json {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let quoted = |text: &str| {
             let mut out = String::with_capacity(text.len() + 2);
-            quote(text, &mut out);
+            write_quoted(text, &mut out);
             out
         };
         match self {

@@ -67,7 +67,7 @@ pub struct SchemaReference {
 
 /// A schema as it was registered.
 #[derive(Debug, Clone, PartialEq)]
-pub struct SchemaSource {
+pub struct RawSchema {
     /// Its language.
     pub kind: SchemaType,
     /// Its text.
@@ -84,12 +84,12 @@ pub struct SchemaSource {
 pub type SchemaFingerprint = [u8; SHA256_OUTPUT_LEN];
 
 /// The schemas that another one needs, with their names there.
-type ResolvedReferences = Vec<(String, Arc<SchemaSource>)>;
+type ResolvedReferences = Vec<(String, Arc<RawSchema>)>;
 
 /// The most schemas that one may need, directly and indirectly.
 const REFERENCES_MAX: usize = 1_000;
 
-impl SchemaSource {
+impl RawSchema {
     /// Its identity, which ignores comments, white space, and the order of fields that the specification defines.
     pub fn fingerprint(&self) -> SchemaFingerprint {
         let normalized = match self.kind {
@@ -98,7 +98,7 @@ impl SchemaSource {
             SchemaType::Json => self.schema.clone(),
             SchemaType::Protobuf => ProtobufSchema::normalize(&self.schema),
         };
-        let normalized = SchemaSource { schema: normalized, ..self.clone() };
+        let normalized = RawSchema { schema: normalized, ..self.clone() };
         let fields = [vec![("kind".to_owned(), self.kind.name().into())], normalized.json_fields()].concat();
         digest(&SHA256, Json::Object(fields).to_string().as_bytes()).as_ref().try_into().expect("a hash has its length")
     }
@@ -109,11 +109,11 @@ impl SchemaSource {
     /// Which one is missing, and why.
     fn resolve_references(
         &self,
-        mut find: impl FnMut(&SchemaReference) -> Result<Arc<SchemaSource>, String>,
+        mut find: impl FnMut(&SchemaReference) -> Result<Arc<RawSchema>, String>,
     ) -> Result<ResolvedReferences, String> {
         let mut found = Vec::new();
         // The stack of a depth-first search. A schema returns to it behind those that it needs.
-        let mut left: Vec<Result<(String, Arc<SchemaSource>), SchemaReference>> =
+        let mut left: Vec<Result<(String, Arc<RawSchema>), SchemaReference>> =
             self.references.iter().rev().cloned().map(Err).collect();
         let mut visited = Vec::new();
         while let Some(next) = left.pop() {
@@ -157,8 +157,8 @@ impl ParsedSchema {
     /// # Errors
     /// Why it is invalid.
     pub fn parse(
-        text: &mut SchemaSource,
-        others: &[(String, Arc<SchemaSource>)],
+        text: &mut RawSchema,
+        others: &[(String, Arc<RawSchema>)],
         normalize: bool,
     ) -> Result<ParsedSchema, String> {
         if let Some((name, other)) = others.iter().find(|(_, other)| other.kind != text.kind) {
@@ -172,7 +172,7 @@ impl ParsedSchema {
             return Ok(ParsedSchema::Protobuf(schema));
         }
         let json = Json::parse(&text.schema)?;
-        let read = |(name, other): &(String, Arc<SchemaSource>)| Ok((name.clone(), Json::parse(&other.schema)?));
+        let read = |(name, other): &(String, Arc<RawSchema>)| Ok((name.clone(), Json::parse(&other.schema)?));
         let others = others.iter().map(read).collect::<Result<Vec<(String, Json)>, String>>()?;
         if text.kind == SchemaType::Json {
             let schema = JsonSchema::parse(&json, others)?;
@@ -185,11 +185,7 @@ impl ParsedSchema {
     }
 
     /// The text of an Avro schema with its references included. `None`: it is another type, or invalid.
-    fn inline_references(
-        text: &SchemaSource,
-        others: &[(String, Arc<SchemaSource>)],
-        normalize: bool,
-    ) -> Option<String> {
+    fn inline_references(text: &RawSchema, others: &[(String, Arc<RawSchema>)], normalize: bool) -> Option<String> {
         if text.kind != SchemaType::Avro {
             return None;
         }
@@ -215,7 +211,7 @@ impl ParsedSchema {
     ///
     /// # Errors
     /// What does not fit, and why.
-    pub fn decode(&self, bytes: &[u8]) -> Result<String, SchemaError> {
+    pub fn decode(&self, bytes: &[u8]) -> Result<String, SchemaMismatchError> {
         match self {
             ParsedSchema::Avro(avro) => avro.decode(bytes),
             ParsedSchema::Json(schema) => schema.decode(bytes),
@@ -227,7 +223,7 @@ impl ParsedSchema {
     ///
     /// # Errors
     /// What does not fit, and why.
-    pub fn encode_json_text(&self, text: &str, value: &Json) -> Result<Vec<u8>, SchemaError> {
+    pub fn encode_json_text(&self, text: &str, value: &Json) -> Result<Vec<u8>, SchemaMismatchError> {
         let bytes = self.encode(value)?;
         Ok(if matches!(self, ParsedSchema::Json(_)) { text.trim().as_bytes().to_vec() } else { bytes })
     }
@@ -236,7 +232,7 @@ impl ParsedSchema {
     ///
     /// # Errors
     /// What does not fit, and why.
-    pub fn encode(&self, value: &Json) -> Result<Vec<u8>, SchemaError> {
+    pub fn encode(&self, value: &Json) -> Result<Vec<u8>, SchemaMismatchError> {
         match self {
             ParsedSchema::Avro(avro) => avro.encode(value),
             ParsedSchema::Json(schema) => schema.encode(value),
@@ -262,26 +258,26 @@ impl ParsedSchema {
 
 /// Why a value does not fit its schema.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SchemaError {
+pub struct SchemaMismatchError {
     /// The names of the enclosing fields, the innermost first.
     path: Vec<String>,
     reason: String,
 }
 
-impl SchemaError {
-    fn new(reason: String) -> SchemaError {
-        SchemaError { path: Vec::new(), reason }
+impl SchemaMismatchError {
+    fn new(reason: String) -> SchemaMismatchError {
+        SchemaMismatchError { path: Vec::new(), reason }
     }
 
     /// The same error, inside a field or an item of this name.
-    fn in_field(mut self, name: &str) -> SchemaError {
+    fn in_field(mut self, name: &str) -> SchemaMismatchError {
         self.path.push(name.to_owned());
         self
     }
 }
 
 /// `customer.total: a string is no double`
-impl fmt::Display for SchemaError {
+impl fmt::Display for SchemaMismatchError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (index, name) in self.path.iter().rev().enumerate() {
             write!(f, "{}{name}", if index > 0 { "." } else { "" })?;

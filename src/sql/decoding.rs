@@ -112,7 +112,7 @@ pub(super) fn headers_to_json(headers: &[(String, Option<Bytes>)]) -> Option<Str
 }
 
 /// Counts a value for the monitor, as JSON or as one that `->` and `->>` cannot read.
-pub(super) fn count_non_json(cell: &DecodedCell<'_>, monitor: &QueryMonitor) {
+pub(super) fn count_value_format(cell: &DecodedCell<'_>, monitor: &QueryMonitor) {
     let (is_json, bytes) = match cell {
         DecodedCell::Null => (true, &[][..]),
         DecodedCell::Text(text) => (serde_json::from_str::<serde::de::IgnoredAny>(text).is_ok(), text.as_bytes()),

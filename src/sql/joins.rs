@@ -88,7 +88,7 @@ fn writes_to_table(tokens: &[&str], name: &str) -> bool {
     (1..tokens.len()).any(|at| is_name(tokens[at]) && (writes(tokens[at - 1]) || is_deleted(at)))
 }
 
-fn create_table(db: &Connection, topic: &str, candidates: &[String]) -> rusqlite::Result<()> {
+fn create_indexed_table(db: &Connection, topic: &str, candidates: &[String]) -> rusqlite::Result<()> {
     let table = quote_identifier(topic);
     db.execute_batch(&format!("drop table temp.{table}; create temp table {table} ({COLUMNS})"))?;
     for (number, what) in candidates.iter().enumerate() {
@@ -116,7 +116,7 @@ fn fill_table(db: &Connection, shared: &SqlContext, topic: &str) -> Result<(), Q
         let value = shared.decoder.decode(KeyOrValue::Value, record.value.as_deref());
         shared.monitor.count_record();
         if shared.reads_json() {
-            decoding::count_non_json(&value, &shared.monitor);
+            decoding::count_value_format(&value, &shared.monitor);
         }
         let headers = decoding::headers_to_json(&record.headers);
         insert.execute(params![partition, record.offset, record.timestamp, key, value, headers, topic])
@@ -158,7 +158,7 @@ impl MaterializedTopics {
         }
         let filled = materialized.materialize(db, shared, topics, sql);
         if filled.is_err() {
-            materialized.drop_tables(db)?;
+            materialized.restore_virtual_tables(db)?;
         }
         filled.map(|()| materialized)
     }
@@ -181,7 +181,7 @@ impl MaterializedTopics {
             PLAIN_COLUMNS.map(str::to_owned).into_iter().chain(json_field_exprs(&tokens)).collect();
         // If one is a table, SQLite may begin with it and read another one repeatedly.
         while let Some(topic) = slow.iter().find(|topic| !self.0.contains(topic) && !writes_to_table(&tokens, topic)) {
-            create_table(db, topic, &candidates)?;
+            create_indexed_table(db, topic, &candidates)?;
             self.0.push(topic.clone());
             steps = query_plan(db, sql)?;
             slow = rescanned_topics(&steps, topics);
@@ -202,7 +202,7 @@ impl MaterializedTopics {
     }
 
     /// Replaces the tables by topics again, after the statement.
-    pub fn drop_tables(&mut self, db: &Connection) -> rusqlite::Result<()> {
+    pub fn restore_virtual_tables(&mut self, db: &Connection) -> rusqlite::Result<()> {
         self.0.drain(..).try_for_each(|topic| {
             let table = quote_identifier(&topic);
             db.execute_batch(&format!("drop table temp.{table}; create virtual table temp.{table} using topic"))

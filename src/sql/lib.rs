@@ -152,7 +152,7 @@ impl SqlContext {
         self.offset_bounds(topic).values().map(|(first, end)| end - first).sum()
     }
 
-    fn record_override(&self, topic: &str) -> Option<TopicRecordsOverride> {
+    fn overridden_records(&self, topic: &str) -> Option<TopicRecordsOverride> {
         lock(&self.state).overrides.get(topic).cloned()
     }
 
@@ -218,7 +218,7 @@ pub trait RowSink {
     ///
     /// # Errors
     /// If it cannot be shown.
-    fn row(&mut self, cells: &[ValueRef<'_>]) -> io::Result<()>;
+    fn write_row(&mut self, cells: &[ValueRef<'_>]) -> io::Result<()>;
 
     /// Ends a result.
     ///
@@ -367,7 +367,7 @@ impl SqlSession {
             let mut materialized =
                 MaterializedTopics::for_statement(&self.db, &self.shared, self.catalog.tables(), &text)?;
             let result = execute(statement, rows);
-            materialized.drop_tables(&self.db)?;
+            materialized.restore_virtual_tables(&self.db)?;
             if result.is_err() {
                 // Uncommitted records must not be committed later.
                 self.shared.begin_statement(sql);
@@ -404,7 +404,7 @@ fn execute(mut statement: Statement<'_>, out: &mut dyn RowSink) -> Result<(), Qu
     let mut rows = statement.query([])?;
     while let Some(row) = rows.next()? {
         let cells: rusqlite::Result<Vec<ValueRef<'_>>> = (0..columns.len()).map(|index| row.get_ref(index)).collect();
-        out.row(&cells?)?;
+        out.write_row(&cells?)?;
     }
     if !columns.is_empty() {
         out.end()?;

@@ -51,7 +51,7 @@ fn positive_or_nan(number: f64) -> f64 {
 }
 
 /// An argument as an integer or a real, also if it is text that spells one; else null.
-fn number(context: &Context<'_>, index: usize) -> Value {
+fn numeric_argument(context: &Context<'_>, index: usize) -> Value {
     let parse = |text: &str| {
         // Rust also reads `inf` and `nan`.
         let real = || text.parse().ok().filter(|_| text.contains(|letter: char| letter.is_ascii_digit()));
@@ -65,8 +65,8 @@ fn number(context: &Context<'_>, index: usize) -> Value {
     }
 }
 
-fn real(context: &Context<'_>, index: usize) -> Option<f64> {
-    match number(context, index) {
+fn float_argument(context: &Context<'_>, index: usize) -> Option<f64> {
+    match numeric_argument(context, index) {
         Value::Integer(integer) => Some(integer as f64),
         Value::Real(real) => Some(real),
         _ => None,
@@ -77,17 +77,17 @@ fn real(context: &Context<'_>, index: usize) -> Option<f64> {
 pub(super) fn register(db: &Connection) -> Result<()> {
     let flags = FunctionFlags::SQLITE_UTF8 | FunctionFlags::SQLITE_DETERMINISTIC | FunctionFlags::SQLITE_INNOCUOUS;
     for (name, round) in ROUNDING {
-        db.create_scalar_function(name, 1, flags, move |context| match number(context, 0) {
+        db.create_scalar_function(name, 1, flags, move |context| match numeric_argument(context, 0) {
             Value::Real(real) => Ok(Value::Real(round(real))),
             other => Ok(other),
         })?;
     }
     for (name, function) in UNARY {
-        db.create_scalar_function(name, 1, flags, move |context| Ok(real(context, 0).map(function)))?;
+        db.create_scalar_function(name, 1, flags, move |context| Ok(float_argument(context, 0).map(function)))?;
     }
     for (name, function) in BINARY {
         db.create_scalar_function(name, 2, flags, move |context| {
-            Ok(real(context, 0).zip(real(context, 1)).map(|(x, y)| function(x, y)))
+            Ok(float_argument(context, 0).zip(float_argument(context, 1)).map(|(x, y)| function(x, y)))
         })?;
     }
     db.create_scalar_function("pi", 0, flags, |_| Ok(std::f64::consts::PI))

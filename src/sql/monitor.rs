@@ -57,7 +57,7 @@ impl QueryMonitor {
     }
 
     /// How many values were checked for JSON, and how many of those are none.
-    pub fn json_counts(&self) -> (u64, u64) {
+    pub fn json_check_counts(&self) -> (u64, u64) {
         (self.values.load(Ordering::Relaxed), self.not_json.load(Ordering::Relaxed))
     }
 

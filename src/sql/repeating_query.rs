@@ -96,7 +96,7 @@ impl RepeatingQueryShared {
     fn run(&self, session: &mut SqlSession, sql: &str, interval: Duration) {
         while !self.is_cancelled() {
             let started = Instant::now();
-            let not_json = self.monitor.json_counts().1;
+            let not_json = self.monitor.json_check_counts().1;
             lock(&self.results).progress_at_start = Some(self.monitor.progress());
             let mut result = SqlResult::default();
             let problem = match session.run_read_only(sql, &mut result) {
@@ -107,13 +107,13 @@ impl RepeatingQueryShared {
             if self.is_cancelled() {
                 return;
             }
-            result.not_json = self.monitor.json_counts().1 - not_json;
+            result.not_json = self.monitor.json_check_counts().1 - not_json;
             if !problem.is_empty() {
                 let last = lock(&self.results).result.as_deref().cloned();
                 result = SqlResult { problem, ..last.unwrap_or_default() };
             }
             self.publish(result);
-            self.pause(interval.max(started.elapsed() * PAUSE_FACTOR));
+            self.sleep_unless_cancelled(interval.max(started.elapsed() * PAUSE_FACTOR));
         }
     }
 
@@ -127,7 +127,7 @@ impl RepeatingQueryShared {
         results.result_count += 1;
     }
 
-    fn pause(&self, time: Duration) {
+    fn sleep_unless_cancelled(&self, time: Duration) {
         let results = lock(&self.results);
         let rested = self.wakeup.wait_timeout_while(results, time, |_| !self.is_cancelled());
         drop(rested.unwrap_or_else(PoisonError::into_inner));
@@ -140,7 +140,7 @@ impl RowSink for SqlResult {
         Ok(())
     }
 
-    fn row(&mut self, cells: &[ValueRef<'_>]) -> io::Result<()> {
+    fn write_row(&mut self, cells: &[ValueRef<'_>]) -> io::Result<()> {
         if self.rows.len() == ROWS_MAX {
             self.has_more = true;
             return Err(io::Error::other("there are too many rows to show"));

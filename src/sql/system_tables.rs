@@ -67,13 +67,13 @@ pub(super) const TABLES: [SystemTable; 5] = [
             "member",
         ],
         filter_column: Some("name"),
-        fetch_rows: |from, only| group_rows(from.transport, only),
+        fetch_rows: |from, only| consumer_group_rows(from.transport, only),
     },
     SystemTable {
         name: "kafkarium_settings",
         columns: &["kind", "entity", "name", "value", "source", "read_only"],
         filter_column: Some("entity"),
-        fetch_rows: |from, only| setting_rows(from.transport, only),
+        fetch_rows: |from, only| config_rows(from.transport, only),
     },
     SystemTable {
         name: "kafkarium_facts",
@@ -93,7 +93,7 @@ pub(super) fn is_system_table(name: &str) -> bool {
     table_names().any(|known| known.eq_ignore_ascii_case(name))
 }
 
-fn query_json(command: &Command, transport: &mut dyn Transport) -> Result<Value, String> {
+fn run_admin_command(command: &Command, transport: &mut dyn Transport) -> Result<Value, String> {
     match kafkarium_admin::run(command, transport) {
         Some(Reply::Done { data, .. }) => Ok(data),
         Some(Reply::Failed { reason, .. }) => Err(reason),
@@ -101,8 +101,8 @@ fn query_json(command: &Command, transport: &mut dyn Transport) -> Result<Value,
     }
 }
 
-fn query_rows(command: &Command, transport: &mut dyn Transport) -> Result<Vec<Value>, String> {
-    match query_json(command, transport)? {
+fn admin_command_rows(command: &Command, transport: &mut dyn Transport) -> Result<Vec<Value>, String> {
+    match run_admin_command(command, transport)? {
         Value::Array(rows) => Ok(rows),
         _ => Ok(Vec::new()),
     }
@@ -121,7 +121,7 @@ fn with_common_fields(rows: &Value, common: &Value) -> Vec<Value> {
 }
 
 fn topic_rows(transport: &mut dyn Transport) -> Result<Vec<Value>, String> {
-    query_rows(&Command::Topic(TopicCommand::List { internal: true }), transport)
+    admin_command_rows(&Command::Topic(TopicCommand::List { internal: true }), transport)
 }
 
 /// The values of a field in all rows that have it.
@@ -130,25 +130,26 @@ fn field_values(rows: &[Value], field: &str) -> Vec<String> {
 }
 
 /// All names, or only the one in the filter if it is among them.
-fn filter_names(all: Vec<String>, filter: Option<&str>) -> Vec<String> {
+fn matching_names(all: Vec<String>, filter: Option<&str>) -> Vec<String> {
     all.into_iter().filter(|name| filter.is_none_or(|filter| filter == name)).collect()
 }
 
 fn partition_rows(transport: &mut dyn Transport, filter: Option<&str>) -> Result<Vec<Value>, String> {
     let mut rows = Vec::new();
-    for name in filter_names(field_values(&topic_rows(transport)?, "name"), filter) {
-        let topic = query_json(&Command::Topic(TopicCommand::Describe { name: name.clone() }), transport)?;
+    for name in matching_names(field_values(&topic_rows(transport)?, "name"), filter) {
+        let topic = run_admin_command(&Command::Topic(TopicCommand::Describe { name: name.clone() }), transport)?;
         rows.extend(with_common_fields(&topic["partitions"], &json!({ "topic": name })));
     }
     Ok(rows)
 }
 
-fn group_rows(transport: &mut dyn Transport, filter: Option<&str>) -> Result<Vec<Value>, String> {
+fn consumer_group_rows(transport: &mut dyn Transport, filter: Option<&str>) -> Result<Vec<Value>, String> {
     let mut rows = Vec::new();
-    for name in
-        filter_names(field_values(&query_rows(&Command::Group(GroupCommand::List), transport)?, "group"), filter)
-    {
-        let group = query_json(&Command::Group(GroupCommand::Describe { name: name.clone() }), transport)?;
+    for name in matching_names(
+        field_values(&admin_command_rows(&Command::Group(GroupCommand::List), transport)?, "group"),
+        filter,
+    ) {
+        let group = run_admin_command(&Command::Group(GroupCommand::Describe { name: name.clone() }), transport)?;
         let common = json!({"name": name, "state": group["state"], "protocol_type": group["protocol_type"]});
         let mut partitions = with_common_fields(&group["partitions"], &common);
         // `end` would have to be quoted in SQL.
@@ -164,16 +165,16 @@ fn event_rows(sources: &mut SystemTableSources<'_>) -> Result<Vec<Value>, String
     (sources.events)(cluster.id.as_deref())
 }
 
-fn setting_rows(transport: &mut dyn Transport, filter: Option<&str>) -> Result<Vec<Value>, String> {
+fn config_rows(transport: &mut dyn Transport, filter: Option<&str>) -> Result<Vec<Value>, String> {
     let describe = |entity| Command::Config(ConfigCommand::Describe { entity, all: true });
     let mut rows = Vec::new();
     let brokers = kafkarium_admin::topic_copy::broker_ids(transport)?;
     for broker in brokers.into_iter().filter(|broker| filter.is_none_or(|filter| filter == broker.to_string())) {
-        let found = query_json(&describe(ConfigEntity::Broker(broker)), transport)?;
+        let found = run_admin_command(&describe(ConfigEntity::Broker(broker)), transport)?;
         rows.extend(with_common_fields(&found, &json!({"kind": "broker", "entity": broker.to_string()})));
     }
-    for name in filter_names(field_values(&topic_rows(transport)?, "name"), filter) {
-        let found = query_json(&describe(ConfigEntity::Topic(name.clone())), transport)?;
+    for name in matching_names(field_values(&topic_rows(transport)?, "name"), filter) {
+        let found = run_admin_command(&describe(ConfigEntity::Topic(name.clone())), transport)?;
         rows.extend(with_common_fields(&found, &json!({"kind": "topic", "entity": name})));
     }
     Ok(rows)

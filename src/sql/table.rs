@@ -232,7 +232,7 @@ unsafe impl VTabCursor for TopicTableCursor {
         self.needs_headers = flags & NEEDS_HEADERS != 0;
         self.scan_count += 1;
         self.rows.clear();
-        self.source = match self.shared.record_override(&self.topic) {
+        self.source = match self.shared.overridden_records(&self.topic) {
             Some(records) => {
                 let row = |(partition, record): &(i32, Record)| {
                     RecordRow::from_record(*partition, record.clone(), self.needs_headers)
@@ -275,7 +275,7 @@ unsafe impl VTabCursor for TopicTableCursor {
             4 => {
                 let cell = self.shared.decoder.decode(KeyOrValue::Value, row.value.as_deref());
                 if self.shared.reads_json() && !row.is_json_checked.replace(true) {
-                    decoding::count_non_json(&cell, &self.shared.monitor);
+                    decoding::count_value_format(&cell, &self.shared.monitor);
                 }
                 context.set_result(cell)
             }

@@ -57,7 +57,7 @@ impl Drop for TopicReader {
     }
 }
 
-fn scans(ends: &PartitionOffsetRanges, range: &TopicScanRange) -> BTreeMap<TopicPartition, PartitionScan> {
+fn plan_scans(ends: &PartitionOffsetRanges, range: &TopicScanRange) -> BTreeMap<TopicPartition, PartitionScan> {
     let scan = |(partition, (first, end)): (&TopicPartition, &(i64, i64))| {
         let (from, to) = (range.offsets.from.max(*first), range.offsets.to.min(*end));
         let is_timed = range.since_ms > 0 && from == *first;
@@ -77,11 +77,11 @@ impl TopicReader {
         range: &TopicScanRange,
         monitor: &Arc<QueryMonitor>,
     ) -> TopicReader {
-        let scans = scans(ends, range);
+        let scans = plan_scans(ends, range);
         monitor.add_total_offsets(scans.values().map(|scan| (scan.to - scan.from).unsigned_abs()).sum());
         let ends = scans.iter().map(|(partition, scan)| (partition.clone(), scan.to)).collect();
         let (sender, responses) = mpsc::channel(CHANNEL_CAPACITY);
-        let task = runtime.spawn(read(config, scans, sender, Arc::clone(monitor))).abort_handle();
+        let task = runtime.spawn(fetch_partitions(config, scans, sender, Arc::clone(monitor))).abort_handle();
         TopicReader {
             responses,
             task,
@@ -125,7 +125,7 @@ impl TopicReader {
 }
 
 /// Reads every partition to its end, and waits while the channel is full.
-async fn read(
+async fn fetch_partitions(
     config: ConnectionConfig,
     mut scans: BTreeMap<TopicPartition, PartitionScan>,
     sender: mpsc::Sender<Result<Vec<FetchedBatch>, String>>,
@@ -184,13 +184,13 @@ mod tests {
         let at = |partition| TopicPartition::new("orders", partition);
         let ends: PartitionOffsetRanges = [(at(0), (10, 100)), (at(1), (0, 50)), (at(2), (7, 7))].into();
         let mut range = TopicScanRange::default();
-        let all = scans(&ends, &range);
+        let all = plan_scans(&ends, &range);
         assert_eq!(all.keys().cloned().collect::<Vec<_>>(), [at(0), at(1)], "an empty one is not fetched");
         assert_eq!((all[&at(0)].start, all[&at(0)].to), (StartOffset::Offset(10), 100));
         range.apply_constraint(['t', '>'], ValueRef::Integer(5_000)).expect("a number");
-        assert_eq!(scans(&ends, &range)[&at(1)].start, StartOffset::Timestamp(5_001));
+        assert_eq!(plan_scans(&ends, &range)[&at(1)].start, StartOffset::Timestamp(5_001));
         range.apply_constraint(['o', ']'], ValueRef::Integer(60)).expect("a number");
-        let some = scans(&ends, &range);
+        let some = plan_scans(&ends, &range);
         assert_eq!(some.keys().cloned().collect::<Vec<_>>(), [at(0)]);
         assert_eq!(
             some[&at(0)].start,

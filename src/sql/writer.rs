@@ -11,7 +11,7 @@ use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::{TcpDriver, wall_ms};
 use kafkarium_text::{OrderedJsonFields, from_hex};
 use kafkarium_workload::any_consumer::new_member_id;
-use kafkarium_workload::transfer::{TransferOutcome, abort_outcome_for_record, largest_record, transfer_producer};
+use kafkarium_workload::transfer::{TransferOutcome, abort_outcome_for_record, largest_record, new_transfer_producer};
 use rusqlite::types::ValueRef;
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
@@ -33,7 +33,7 @@ const RETRY_BACKOFF: Duration = Duration::from_millis(200);
 const POLL_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// A header's value as [`decoding`](super::decoding) writes it; other JSON unchanged.
-fn parse_header(value: &RawValue) -> Option<Bytes> {
+fn parse_header_value(value: &RawValue) -> Option<Bytes> {
     let hex = || match serde_json::from_str::<OrderedJsonFields<'_>>(value.get()).ok()?.0.as_slice() {
         [(name, digits)] if name == "hex" => from_hex(&serde_json::from_str::<String>(digits.get()).ok()?),
         _ => None,
@@ -76,7 +76,7 @@ pub(super) fn row_to_record(topic: &str, cells: &[ValueRef<'_>]) -> Result<Produ
         Some(text) => {
             let OrderedJsonFields(fields) = serde_json::from_slice(&text)
                 .map_err(|_| "the column headers takes a JSON object: json_object('name', 'value')".to_owned())?;
-            fields.into_iter().map(|(name, value)| (name, parse_header(value))).collect()
+            fields.into_iter().map(|(name, value)| (name, parse_header_value(value))).collect()
         }
     };
     Ok(ProducerRecord {
@@ -136,7 +136,7 @@ impl TransactionBuffer {
 }
 
 /// A message to the writer.
-enum InsertCommand {
+enum InsertWriterMessage {
     Write(ProducerRecord),
     /// There are no more records.
     Finish,
@@ -145,7 +145,7 @@ enum InsertCommand {
 /// Writes while a query runs. Dropped without [`finish`](InsertWriter::finish) it commits no more.
 #[derive(Debug)]
 pub(super) struct InsertWriter {
-    commands: mpsc::Sender<InsertCommand>,
+    commands: mpsc::Sender<InsertWriterMessage>,
     task: JoinHandle<Result<u64, String>>,
 }
 
@@ -153,12 +153,12 @@ impl InsertWriter {
     /// A writer to a cluster.
     pub fn open(runtime: &Handle, config: ConnectionConfig) -> InsertWriter {
         let (commands, waiting) = mpsc::channel(WAITING_MAX);
-        InsertWriter { commands, task: runtime.spawn(write(config, waiting)) }
+        InsertWriter { commands, task: runtime.spawn(run_writer(config, waiting)) }
     }
 
     /// Queues a record; false if it can write no more, as [`finish`](InsertWriter::finish) reports.
     pub fn write(&self, record: ProducerRecord) -> bool {
-        self.commands.blocking_send(InsertCommand::Write(record)).is_ok()
+        self.commands.blocking_send(InsertWriterMessage::Write(record)).is_ok()
     }
 
     /// Waits until everything is committed; how many records that were.
@@ -167,22 +167,27 @@ impl InsertWriter {
     /// Why not all of them are, and how many.
     pub fn finish(self, runtime: &Handle) -> Result<u64, String> {
         // If it has ended, the result has the reason.
-        let _ = self.commands.blocking_send(InsertCommand::Finish);
+        let _ = self.commands.blocking_send(InsertWriterMessage::Finish);
         runtime.block_on(self.task).unwrap_or_else(|error| Err(error.to_string()))
     }
 }
 
-async fn write(config: ConnectionConfig, mut commands: mpsc::Receiver<InsertCommand>) -> Result<u64, String> {
-    let mut driver = TcpDriver::open(transfer_producer(&format!("kafkarium-sql-{}", new_member_id())), config);
+async fn run_writer(
+    config: ConnectionConfig,
+    mut commands: mpsc::Receiver<InsertWriterMessage>,
+) -> Result<u64, String> {
+    let mut driver = TcpDriver::open(new_transfer_producer(&format!("kafkarium-sql-{}", new_member_id())), config);
     let (mut buffer, mut written) = (TransactionBuffer::default(), 0_u64);
     while let Some(command) = commands.recv().await {
         let (records, is_last) = match command {
-            InsertCommand::Write(record) => (buffer.push(record).unwrap_or_default(), false),
-            InsertCommand::Finish => (buffer.take(), true),
+            InsertWriterMessage::Write(record) => (buffer.push(record).unwrap_or_default(), false),
+            InsertWriterMessage::Finish => (buffer.take(), true),
         };
         if !records.is_empty() {
             let count = records.len() as u64;
-            commit(&mut driver, records).await.map_err(|reason| format!("{reason}; {written} records were written"))?;
+            write_transaction(&mut driver, records)
+                .await
+                .map_err(|reason| format!("{reason}; {written} records were written"))?;
             written += count;
         }
         if is_last {
@@ -193,7 +198,10 @@ async fn write(config: ConnectionConfig, mut commands: mpsc::Receiver<InsertComm
 }
 
 /// Writes records in one transaction, with retries.
-async fn commit(driver: &mut TcpDriver<TransactionalProducer>, records: Vec<ProducerRecord>) -> Result<(), String> {
+async fn write_transaction(
+    driver: &mut TcpDriver<TransactionalProducer>,
+    records: Vec<ProducerRecord>,
+) -> Result<(), String> {
     let mut attempts = 0;
     loop {
         let started_at = Instant::now();

@@ -193,7 +193,7 @@ impl Journal {
     }
 
     fn is_synced(&self) -> bool {
-        self.current.is_synced() && self.first_unsynced().is_none()
+        self.current.is_synced() && self.first_unsynced_segment().is_none()
     }
 
     /// Bytes of batches that wait for a flush.
@@ -272,7 +272,7 @@ impl Journal {
             return Some((now, JournalTaskKind::Sync));
         }
         let (ended, elapsed) = self.last_flush;
-        let rested = load.pause_after(elapsed).and_then(|rest| ended.checked_add(rest));
+        let rested = load.pause_after_flush(elapsed).and_then(|rest| ended.checked_add(rest));
         let flush = rested.filter(|_| self.is_draining).map(|at| (at, JournalTaskKind::Flush));
         let sync = match load {
             LoadLevel::Idle => {
@@ -307,14 +307,14 @@ impl Journal {
         now: Instant,
     ) -> io::Result<Option<JournalTask>> {
         match self.earliest_task(options, shared, now).filter(|(at, _)| *at <= now).map(|(_, due)| due) {
-            Some(JournalTaskKind::Flush) => Ok(self.next_flush(options, shared)?.map(JournalTask::Flush)),
+            Some(JournalTaskKind::Flush) => Ok(self.take_next_flush(options, shared)?.map(JournalTask::Flush)),
             Some(JournalTaskKind::Sync) => {
-                if self.first_unsynced().is_none() {
+                if self.first_unsynced_segment().is_none() {
                     // Clients read much and write little.
                     self.rotate(shared)?;
                 }
                 let evicts = self.full_bytes > options.cached_bytes;
-                Ok(self.first_unsynced().map(|SealedSegment { segment, .. }| JournalTask::Sync {
+                Ok(self.first_unsynced_segment().map(|SealedSegment { segment, .. }| JournalTask::Sync {
                     first_op: segment.first_op(),
                     file: Arc::clone(segment.file()),
                     evicts,
@@ -331,17 +331,17 @@ impl Journal {
     /// When the oldest segment with unsynced writes got its first one.
     fn unsynced_since(&self) -> Option<Instant> {
         let current = self.first_write_at.filter(|_| !self.current.is_synced());
-        self.first_unsynced().map(|waiting| waiting.first_write_at).or(current)
+        self.first_unsynced_segment().map(|waiting| waiting.first_write_at).or(current)
     }
 
     /// The oldest full segment that is not known to be synced.
-    fn first_unsynced(&self) -> Option<&SealedSegment> {
+    fn first_unsynced_segment(&self) -> Option<&SealedSegment> {
         self.full_segments.get(self.synced_count)
     }
 
     /// Counts further synced segments, from the oldest on.
     fn advance_synced(&mut self, shared: &DiskStoreShared) {
-        while let Some(next) = self.first_unsynced().filter(|next| next.segment.is_synced()) {
+        while let Some(next) = self.first_unsynced_segment().filter(|next| next.segment.is_synced()) {
             self.deduct_unsynced_bytes(next, shared);
             self.synced_count += 1;
         }
@@ -365,7 +365,7 @@ impl Journal {
     }
 
     /// Records how long a flush took, for the pause after it.
-    pub fn record_flush(&mut self, elapsed: Duration) {
+    pub fn record_flush_duration(&mut self, elapsed: Duration) {
         self.last_flush = (Instant::now(), elapsed);
     }
 
@@ -374,7 +374,11 @@ impl Journal {
     ///
     /// # Errors
     /// The disk's error.
-    pub fn next_flush(&mut self, options: &StoreOptions, shared: &DiskStoreShared) -> io::Result<Option<PendingFlush>> {
+    pub fn take_next_flush(
+        &mut self,
+        options: &StoreOptions,
+        shared: &DiskStoreShared,
+    ) -> io::Result<Option<PendingFlush>> {
         let first_unsynced_start = || shared.start_offsets.mark_synced(shared.synced_op.load(Ordering::Acquire));
         if first_unsynced_start().is_some_and(|op| op <= self.last_op) && self.full_bytes > options.flush_bytes * 2 {
             // One sync costs less than flushing the deleted batches.
@@ -495,7 +499,7 @@ mod tests {
         let shared = DiskStoreShared::default();
         let mut evicted = Vec::new();
         for _ in 0..5 {
-            let batch = BatchBuilder::new().with_value(1, &[7; 10_000]).build().expect("a batch");
+            let batch = BatchBuilder::new().with_keyless_record(1, &[7; 10_000]).build().expect("a batch");
             let ops = vec![StorageOp::Append { log: LogId(0), batch }];
             journal.append(ops, SyncScope::Nothing, &limits, &shared).expect("written");
             let task = journal.take_due_task(&limits, &shared, Instant::now()).expect("no error");

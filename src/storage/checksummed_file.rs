@@ -229,7 +229,7 @@ impl StorageBackend for ChecksummedFile {
         if offset < BLOCK_BYTES as u64 && data.len() < BLOCK_BYTES {
             // This write makes earlier ones reachable.
             sums.write(&self.sums_file)?;
-            sums.write_first_block_copy(block_offset(offset), data, &self.sums_file)?;
+            sums.write_first_block_copy(offset_to_usize(offset), data, &self.sums_file)?;
         } else {
             sums.set(offset, data);
         }
@@ -267,6 +267,6 @@ impl StorageBackend for ChecksummedFile {
     }
 }
 
-fn block_offset(offset: u64) -> usize {
+fn offset_to_usize(offset: u64) -> usize {
     usize::try_from(offset).expect("within the first block")
 }

@@ -32,7 +32,7 @@ pub fn log_dir_path(directory: &Path, dir: LogDirNumber) -> PathBuf {
 
 /// The folders of all log directories that a broker has.
 pub fn existing_dirs(directory: &Path) -> impl Iterator<Item = PathBuf> {
-    let others = LogDirNumber::all(LogDirNumber::MAX)
+    let others = LogDirNumber::up_to(LogDirNumber::MAX)
         .skip(1)
         .map(|dir| log_dir_path(directory, dir))
         .filter(|folder| folder.exists());
@@ -101,7 +101,7 @@ impl MultiDirStore {
             cached_bytes: options.cached_bytes / part,
             ..options.clone()
         };
-        for dir in LogDirNumber::all(options.log_dirs) {
+        for dir in LogDirNumber::up_to(options.log_dirs) {
             let folder = log_dir_path(directory, dir);
             let is_new = dir != LogDirNumber::FIRST && is_empty_dir(&folder);
             let is_missing = is_new && dir.0 <= stores.stored_dir_count();
@@ -223,13 +223,13 @@ impl LogReader for MultiDirStore {
         self.store_for_log(log)?.read(log, from, max_bytes)
     }
 
-    fn scan(
+    fn scan_headers(
         &self,
         log: LogId,
         from: i64,
         visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
     ) -> Result<(), LogReadError> {
-        self.store_for_log(log)?.scan(log, from, visit)
+        self.store_for_log(log)?.scan_headers(log, from, visit)
     }
 
     fn meta(&self, key: &str) -> Option<Bytes> {
@@ -246,12 +246,12 @@ impl LogReader for MultiDirStore {
         keys
     }
 
-    fn has_capacity(&self) -> bool {
-        self.stores.iter().all(DiskStore::has_capacity)
+    fn has_write_capacity(&self) -> bool {
+        self.stores.iter().all(DiskStore::has_write_capacity)
     }
 
-    fn was_clean(&self) -> bool {
-        self.stores.iter().all(DiskStore::was_clean)
+    fn was_closed_cleanly(&self) -> bool {
+        self.stores.iter().all(DiskStore::was_closed_cleanly)
     }
 }
 
@@ -294,7 +294,7 @@ mod tests {
         for dir in 1..=3 {
             let (log, partition) = (log_in(dir), PartitionId::new(TopicId(uuid::Uuid::from_u128(7)), i32::from(dir)));
             store.write(StorageOp::CreateLog { log, partition, topic: "orders".to_owned() });
-            let batch = BatchBuilder::new().with_value(1, &[dir]).build().expect("a batch");
+            let batch = BatchBuilder::new().with_keyless_record(1, &[dir]).build().expect("a batch");
             store.write(StorageOp::Append { log, batch });
             store.write(StorageOp::PutMeta { key: format!("log/{}/epochs", log.0), value: Bytes::from(vec![dir]) });
         }
@@ -328,7 +328,7 @@ mod tests {
         }
         assert_eq!(StoreDataLoss::read(&store), StoreDataLoss::default());
         store.close().expect("closes");
-        assert!(open(directory.path()).0.was_clean());
+        assert!(open(directory.path()).0.was_closed_cleanly());
     }
 
     #[test]

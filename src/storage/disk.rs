@@ -235,7 +235,7 @@ impl DiskStore {
                 synced
             }
         };
-        Ok(self.cache.log_infos_at(left))
+        Ok(self.cache.log_infos_at_op(left))
     }
 
     fn join_threads(&mut self) {
@@ -247,16 +247,16 @@ impl DiskStore {
 
     /// The end offset that survives a power loss.
     pub fn synced_end_offset(&self, log: LogId) -> Option<i64> {
-        Some(self.cache.log(log)?.end_offset_at(self.shared.synced_op.load(Ordering::Acquire)))
+        Some(self.cache.log(log)?.end_offset_at_op(self.shared.synced_op.load(Ordering::Acquire)))
     }
 
     /// The same for every log.
     pub fn synced_logs(&self) -> Vec<StoreLogSummary> {
-        self.cache.log_infos_at(self.shared.synced_op.load(Ordering::Acquire))
+        self.cache.log_infos_at_op(self.shared.synced_op.load(Ordering::Acquire))
     }
 
     /// Faults and metrics, for other threads than the broker's.
-    pub fn control(&self) -> DiskFaultControl {
+    pub fn fault_control(&self) -> DiskFaultControl {
         DiskFaultControl {
             shared: Arc::clone(&self.shared),
             tables: Arc::clone(&self.database),
@@ -267,7 +267,7 @@ impl DiskStore {
     /// Whether clients may write: they wait earlier than followers, whose records some leader has already accepted.
     pub fn has_client_capacity(&self) -> bool {
         let capacity = self.capacity_bytes();
-        self.has_capacity_within(capacity - (capacity / 8 * 3).min(FOLLOWER_RESERVE_BYTES))
+        self.has_capacity_under(capacity - (capacity / 8 * 3).min(FOLLOWER_RESERVE_BYTES))
             && self.are_syncs_keeping_up()
     }
 
@@ -285,7 +285,7 @@ impl DiskStore {
         self.options.max_unflushed_bytes.min(self.shared.capacity_bytes.load(Ordering::Acquire))
     }
 
-    fn has_capacity_within(&self, limit: u64) -> bool {
+    fn has_capacity_under(&self, limit: u64) -> bool {
         if self.unflushed_bytes() < limit {
             return true;
         }
@@ -302,7 +302,7 @@ impl DiskStore {
     }
 
     /// Adds the batches of a log that end within an offset range and are not in memory, as [`LogDatabase::read`] does.
-    fn read_cold(
+    fn read_uncached(
         &self,
         log: LogId,
         cached: &CachedLog,
@@ -321,8 +321,8 @@ impl DiskStore {
             if taken > max_bytes && !into.is_empty() {
                 return Ok(false);
             }
-            match self.shared.locations.read(spilled.op, size).map_err(journal_error)? {
-                Some(bytes) => into.push(parse_spilled(spilled, &bytes)?),
+            match self.shared.locations.read_payload(spilled.op, size).map_err(journal_error)? {
+                Some(bytes) => into.push(parse_evicted_batch(spilled, &bytes)?),
                 // It was flushed meanwhile.
                 None => drop(self.database.read(log, offset_range(spilled), usize::MAX, into)?),
             }
@@ -331,7 +331,7 @@ impl DiskStore {
     }
 
     /// Visits the headers of the batches of a log that end within an offset range and are not in memory.
-    fn scan_cold(
+    fn scan_uncached(
         &self,
         log: LogId,
         cached: &CachedLog,
@@ -339,11 +339,11 @@ impl DiskStore {
         visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
     ) -> Result<ControlFlow<()>, DatabaseError> {
         let flushed = range.start..range.end.min(cached.cold_end);
-        if !flushed.is_empty() && self.database.scan(log, flushed, visit)?.is_break() {
+        if !flushed.is_empty() && self.database.scan_headers(log, flushed, visit)?.is_break() {
             return Ok(ControlFlow::Break(()));
         }
         for spilled in cached.evicted_in(range) {
-            let broke = match self.shared.locations.read(spilled.op, HEADER_SIZE).map_err(journal_error)? {
+            let broke = match self.shared.locations.read_payload(spilled.op, HEADER_SIZE).map_err(journal_error)? {
                 Some(bytes) => {
                     let header = BatchHeader::parse(bytes.first_chunk().expect("as long as a header"));
                     if header.base_offset != spilled.base_offset || header.next_offset() != spilled.next_offset {
@@ -351,7 +351,7 @@ impl DiskStore {
                     }
                     visit(&header)
                 }
-                None => self.database.scan(log, offset_range(spilled), visit)?,
+                None => self.database.scan_headers(log, offset_range(spilled), visit)?,
             };
             if broke.is_break() {
                 return Ok(broke);
@@ -381,10 +381,10 @@ impl DiskStore {
             self.shared.check_read_fault().map_err(|error| LogReadError::disk_failure(log, error.to_string()))?;
             for piece in found.overlay.read_sources(from..found.hot_start) {
                 let complete = match piece {
-                    LogReadSource::Cold(range) => self.read_cold(log, found, &range, max_bytes, &mut batches),
+                    LogReadSource::Cold(range) => self.read_uncached(log, found, &range, max_bytes, &mut batches),
                     LogReadSource::Overlay(run) => Ok(collect_up_to(run.iter(), max_bytes, &mut batches)),
                 };
-                if !complete.map_err(|error| read_error(log, &error))? {
+                if !complete.map_err(|error| to_log_read_error(log, &error))? {
                     return Ok(batches);
                 }
             }
@@ -405,7 +405,7 @@ impl LogReader for DiskStore {
         Ok(batches)
     }
 
-    fn scan(
+    fn scan_headers(
         &self,
         log: LogId,
         from: i64,
@@ -417,10 +417,10 @@ impl LogReader for DiskStore {
             self.shared.check_read_fault().map_err(|error| LogReadError::disk_failure(log, error.to_string()))?;
             for piece in found.overlay.read_sources(from..found.hot_start) {
                 let broke = match piece {
-                    LogReadSource::Cold(range) => self.scan_cold(log, found, &range, visit),
+                    LogReadSource::Cold(range) => self.scan_uncached(log, found, &range, visit),
                     LogReadSource::Overlay(run) => Ok(visit_headers(run.iter(), visit)),
                 };
-                if broke.map_err(|error| read_error(log, &error))?.is_break() {
+                if broke.map_err(|error| to_log_read_error(log, &error))?.is_break() {
                     return Ok(());
                 }
             }
@@ -437,11 +437,11 @@ impl LogReader for DiskStore {
         self.cache.meta_keys(prefix)
     }
 
-    fn has_capacity(&self) -> bool {
-        self.has_capacity_within(self.capacity_bytes())
+    fn has_write_capacity(&self) -> bool {
+        self.has_capacity_under(self.capacity_bytes())
     }
 
-    fn was_clean(&self) -> bool {
+    fn was_closed_cleanly(&self) -> bool {
         self.was_clean
     }
 }
@@ -463,7 +463,7 @@ fn offset_range(spilled: &EvictedBatch) -> Range<i64> {
 }
 
 /// The batch at a place in the journal, if it is the expected one.
-fn parse_spilled(spilled: &EvictedBatch, bytes: &Bytes) -> Result<Batch, DatabaseError> {
+fn parse_evicted_batch(spilled: &EvictedBatch, bytes: &Bytes) -> Result<Batch, DatabaseError> {
     let batch = Batch::parse(bytes, 0).ok().filter(|batch| {
         batch.header.base_offset == spilled.base_offset && batch.size() == bytes.len() && batch.crc_is_valid()
     });
@@ -474,7 +474,7 @@ fn journal_error(error: io::Error) -> DatabaseError {
     DatabaseError::Redb(redb::Error::Io(error))
 }
 
-fn read_error(log: LogId, error: &DatabaseError) -> LogReadError {
+fn to_log_read_error(log: LogId, error: &DatabaseError) -> LogReadError {
     let damaged = match error {
         DatabaseError::Hole(offsets) => Some(offsets.clone()),
         DatabaseError::Redb(_) | DatabaseError::Damaged(_) => None,
@@ -513,7 +513,7 @@ mod tests {
         let partition = PartitionId::new(TopicId::METADATA, 0);
         store.write(StorageOp::CreateLog { log, partition, topic: "orders".to_owned() });
         for seq in 1..=3 {
-            let mut batch = BatchBuilder::new().with_value(1, &[7; 1_000]).build().expect("a batch");
+            let mut batch = BatchBuilder::new().with_keyless_record(1, &[7; 1_000]).build().expect("a batch");
             batch.header.base_offset = i64::try_from(seq).expect("small") - 1;
             store.write(StorageOp::Append { log, batch });
             if !store.persist(seq, false) {

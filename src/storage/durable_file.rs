@@ -37,13 +37,13 @@ pub fn replace_unsynced(path: &Path, bytes: &[u8]) -> io::Result<()> {
 }
 
 /// The path of a file's copy.
-pub fn copy_path(path: &Path) -> PathBuf {
+pub fn backup_path(path: &Path) -> PathBuf {
     with_suffix(path, ".copy")
 }
 
 /// Whether a file and its copy are the same. After a kill between their writes, or after damage, they are not.
-pub fn matches_copy(path: &Path) -> bool {
-    matches!((std::fs::read(path), std::fs::read(copy_path(path))), (Ok(file), Ok(copy)) if file == copy)
+pub fn matches_backup(path: &Path) -> bool {
+    matches!((std::fs::read(path), std::fs::read(backup_path(path))), (Ok(file), Ok(copy)) if file == copy)
 }
 
 /// Writes a value, and a copy of it.
@@ -55,7 +55,7 @@ pub fn write_json<T: Serialize>(path: &Path, value: &T) -> io::Result<()> {
     let rest = text.strip_prefix('{').expect("a value with fields");
     let text = format!("{CHECKSUM_PREFIX}{:08x}{CHECKSUM_SUFFIX}{rest}\n", crc32c::crc32c(rest.as_bytes()));
     write_atomic(path, text.as_bytes())?;
-    write_atomic(&copy_path(path), text.as_bytes())
+    write_atomic(&backup_path(path), text.as_bytes())
 }
 
 /// The value in a file, or in its copy if the file is damaged or missing. `None` if both are missing.
@@ -63,7 +63,7 @@ pub fn write_json<T: Serialize>(path: &Path, value: &T) -> io::Result<()> {
 /// # Errors
 /// The disk's error; `InvalidData` if both are damaged.
 pub fn read_json<T: DeserializeOwned>(path: &Path) -> io::Result<Option<T>> {
-    let (file, copy) = (CheckedContent::read(path)?, CheckedContent::read(&copy_path(path))?);
+    let (file, copy) = (CheckedContent::read(path)?, CheckedContent::read(&backup_path(path))?);
     let exists = file.exists() || copy.exists();
     match (file, copy) {
         (CheckedContent::Valid(value), _)
@@ -132,7 +132,7 @@ mod tests {
         let card = TestValue { number: 7, name: "orders".to_owned() };
         write_json(&path, &card).expect("written");
         let intact = std::fs::read(&path).expect("there");
-        for damaged in [path.clone(), copy_path(&path)] {
+        for damaged in [path.clone(), backup_path(&path)] {
             for at in 0..intact.len() {
                 let mut bytes = intact.clone();
                 bytes[at] ^= 1;
@@ -144,7 +144,7 @@ mod tests {
             std::fs::write(&damaged, &intact).expect("written");
         }
         std::fs::write(&path, "").expect("written");
-        std::fs::write(copy_path(&path), "").expect("written");
+        std::fs::write(backup_path(&path), "").expect("written");
         assert_eq!(read_json::<TestValue>(&path).expect_err("both are damaged").kind(), io::ErrorKind::InvalidData);
     }
 

@@ -205,14 +205,14 @@ pub fn corrupt_flushed(
     offset: Option<i64>,
 ) -> Result<Option<CorruptedBatch>, StoreError> {
     for folder in dirs::existing_dirs(directory) {
-        if let Some(damaged) = corrupt_flushed_in(&folder, partition, offset)? {
+        if let Some(damaged) = corrupt_flushed_in_dir(&folder, partition, offset)? {
             return Ok(Some(damaged));
         }
     }
     Ok(None)
 }
 
-fn corrupt_flushed_in(
+fn corrupt_flushed_in_dir(
     directory: &Path,
     partition: Option<PartitionId>,
     offset: Option<i64>,

@@ -5,7 +5,7 @@
 //! Not here: when they are flushed (`backlog.rs`).
 
 use crate::journal::{JournalSegment, ParsedSegment};
-use crate::start_offsets::{LogStartTracker, SegmentUsage, SyncedLogStarts};
+use crate::start_offsets::{LogStartTracker, SegmentBytesByLog, SyncedLogStarts};
 use crate::{WriteSeq, batch_bytes};
 use kafkarium_engine::io::StorageOp;
 use std::io;
@@ -36,7 +36,7 @@ impl SegmentOpsSource {
             SegmentOpsSource::InMemory(ops) => return Ok(ops),
             SegmentOpsSource::InFile(path) => (None, path),
             SegmentOpsSource::Sparse(path) => {
-                (ParsedSegment::read_heads(&path, &|log, header| starts.retains_batch(log, header))?, path)
+                (ParsedSegment::read_sparse(&path, &|log, header| starts.retains_batch(log, header))?, path)
             }
         };
         let replay = match sparse {
@@ -56,7 +56,7 @@ impl SegmentOpsSource {
 pub struct SealedSegment {
     pub segment: JournalSegment,
     pub writes: SegmentOpsSource,
-    summary: SegmentUsage,
+    summary: SegmentBytesByLog,
     /// The number of its last write.
     pub last_op: WriteSeq,
     /// Bytes of batches.
@@ -77,7 +77,7 @@ impl SealedSegment {
         SealedSegment {
             segment,
             writes,
-            summary: SegmentUsage::from_ops(ops),
+            summary: SegmentBytesByLog::from_ops(ops),
             last_op,
             bytes: ops.iter().map(op_bytes).sum(),
             first_write_at,

@@ -301,12 +301,12 @@ impl BrokerStore {
     }
 
     /// Whether clients may write; if not, [`StoreEvent::HasCapacity`] follows. They wait earlier than followers
-    /// ([`LogReader::has_capacity`]), so that a slow disk delays producers before followers leave the ISR.
+    /// ([`LogReader::has_write_capacity`]), so that a slow disk delays producers before followers leave the ISR.
     pub fn has_client_capacity(&self) -> bool {
         match &self.inner {
             StoreBackend::Disk(disk) => disk.has_client_capacity(),
             StoreBackend::Dirs(dirs) => dirs.stores().iter().all(DiskStore::has_client_capacity),
-            StoreBackend::Memory(_) => self.has_capacity(),
+            StoreBackend::Memory(_) => self.has_write_capacity(),
         }
     }
 
@@ -320,7 +320,7 @@ impl BrokerStore {
     }
 
     /// Faults and metrics, for other threads than the broker's.
-    pub fn control(&self) -> StoreFaultControl {
+    pub fn fault_control(&self) -> StoreFaultControl {
         self.control.clone()
     }
 
@@ -342,7 +342,7 @@ impl MemoryBackend {
         } else {
             self.unsynced_since.get_or_insert_with(Instant::now);
         }
-        if self.store.has_capacity() && self.awaits_capacity.swap(false, Ordering::Relaxed) {
+        if self.store.has_write_capacity() && self.awaits_capacity.swap(false, Ordering::Relaxed) {
             (self.notify)(StoreEvent::HasCapacity);
         }
     }
@@ -365,13 +365,13 @@ impl LogReader for BrokerStore {
         self.log_reader().read(log, from, max_bytes)
     }
 
-    fn scan(
+    fn scan_headers(
         &self,
         log: LogId,
         from: i64,
         visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
     ) -> Result<(), LogReadError> {
-        self.log_reader().scan(log, from, visit)
+        self.log_reader().scan_headers(log, from, visit)
     }
 
     fn meta(&self, key: &str) -> Option<Bytes> {
@@ -382,8 +382,8 @@ impl LogReader for BrokerStore {
         self.log_reader().meta_keys(prefix)
     }
 
-    fn has_capacity(&self) -> bool {
-        let has_capacity = self.log_reader().has_capacity();
+    fn has_write_capacity(&self) -> bool {
+        let has_capacity = self.log_reader().has_write_capacity();
         if let StoreBackend::Memory(memory) = &self.inner
             && !has_capacity
         {
@@ -392,8 +392,8 @@ impl LogReader for BrokerStore {
         has_capacity
     }
 
-    fn was_clean(&self) -> bool {
-        self.log_reader().was_clean()
+    fn was_closed_cleanly(&self) -> bool {
+        self.log_reader().was_closed_cleanly()
     }
 
     fn excess_bytes(&self) -> u64 {
@@ -428,7 +428,7 @@ struct DiskFaultControl {
 
 impl StoreFaultControl {
     fn from_disks<'a>(stores: impl IntoIterator<Item = &'a DiskStore>) -> StoreFaultControl {
-        let disks = stores.into_iter().map(DiskStore::control).collect();
+        let disks = stores.into_iter().map(DiskStore::fault_control).collect();
         StoreFaultControl { memory_bytes: Arc::default(), disks }
     }
 

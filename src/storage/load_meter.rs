@@ -25,7 +25,7 @@ pub enum LoadLevel {
 impl LoadLevel {
     /// The pause after a flush that took so long: flushes get the part of the time that clients leave. `None`: they
     /// leave nothing.
-    pub fn pause_after(self, flush: Duration) -> Option<Duration> {
+    pub fn pause_after_flush(self, flush: Duration) -> Option<Duration> {
         match self {
             LoadLevel::Idle => Some(flush * IDLE_PAUSE_FACTOR),
             LoadLevel::Busy(part) => Duration::try_from_secs_f64(flush.as_secs_f64() * part / (1.0 - part)).ok(),
@@ -79,7 +79,7 @@ mod tests {
         let rest_ms = |mib: u64| {
             let mut meter = LoadMeter::new(now);
             meter.record(now, mib * MIB);
-            meter.level(20 * MIB).pause_after(flush).map(|rest| rest.as_millis())
+            meter.level(20 * MIB).pause_after_flush(flush).map(|rest| rest.as_millis())
         };
         assert_eq!([0, 5, 10, 15, 20, 21].map(rest_ms), [Some(60), Some(10), Some(30), Some(90), None, None]);
     }

@@ -74,29 +74,29 @@ impl MemoryStore {
         self.was_clean = false;
     }
 
-    /// Sets how the store was last closed, for [`LogReader::was_clean`].
+    /// Sets how the store was last closed, for [`LogReader::was_closed_cleanly`].
     pub fn set_was_clean(&mut self, was_clean: bool) {
         self.was_clean = was_clean;
     }
 
     /// How many bytes of batches it may hold.
-    pub fn limit_bytes(&self) -> Option<u64> {
+    pub fn max_bytes(&self) -> Option<u64> {
         self.limit_bytes
     }
 
     /// Bytes of all batches.
     pub fn size_bytes(&self) -> u64 {
-        self.cache.hot_bytes()
+        self.cache.cached_bytes()
     }
 
     /// The end offset that survives a power loss.
     pub fn synced_end_offset(&self, log: LogId) -> Option<i64> {
-        Some(self.cache.log(log)?.end_offset_at(self.synced_op))
+        Some(self.cache.log(log)?.end_offset_at_op(self.synced_op))
     }
 
     /// Every log as it would be after a power loss.
     pub fn synced_logs(&self) -> Vec<StoreLogSummary> {
-        self.cache.log_infos_at(self.synced_op)
+        self.cache.log_infos_at_op(self.synced_op)
     }
 
     fn undo_op_for(&self, op: &StorageOp) -> UndoOp {
@@ -135,7 +135,7 @@ impl LogReader for MemoryStore {
         Ok(batches)
     }
 
-    fn scan(
+    fn scan_headers(
         &self,
         log: LogId,
         from: i64,
@@ -154,12 +154,12 @@ impl LogReader for MemoryStore {
         self.cache.meta_keys(prefix)
     }
 
-    fn has_capacity(&self) -> bool {
+    fn has_write_capacity(&self) -> bool {
         // An eighth beyond the limit, so that retention can work without stopping the producers.
         self.limit_bytes.is_none_or(|limit| self.excess_bytes() <= limit / 8)
     }
 
-    fn was_clean(&self) -> bool {
+    fn was_closed_cleanly(&self) -> bool {
         self.was_clean
     }
 

@@ -113,7 +113,7 @@ mod tests {
     use kafkarium_protocol::records::BatchBuilder;
 
     fn batch(offset: i64) -> Batch {
-        BatchBuilder::new().base_offset(offset).with_value(1, b"v").build().expect("a batch")
+        BatchBuilder::new().with_base_offset(offset).with_keyless_record(1, b"v").build().expect("a batch")
     }
 
     fn describe(overlay: &CompactionOverlay, within: Range<i64>) -> Vec<String> {

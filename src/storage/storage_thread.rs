@@ -158,7 +158,7 @@ impl JournalThread {
             JournalJob::Flushed(segments) => {
                 let elapsed = self.busy_since.take().map(|since| since.elapsed());
                 let mut journal = self.lock();
-                journal.record_flush(elapsed.unwrap_or_default());
+                journal.record_flush_duration(elapsed.unwrap_or_default());
                 journal.recycle_segments(segments, &self.options, &self.shared);
             }
             JournalJob::Synced(first_op) => {
@@ -226,7 +226,7 @@ impl JournalThread {
                 }
                 return journal.remove_unused_files();
             }
-            let next = journal.next_flush(&self.options, &self.shared);
+            let next = journal.take_next_flush(&self.options, &self.shared);
             drop(journal);
             self.start_task(next.map(|next| next.map(JournalTask::Flush)));
         }

@@ -132,7 +132,7 @@ pub struct CachedLog {
 
 impl CachedLog {
     /// A log of which nothing is in memory.
-    pub fn uncached(partition: PartitionId, topic: &str, bounds: LogOffsetBounds) -> CachedLog {
+    pub fn new_uncached(partition: PartitionId, topic: &str, bounds: LogOffsetBounds) -> CachedLog {
         CachedLog {
             partition,
             topic: Arc::from(topic),
@@ -187,7 +187,7 @@ impl CachedLog {
     }
 
     /// The end offset of what was written up to and with write number `op`.
-    pub fn end_offset_at(&self, op: WriteSeq) -> i64 {
+    pub fn end_offset_at_op(&self, op: WriteSeq) -> i64 {
         let hot = self.hot.partition_point(|hot| hot.op <= op);
         let spilled = self.evicted.partition_point(|spilled| spilled.op <= op);
         if hot == self.hot.len() && spilled == self.evicted.len() {
@@ -255,7 +255,7 @@ impl StoreCache {
     }
 
     /// Bytes of batches in memory.
-    pub fn hot_bytes(&self) -> u64 {
+    pub fn cached_bytes(&self) -> u64 {
         self.hot_bytes
     }
 
@@ -280,8 +280,8 @@ impl StoreCache {
     }
 
     /// What would be known of every log if nothing after write number `op` had happened (truncations stay).
-    pub fn log_infos_at(&self, op: WriteSeq) -> Vec<StoreLogSummary> {
-        self.iter().map(|(id, log)| log_info(id, log, log.end_offset_at(op))).collect()
+    pub fn log_infos_at_op(&self, op: WriteSeq) -> Vec<StoreLogSummary> {
+        self.iter().map(|(id, log)| log_info(id, log, log.end_offset_at_op(op))).collect()
     }
 
     pub fn meta(&self, key: &str) -> Option<Bytes> {
@@ -301,7 +301,7 @@ impl StoreCache {
     pub fn apply(&mut self, op: &StorageOp, number: WriteSeq) {
         match op {
             StorageOp::CreateLog { log, partition, topic } => {
-                let made = CachedLog::uncached(*partition, topic, LogOffsetBounds { start: 0, end: 0 });
+                let made = CachedLog::new_uncached(*partition, topic, LogOffsetBounds { start: 0, end: 0 });
                 assert!(self.logs.insert(*log, made).is_none(), "log {} made twice", log.0);
             }
             StorageOp::DeleteLog { log } => self.delete(*log),

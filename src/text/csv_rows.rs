@@ -40,9 +40,9 @@ impl<R: Read> CsvRowReader<R> {
     /// If it cannot be read, or its separator is unknown.
     pub fn open(input: R, separator: Option<u8>, mixed: MixedSeparatorPolicy) -> Result<CsvRowReader<R>, String> {
         let mut input = BufReader::with_capacity(1 << 16, BomDecodingReader::new(input));
-        let (mut first, mut skipped) = (first_line(&mut input)?, 0);
+        let (mut first, mut skipped) = (read_line(&mut input)?, 0);
         while !first.is_empty() && first.trim_ascii().is_empty() {
-            (first, skipped) = (first_line(&mut input)?, skipped + 1);
+            (first, skipped) = (read_line(&mut input)?, skipped + 1);
         }
         let mut separator = separator;
         // A line for Excel, which some programs write.
@@ -50,7 +50,7 @@ impl<R: Read> CsvRowReader<R> {
             && end.iter().all(|byte| b"\r\n".contains(byte))
         {
             separator = separator.or(Some(*hint));
-            (first, skipped) = (first_line(&mut input)?, skipped + 1);
+            (first, skipped) = (read_line(&mut input)?, skipped + 1);
         }
         let separator = match separator {
             Some(separator) => separator,
@@ -80,7 +80,7 @@ impl<R: Read> CsvRowReader<R> {
     }
 }
 
-fn first_line(input: &mut impl BufRead) -> Result<Vec<u8>, String> {
+fn read_line(input: &mut impl BufRead) -> Result<Vec<u8>, String> {
     let mut line = Vec::new();
     input.take(HEADER_BYTES_MAX).read_until(b'\n', &mut line).map_err(|error| error.to_string())?;
     Ok(line)

@@ -71,7 +71,7 @@ pub fn draw_summary(pen: &mut Pen<'_>, view: &ClusterView, from: u16, until: u16
             styled(" asks again  ", theme.fg(ColorRole::Dim)),
         ];
         if from + styled_width(&pieces) <= until {
-            pen.styled_text_right(from, until, y, &pieces);
+            pen.draw_styled_right(from, until, y, &pieces);
             return;
         }
     }
@@ -134,7 +134,7 @@ pub fn draw_missing_data(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, f
             styled(more, theme.fg(ColorRole::Dim)),
         ];
         if styled_width(&pieces) <= available || (remedy.is_empty() && more.is_empty()) {
-            pen.styled_text(frame.area.x + 1, y, available, &pieces);
+            pen.draw_styled(frame.area.x + 1, y, available, &pieces);
             return;
         }
     }
@@ -157,7 +157,7 @@ pub fn draw_real_cluster_warning(pen: &mut Pen<'_>, model: &Model, view: &Cluste
     let brokers = pluralize(view.brokers.len() as u64, "broker");
     let text = format!("You are changing a real cluster: {}, {brokers}", view.host.name);
     pen.repeat_glyph(row.x, row.y, row.width, " ", style);
-    pen.text_centered(row, row.y, &[styled(text, style)]);
+    pen.draw_styled_centered(row, row.y, &[styled(text, style)]);
 }
 
 /// The text of a screen for which this cluster has no data.
@@ -214,16 +214,16 @@ pub fn draw_no_data_page(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, b
     let height = u16::try_from(rows.len()).unwrap_or(u16::MAX).saturating_add(2);
     let x = body.x + body.width.saturating_sub(widest) / 2;
     let y = body.y + body.height.saturating_sub(height) / 3;
-    pen.text(x, y, cells, &title, theme.bold(ColorRole::Text));
+    pen.draw_text(x, y, cells, &title, theme.bold(ColorRole::Text));
     for (row, y) in rows.iter().zip(y + 2..body.bottom()) {
-        pen.text(x, y, cells, row, theme.fg(ColorRole::Dim));
+        pen.draw_text(x, y, cells, row, theme.fg(ColorRole::Dim));
     }
     true
 }
 
 /// Why an action is impossible on a recording or an attached cluster; `None`: it is possible.
 pub fn unavailable_reason(view: &ClusterView, changes: bool) -> Option<(String, &'static str)> {
-    if view.host.is_recording() {
+    if view.host.is_replay() {
         return Some(("This is a recording.".to_owned(), "It is read-only."));
     }
     let attached = view.host.attached.as_ref()?;

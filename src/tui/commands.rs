@@ -130,7 +130,7 @@ fn parse_save(args: &[String], overwrite: bool) -> Result<ConsoleOnlyCommand, St
         [name] => Some(name.strip_suffix(".md").unwrap_or(name).to_owned()),
         _ => return Err("a demo's name is one word: save lost-leader".to_owned()),
     };
-    if let Some(name) = name.as_ref().filter(|name| !is_valid_name(name)) {
+    if let Some(name) = name.as_ref().filter(|name| !is_valid_lesson_name(name)) {
         return Err(format!("“{name}” is no name of a demo: letters, digits, dot, dash and underscore"));
     }
     Ok(ConsoleOnlyCommand::Save { name, overwrite })
@@ -168,7 +168,7 @@ pub fn palette_commands(language: &[CommandDoc]) -> Vec<CommandDoc> {
 }
 
 /// Whether a lesson may have this name: a file name without a path.
-pub(crate) fn is_valid_name(name: &str) -> bool {
+pub(crate) fn is_valid_lesson_name(name: &str) -> bool {
     let is_allowed = |character: char| character.is_alphanumeric() || matches!(character, '-' | '_' | '.');
     !name.is_empty() && !name.starts_with(['.', '-']) && name.len() <= 100 && name.chars().all(is_allowed)
 }
@@ -215,9 +215,9 @@ mod tests {
 
     #[test]
     fn a_name_cannot_contain_a_path() {
-        assert!(is_valid_name("lost-leader.v2"));
+        assert!(is_valid_lesson_name("lost-leader.v2"));
         for name in ["", "../x", "a/b", ".hidden", "-rf", "two words"] {
-            assert!(!is_valid_name(name), "{name}");
+            assert!(!is_valid_lesson_name(name), "{name}");
         }
     }
 }

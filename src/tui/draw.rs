@@ -67,9 +67,9 @@ fn draw_screen(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Scre
     } else if model.is_cluster_empty() {
         // An empty cluster has no events for a timeline.
         let body = Rect { height: frame.body.height + frame.timeline.height, ..frame.body };
-        (model.spec().draw)(pen, model, view, ScreenLayout { body, ..frame });
+        (model.screen_spec().draw)(pen, model, view, ScreenLayout { body, ..frame });
     } else {
-        (model.spec().draw)(pen, model, view, frame);
+        (model.screen_spec().draw)(pen, model, view, frame);
         // A screen may have drawn below its body.
         pen.clear(frame.timeline, BackgroundRole::Canvas);
         let is_focused = model.screen == Screen::Cluster && model.cluster.pane == ClusterPane::Timeline;
@@ -119,7 +119,7 @@ fn draw_past_marker(pen: &mut Pen<'_>, frame: ScreenLayout) {
     for y in frame.body.y..frame.hints {
         // The mark of the selected row stays.
         if pen.buffer.cell((frame.area.x, y)).is_some_and(|cell| cell.symbol() != glyphs::SELECTED) {
-            pen.text(frame.area.x, y, 1, glyphs::BAR, style);
+            pen.draw_text(frame.area.x, y, 1, glyphs::BAR, style);
         }
     }
 }
@@ -131,7 +131,7 @@ fn draw_pressed_key(pen: &mut Pen<'_>, echo: PressedKeyLabel, frame: ScreenLayou
         styled(format!("   {}   ", echo.keys), theme.badge(ColorRole::Focus)),
         styled(format!("  {}", echo.help), theme.bold(ColorRole::Text)),
     ];
-    pen.styled_text(frame.area.x + 1, frame.hints, frame.area.width.saturating_sub(2), &pieces);
+    pen.draw_styled(frame.area.x + 1, frame.hints, frame.area.width.saturating_sub(2), &pieces);
 }
 
 /// The keys of a recording, on every screen: in the past there are no others.
@@ -147,7 +147,7 @@ fn draw_playback_hints(pen: &mut Pen<'_>, model: &Model, frame: ScreenLayout) {
     ];
     keys.extend((frame.width >= WidthBreakpoint::Medium).then_some(("m '", "mark")));
     keys.push(("", "the past: changes are off"));
-    KeyHintRow::begin(pen, frame).draw_keys(pen, &keys);
+    KeyHintRow::draw_global_keys(pen, frame).draw_keys(pen, &keys);
 }
 
 fn headline_color(level: HeadlineSeverity) -> ColorRole {
@@ -167,7 +167,7 @@ fn draw_headline(pen: &mut Pen<'_>, view: &ClusterView, frame: ScreenLayout) {
     let end = frame.area.right().saturating_sub(1);
     let x = frame.area.x + u16::from(frame.width != WidthBreakpoint::Narrow);
     let chip = format!(" {} ", headline.chip);
-    let at = pen.text(x, y, end.saturating_sub(x), &chip, theme.badge(headline_color(headline.level))) + 1;
+    let at = pen.draw_text(x, y, end.saturating_sub(x), &chip, theme.badge(headline_color(headline.level))) + 1;
     let available = end.saturating_sub(at);
     // On a narrow terminal the sentence comes first and `w why?` only where it leaves room.
     let reserve = if frame.width == WidthBreakpoint::Narrow { 0 } else { 7 };
@@ -184,8 +184,8 @@ fn draw_headline(pen: &mut Pen<'_>, view: &ClusterView, frame: ScreenLayout) {
             styled(text.as_str(), style)
         })
         .collect();
-    let after = pen.styled_text(at, y, available, &pieces);
-    pen.styled_text_right(after + 1, end, y, &why_hint);
+    let after = pen.draw_styled(at, y, available, &pieces);
+    pen.draw_styled_right(after + 1, end, y, &why_hint);
 }
 
 /// The lost, duplicated and reordered records of the program's own clients, and a broken rule of the cluster.
@@ -235,7 +235,7 @@ fn draw_ledger(pen: &mut Pen<'_>, view: &ClusterView, frame: ScreenLayout, y: u1
     let available = cells.saturating_sub(styled_width(&pieces));
     let fitting = forms.iter().find(|pieces| styled_width(pieces) <= available).unwrap_or(&forms[3]);
     pieces.extend(fitting.iter().cloned());
-    pen.styled_text(x, y, cells, &pieces);
+    pen.draw_styled(x, y, cells, &pieces);
 }
 
 fn draw_hints(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
@@ -243,7 +243,7 @@ fn draw_hints(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Scree
     if let Some(shown) = model.pressed_key.filter(|_| model.pending_confirm.is_none()) {
         return draw_pressed_key(pen, shown, frame);
     }
-    let spec = model.spec();
+    let spec = model.screen_spec();
     match (spec.filter_prompt)(model) {
         Some(filter) => draw_filter_hint(pen, filter, frame),
         None if model.past.is_some() => draw_playback_hints(pen, model, frame),
@@ -254,8 +254,8 @@ fn draw_hints(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Scree
 /// The filter while it is typed, with what it finds and what `Esc` does.
 fn draw_filter_hint(pen: &mut Pen<'_>, filter: FilterPrompt<'_>, frame: ScreenLayout) {
     let (theme, y, end) = (pen.theme, frame.hints, frame.area.right().saturating_sub(1));
-    let at = pen.text(frame.area.x + 1, y, 8, "filter ", theme.fg(ColorRole::Dim));
-    let at = pen.text(at, y, 1, "/", theme.bold(ColorRole::Focus));
+    let at = pen.draw_text(frame.area.x + 1, y, 8, "filter ", theme.fg(ColorRole::Dim));
+    let at = pen.draw_text(at, y, 1, "/", theme.bold(ColorRole::Focus));
     let at = overlays::draw_input(pen, at, y, 30.min(end.saturating_sub(at)), filter.input, true);
     let pieces = [
         styled(format!("  {} found   ", format_count(filter.match_count as u64)), theme.fg(ColorRole::Dim)),
@@ -264,5 +264,5 @@ fn draw_filter_hint(pen: &mut Pen<'_>, filter: FilterPrompt<'_>, frame: ScreenLa
         styled("Esc", theme.bold(ColorRole::Focus)),
         styled(filter.escape_hint, theme.fg(ColorRole::Dim)),
     ];
-    pen.styled_text(at, y, end.saturating_sub(at), &pieces);
+    pen.draw_styled(at, y, end.saturating_sub(at), &pieces);
 }

@@ -48,7 +48,7 @@ pub struct ConsoleDriver {
 impl ConsoleDriver {
     /// A console for a screen of this size. Its first frame is due.
     pub fn new(backend: &impl ConsoleBackend, theme: Theme, columns: u16, rows: u16) -> ConsoleDriver {
-        let commands = commands::palette_commands(backend.commands()).into();
+        let commands = commands::palette_commands(backend.command_docs()).into();
         ConsoleDriver {
             model: Model::new(theme, commands, Rect::new(0, 0, columns, rows)),
             frame_time: Duration::from_millis(33),
@@ -65,11 +65,11 @@ impl ConsoleDriver {
 
     /// How long to wait for input.
     pub fn input_timeout(&self, now: Duration) -> Duration {
-        self.time_left(now).map_or(POLL_INTERVAL, |left| left.min(POLL_INTERVAL))
+        self.time_until_frame(now).map_or(POLL_INTERVAL, |left| left.min(POLL_INTERVAL))
     }
 
     /// The time until the next frame may be drawn; `None` if nothing has changed.
-    fn time_left(&self, now: Duration) -> Option<Duration> {
+    fn time_until_frame(&self, now: Duration) -> Option<Duration> {
         let min_interval = match self.pending_change {
             ViewChange::Nothing => return None,
             _ if self.has_input => self.frame_time / 4,
@@ -80,7 +80,7 @@ impl ConsoleDriver {
     }
 
     pub fn is_frame_due(&self, now: Duration) -> bool {
-        self.time_left(now) == Some(Duration::ZERO)
+        self.time_until_frame(now) == Some(Duration::ZERO)
     }
 
     /// Requests a frame although the model is the same: the screen has another size, or has lost its content.
@@ -117,8 +117,8 @@ impl ConsoleDriver {
             _ => {}
         }
         match execute_on_backend(backend, cmd) {
-            CmdDispatch::Handled(msg) => return msg,
-            CmdDispatch::Unhandled(cmd) => match cmd {
+            DispatchOutcome::Handled(msg) => return msg,
+            DispatchOutcome::Unhandled(cmd) => match cmd {
                 Cmd::OpenTail(topic, from) => self.replace_tail(Some(backend.open_tail(&topic, from)), backend),
                 Cmd::Read(request) => self.replace_tail(Some(backend.open_reader(&request)), backend),
                 Cmd::CloseTail | Cmd::StopReading => self.replace_tail(None, backend),
@@ -205,7 +205,7 @@ pub fn millis(time: Duration) -> u64 {
 }
 
 /// The result of a command that may be for the cluster.
-pub enum CmdDispatch {
+pub enum DispatchOutcome {
     /// It was for the cluster. This is the immediate result.
     Handled(Option<Msg>),
     /// It is for the terminal.
@@ -213,8 +213,8 @@ pub enum CmdDispatch {
 }
 
 /// Runs a command on the cluster.
-pub fn execute_on_backend(backend: &mut impl ConsoleBackend, cmd: Cmd) -> CmdDispatch {
-    CmdDispatch::Handled(match cmd {
+pub fn execute_on_backend(backend: &mut impl ConsoleBackend, cmd: Cmd) -> DispatchOutcome {
+    DispatchOutcome::Handled(match cmd {
         Cmd::Submit(line) => {
             backend.submit(&line);
             None
@@ -225,8 +225,8 @@ pub fn execute_on_backend(backend: &mut impl ConsoleBackend, cmd: Cmd) -> CmdDis
         }
         Cmd::RequestForecast(line) => {
             let effect = backend.predict_effect(&line);
-            let undo = backend.undo_command(&line);
-            let preview = backend.preview(&line);
+            let undo = backend.inverse_command(&line);
+            let preview = backend.preview_deletion(&line);
             Some(Msg::Forecast(CommandPreview { line, effect, undo, preview }))
         }
         Cmd::Complete(line) => {
@@ -235,8 +235,8 @@ pub fn execute_on_backend(backend: &mut impl ConsoleBackend, cmd: Cmd) -> CmdDis
         }
         Cmd::Lesson(action) => {
             let switches_cluster = matches!(action, LessonAction::Open(_) | LessonAction::Leave);
-            backend.lesson_action(action);
-            switches_cluster.then(|| Msg::ClusterSwitched(commands::palette_commands(backend.commands()).into()))
+            backend.apply_lesson_action(action);
+            switches_cluster.then(|| Msg::ClusterSwitched(commands::palette_commands(backend.command_docs()).into()))
         }
         Cmd::Refresh => {
             backend.refresh();
@@ -255,7 +255,7 @@ pub fn execute_on_backend(backend: &mut impl ConsoleBackend, cmd: Cmd) -> CmdDis
             None => Some(notice_from_result(Err("this cluster keeps no passwords".to_owned()))),
         },
         Cmd::RequestTopics(containing) => Some(Msg::Topics(backend.topics(&containing, TOPICS_MAX))),
-        other => return CmdDispatch::Unhandled(other),
+        other => return DispatchOutcome::Unhandled(other),
     })
 }
 

@@ -107,7 +107,7 @@ fn layout_tabs(model: &Model, view: &ClusterView, frame: ScreenLayout) -> Vec<He
 }
 
 /// The key of the tab at a cell.
-pub fn tab_at(model: &Model, view: &ClusterView, frame: ScreenLayout, (x, y): (u16, u16)) -> Option<&'static str> {
+pub fn tab_key_at(model: &Model, view: &ClusterView, frame: ScreenLayout, (x, y): (u16, u16)) -> Option<&'static str> {
     let tabs = layout_tabs(model, view, frame);
     let is_there = |tab: &&HeaderTab| y == frame.header && (tab.x..tab.x + width(&tab.text)).contains(&x);
     tabs.iter().find(is_there).map(|tab| tab.screen.tab_key())
@@ -119,10 +119,10 @@ pub fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenL
     let (x, y, end) = (frame.area.x, frame.header, frame.area.right());
     pen.set_background(Rect { y, height: 1, ..frame.area }, BackgroundRole::Raised);
     if frame.width == WidthBreakpoint::Narrow {
-        pen.text(x + 1, y, 4, "kfk", theme.bold(ColorRole::Text));
+        pen.draw_text(x + 1, y, 4, "kfk", theme.bold(ColorRole::Text));
     } else {
-        let brand = pen.text(x + 1, y, 5, "kafka", theme.bold(ColorRole::Focus));
-        pen.text(brand, y, 4, "rium", theme.bold(ColorRole::Text));
+        let brand = pen.draw_text(x + 1, y, 5, "kafka", theme.bold(ColorRole::Focus));
+        pen.draw_text(brand, y, 4, "rium", theme.bold(ColorRole::Text));
     }
     let mut at = x;
     for tab in layout_tabs(model, view, frame) {
@@ -132,25 +132,25 @@ pub fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenL
             Screen::Learn if view.lesson.is_some() => theme.bold(ColorRole::Focus),
             _ => theme.fg(ColorRole::Dim),
         };
-        at = pen.text(tab.x, y, width(&tab.text), &tab.text, style);
+        at = pen.draw_text(tab.x, y, width(&tab.text), &tab.text, style);
     }
     let (chip, role) = clock_badge(view);
-    let mut right = pen.text_right(at, end, y, &format_header_time(view, frame), theme.bold(ColorRole::Text));
-    right = pen.text_right(at, right, y, &chip, theme.badge(role)).saturating_sub(1);
+    let mut right = pen.draw_text_right(at, end, y, &format_header_time(view, frame), theme.bold(ColorRole::Text));
+    right = pen.draw_text_right(at, right, y, &chip, theme.badge(role)).saturating_sub(1);
     let has_key = frame.width >= WidthBreakpoint::Medium && model.past.is_none();
     let (full, bare) = (faults_badge(view, theme, has_key), faults_badge(view, theme, false));
     if let Some(chip) = [&full, &bare].into_iter().find(|chip| at + styled_width(chip) <= right) {
-        right = pen.styled_text_right(at, right, y, chip);
+        right = pen.draw_styled_right(at, right, y, chip);
     } else if let Some(chip) = bare.first() {
         // Without a gap it always has room.
-        right = pen.styled_text_right(at, right + 1, y, std::slice::from_ref(chip));
+        right = pen.draw_styled_right(at, right + 1, y, std::slice::from_ref(chip));
     }
     let chip = attached::access_mode_badge(view, theme, frame);
     let fits = at + styled_width(&chip) <= right;
-    right = pen.styled_text_right(at, right, y, &if fits { chip } else { attached::short_mode_badge(view, theme) });
+    right = pen.draw_styled_right(at, right, y, &if fits { chip } else { attached::short_mode_badge(view, theme) });
     at += 1;
     if let Some(notice) = &view.host.notice {
-        right = pen.styled_text_right(
+        right = pen.draw_styled_right(
             at,
             right,
             y,
@@ -194,7 +194,7 @@ fn draw_sim_info(pen: &mut Pen<'_>, view: &ClusterView, world: SimulationInfo, f
             styled("  ", theme.fg(ColorRole::Dim)),
         ];
         if from + styled_width(&pieces) <= until {
-            pen.styled_text_right(from, until, y, &pieces);
+            pen.draw_styled_right(from, until, y, &pieces);
             return;
         }
     }
@@ -236,7 +236,7 @@ fn draw_bootstrap_servers(pen: &mut Pen<'_>, view: &ClusterView, from: u16, unti
         }
         pieces.push(styled("  ", theme.fg(ColorRole::Dim)));
         if from + styled_width(&pieces) <= until {
-            pen.styled_text_right(from, until, y, &pieces);
+            pen.draw_styled_right(from, until, y, &pieces);
             return;
         }
     }

@@ -3,7 +3,7 @@
 //! A row has the names of its keys (`j k ↓ ↑`), and binds these keys, so hints, `?` and the manual always match. An
 //! action is a function of its screen. Shared keys without an action (`↵`, `Tab`) are handled by the screen.
 //!
-//! Invariants: a screen binds a key once, and a shared key only if its row says so (`KeyBinding::overrides_global`). Most
+//! Invariants: a screen binds a key once, and a shared key only if its row says so (`KeyBinding::overriding_global`). Most
 //! lower-case keys only read, and most upper-case keys change something.
 //!
 //! Not here: keys in text fields and dialogs (the last row of a dialog lists them).
@@ -68,8 +68,8 @@ impl HostCapability {
         let can = host.can;
         match self {
             HostCapability::Nothing => true,
-            HostCapability::Cluster => !host.is_recording(),
-            HostCapability::Change => host.may_change(),
+            HostCapability::Cluster => !host.is_replay(),
+            HostCapability::Change => host.may_change_cluster(),
             HostCapability::Pause => can.pause,
             HostCapability::Slow => can.slow,
             HostCapability::Step => can.step,
@@ -121,7 +121,7 @@ pub struct KeyBinding {
     pub is_screen_handled: bool,
 }
 
-pub const fn key(keys: &'static str, help: &'static str, action: KeyAction) -> KeyBinding {
+pub const fn key_binding(keys: &'static str, help: &'static str, action: KeyAction) -> KeyBinding {
     KeyBinding { action: Some(action), ..help_only(keys, help) }
 }
 
@@ -144,22 +144,22 @@ pub(crate) const fn help_only(keys: &'static str, help: &'static str) -> KeyBind
 
 /// A shared key in the hint row of a screen that has no help text for it.
 pub(crate) const fn hint_only(keys: &'static str, position: u8, label: fn(&Model) -> &'static str) -> KeyBinding {
-    help_only(keys, "").hint(position, keys, label)
+    help_only(keys, "").with_hint(position, keys, label)
 }
 
 /// Space in the hint row, with its effect on the clock.
 pub(crate) const fn pause_hint_at(position: u8) -> KeyBinding {
-    hint_only("Space", position, |model| pause_key_hint(&model.view)).requires(HostCapability::Pause)
+    hint_only("Space", position, |model| pause_key_hint(&model.view)).with_requirement(HostCapability::Pause)
 }
 
 impl KeyBinding {
     /// With what it needs of the host.
-    pub const fn requires(self, requirement: HostCapability) -> KeyBinding {
+    pub const fn with_requirement(self, requirement: HostCapability) -> KeyBinding {
         KeyBinding { requirement, ..self }
     }
 
     /// With its place in the hint row.
-    pub const fn hint(self, position: u8, keys: &'static str, label: fn(&Model) -> &'static str) -> KeyBinding {
+    pub const fn with_hint(self, position: u8, keys: &'static str, label: fn(&Model) -> &'static str) -> KeyBinding {
         KeyBinding { hint: Some(KeyHint { position, keys, label }), ..self }
     }
 
@@ -169,17 +169,17 @@ impl KeyBinding {
     }
 
     /// Marks the binding as rejected while the past is shown.
-    pub(crate) const fn present_only(self) -> KeyBinding {
+    pub(crate) const fn live_only(self) -> KeyBinding {
         KeyBinding { is_present_only: true, ..self }
     }
 
     /// Replaces a shared key.
-    pub(crate) const fn overrides_global(self) -> KeyBinding {
+    pub(crate) const fn overriding_global(self) -> KeyBinding {
         KeyBinding { is_override: true, ..self }
     }
 
     /// A variant of the same key that does less; another row describes it.
-    pub(crate) const fn unlisted(self, action: KeyAction) -> KeyBinding {
+    pub(crate) const fn with_unlisted_action(self, action: KeyAction) -> KeyBinding {
         KeyBinding { group: HelpSection::Unlisted, action: Some(action), commands: &[], ..self }
     }
 
@@ -192,7 +192,7 @@ impl KeyBinding {
         KeyBinding { ignores_min_size: true, ..self }
     }
 
-    const fn in_group(self, group: HelpSection) -> KeyBinding {
+    const fn in_help_section(self, group: HelpSection) -> KeyBinding {
         KeyBinding { group, ..self }
     }
 
@@ -224,61 +224,63 @@ impl ScreenKeymap {
     }
 }
 
-const fn global_key(keys: &'static str, help: &'static str, action: KeyAction) -> KeyBinding {
-    key(keys, help, action).in_group(HelpSection::Everywhere)
+const fn global_binding(keys: &'static str, help: &'static str, action: KeyAction) -> KeyBinding {
+    key_binding(keys, help, action).in_help_section(HelpSection::Everywhere)
 }
 
-const fn time_key(keys: &'static str, help: &'static str, need: HostCapability, action: KeyAction) -> KeyBinding {
-    key(keys, help, action).requires(need).in_group(HelpSection::Time)
+const fn clock_binding(keys: &'static str, help: &'static str, need: HostCapability, action: KeyAction) -> KeyBinding {
+    key_binding(keys, help, action).with_requirement(need).in_help_section(HelpSection::Time)
 }
 
 /// The shared keys, without those that open a screen.
 const SHARED: &[KeyBinding] = &[
-    help_only("Tab", "next pane").in_group(HelpSection::Everywhere),
-    help_only("⇧Tab", "previous pane").in_group(HelpSection::Everywhere),
-    help_only("↵", "open").in_group(HelpSection::Everywhere),
-    help_only("Esc", "back").in_group(HelpSection::Everywhere),
-    global_key(":", "every command", |model| update::open_palette(model, "")),
-    help_only("/", "filter this list").in_group(HelpSection::Everywhere).with_commands(&["filter"]),
-    global_key("? F1", "this help", update::open_help).with_commands(&["help"]),
-    global_key("w", "explain the headline or row", update::open_explanation),
-    help_only("x", "all actions").in_group(HelpSection::Everywhere),
-    global_key("r", "refresh", |_| vec![Cmd::Refresh]).requires(HostCapability::Refresh),
-    global_key("y", "copy the bootstrap servers", update::copy_bootstrap_servers).with_commands(&["copy"]),
-    global_key("Ctrl-S", "save a screenshot (SVG)", update::take_screenshot).with_commands(&["screenshot"]),
-    global_key("P", "presenter mode", update::toggle_presenter),
-    global_key("q", "quit", update::quit).with_commands(&["quit"]).at_any_size(),
-    global_key("Ctrl-C", "quit (twice: at once)", update::quit).at_any_size(),
-    global_key("Ctrl-Z", "suspend the console (fg)", |_| vec![Cmd::Suspend]),
-    global_key("H", "remove every fault", changes::heal_all)
-        .requires(HostCapability::Faults)
+    help_only("Tab", "next pane").in_help_section(HelpSection::Everywhere),
+    help_only("⇧Tab", "previous pane").in_help_section(HelpSection::Everywhere),
+    help_only("↵", "open").in_help_section(HelpSection::Everywhere),
+    help_only("Esc", "back").in_help_section(HelpSection::Everywhere),
+    global_binding(":", "every command", |model| update::open_palette(model, "")),
+    help_only("/", "filter this list").in_help_section(HelpSection::Everywhere).with_commands(&["filter"]),
+    global_binding("? F1", "this help", update::open_help).with_commands(&["help"]),
+    global_binding("w", "explain the headline or row", update::open_explanation),
+    help_only("x", "all actions").in_help_section(HelpSection::Everywhere),
+    global_binding("r", "refresh", |_| vec![Cmd::Refresh]).with_requirement(HostCapability::Refresh),
+    global_binding("y", "copy the bootstrap servers", update::copy_bootstrap_servers).with_commands(&["copy"]),
+    global_binding("Ctrl-S", "save a screenshot (SVG)", update::take_screenshot).with_commands(&["screenshot"]),
+    global_binding("P", "presenter mode", update::toggle_presenter),
+    global_binding("q", "quit", update::quit).with_commands(&["quit"]).at_any_size(),
+    global_binding("Ctrl-C", "quit (twice: at once)", update::quit).at_any_size(),
+    global_binding("Ctrl-Z", "suspend the console (fg)", |_| vec![Cmd::Suspend]),
+    global_binding("H", "remove every fault", changes::heal_all)
+        .with_requirement(HostCapability::Faults)
         .with_commands(&["heal"])
-        .present_only(),
-    global_key("u", "undo the last fault", changes::undo_last_fault)
-        .requires(HostCapability::Faults)
+        .live_only(),
+    global_binding("u", "undo the last fault", changes::undo_last_fault)
+        .with_requirement(HostCapability::Faults)
         .with_commands(&["undo"])
-        .present_only(),
-    key("Ctrl-L", "draw everything again", |_| vec![Cmd::Redraw]).in_group(HelpSection::Unlisted),
-    key("Ctrl-P", "every command", |model| update::open_palette(model, "")).in_group(HelpSection::Unlisted),
-    time_key("Space", "pause, run", HostCapability::Pause, time::toggle_pause)
+        .live_only(),
+    key_binding("Ctrl-L", "draw everything again", |_| vec![Cmd::Redraw]).in_help_section(HelpSection::Unlisted),
+    key_binding("Ctrl-P", "every command", |model| update::open_palette(model, ""))
+        .in_help_section(HelpSection::Unlisted),
+    clock_binding("Space", "pause, run", HostCapability::Pause, time::toggle_pause)
         .with_commands(&["pause", "run"])
         .at_any_size(),
-    time_key(".", "a step forward", HostCapability::Frames, time::step).with_commands(&["step"]),
-    time_key(",", "a step back", HostCapability::Frames, time::step_back),
-    time_key("[", "a second back", HostCapability::Past, time::seek_second_back).with_commands(&["rewind"]),
-    time_key("]", "a second forward", HostCapability::Past, time::seek_second_forward),
-    time_key("B", "start a new history here", HostCapability::Rewind, time::branch_history).with_commands(&["branch"]),
-    time_key("{", "previous event", HostCapability::Nothing, |model| time::jump_to_event(model, false)),
-    time_key("}", "next event", HostCapability::Nothing, |model| time::jump_to_event(model, true)),
-    time_key("-", "slower", HostCapability::Slow, |model| time::change_speed(model, false)).present_only(),
-    time_key("=", "faster", HostCapability::Slow, |model| time::change_speed(model, true)).present_only(),
-    time_key("+", "faster", HostCapability::Slow, |model| time::change_speed(model, true))
-        .present_only()
-        .in_group(HelpSection::Unlisted),
-    time_key("End", "return to the present", HostCapability::Nothing, time::go_to_present),
-    time_key("'", "go to the message or mark", HostCapability::Nothing, update::go_to_toast_target),
-    time_key("m", "mark this time", HostCapability::Past, time::add_mark),
-    time_key("Z", "length of the timeline", HostCapability::Nothing, time::cycle_timeline_span),
+    clock_binding(".", "a step forward", HostCapability::Frames, time::step).with_commands(&["step"]),
+    clock_binding(",", "a step back", HostCapability::Frames, time::step_back),
+    clock_binding("[", "a second back", HostCapability::Past, time::seek_second_back).with_commands(&["rewind"]),
+    clock_binding("]", "a second forward", HostCapability::Past, time::seek_second_forward),
+    clock_binding("B", "start a new history here", HostCapability::Rewind, time::branch_history)
+        .with_commands(&["branch"]),
+    clock_binding("{", "previous event", HostCapability::Nothing, |model| time::go_to_adjacent_event(model, false)),
+    clock_binding("}", "next event", HostCapability::Nothing, |model| time::go_to_adjacent_event(model, true)),
+    clock_binding("-", "slower", HostCapability::Slow, |model| time::change_speed(model, false)).live_only(),
+    clock_binding("=", "faster", HostCapability::Slow, |model| time::change_speed(model, true)).live_only(),
+    clock_binding("+", "faster", HostCapability::Slow, |model| time::change_speed(model, true))
+        .live_only()
+        .in_help_section(HelpSection::Unlisted),
+    clock_binding("End", "return to the present", HostCapability::Nothing, time::go_to_present_or_end),
+    clock_binding("'", "go to the message or mark", HostCapability::Nothing, update::go_to_toast_target),
+    clock_binding("m", "mark this time", HostCapability::Past, time::add_mark),
+    clock_binding("Z", "length of the timeline", HostCapability::Nothing, time::cycle_timeline_span),
 ];
 
 /// All keys that every screen shares; those that open a screen come first.
@@ -288,7 +290,7 @@ pub const KEYMAP: &[KeyBinding] = &{
     while at < all.len() {
         all[at] = match at.checked_sub(Screen::ALL.len()) {
             Some(shared) => SHARED[shared],
-            None => Screen::ALL[at].spec().tab.in_group(HelpSection::Everywhere),
+            None => Screen::ALL[at].spec().tab.in_help_section(HelpSection::Everywhere),
         };
         at += 1;
     }
@@ -308,48 +310,50 @@ const MOVES: [(&str, SelectionMove); 8] = [
 ];
 
 /// Kills the selected broker.
-pub const KILL: KeyBinding =
-    key("K", "kill −9", changes::kill_broker).requires(HostCapability::Faults).with_commands(&["kill"]).present_only();
+pub const KILL: KeyBinding = key_binding("K", "kill −9", changes::kill_broker)
+    .with_requirement(HostCapability::Faults)
+    .with_commands(&["kill"])
+    .live_only();
 /// Restarts it, or starts it.
-pub(crate) const RESTART: KeyBinding = key("R", "restart, or start", changes::restart_broker)
-    .requires(HostCapability::Faults)
+pub(crate) const RESTART: KeyBinding = key_binding("R", "restart, or start", changes::restart_broker)
+    .with_requirement(HostCapability::Faults)
     .with_commands(&["restart", "start"])
-    .present_only();
+    .live_only();
 /// Suspends or resumes it.
-pub(crate) const SUSPEND: KeyBinding = key("S", "suspend, resume", changes::toggle_suspend)
-    .requires(HostCapability::Faults)
+pub(crate) const SUSPEND: KeyBinding = key_binding("S", "suspend, resume", changes::toggle_suspend)
+    .with_requirement(HostCapability::Faults)
     .with_commands(&["suspend", "resume"])
-    .present_only();
+    .live_only();
 /// Cuts its power.
-pub(crate) const POWER_LOSS: KeyBinding = key("O", "power loss", changes::cut_broker_power)
-    .requires(HostCapability::Faults)
+pub(crate) const POWER_LOSS: KeyBinding = key_binding("O", "power loss", changes::cut_broker_power)
+    .with_requirement(HostCapability::Faults)
     .with_commands(&["powerloss"])
-    .present_only();
+    .live_only();
 /// Opens the menu of its links to cut.
-pub(crate) const CUT: KeyBinding = key("X", "cut a link, both ways", changes::open_cut_menu)
-    .requires(HostCapability::Faults)
+pub(crate) const CUT: KeyBinding = key_binding("X", "cut a link, both ways", changes::open_cut_menu)
+    .with_requirement(HostCapability::Faults)
     .with_commands(&["link cut"])
-    .present_only();
+    .live_only();
 /// Opens the form of a record.
-pub(crate) const PRODUCE: KeyBinding = key("p", "produce", update::open_produce_form)
-    .requires(HostCapability::Change)
+pub(crate) const PRODUCE: KeyBinding = key_binding("p", "produce", update::open_produce_form)
+    .with_requirement(HostCapability::Change)
     .with_commands(&["produce"])
-    .present_only();
+    .live_only();
 /// Opens the form of a consumer.
-pub(crate) const CONSUME: KeyBinding = key("c", "consume", update::open_consume_form)
-    .requires(HostCapability::Cluster)
+pub(crate) const CONSUME: KeyBinding = key_binding("c", "consume", update::open_consume_form)
+    .with_requirement(HostCapability::Cluster)
     .with_commands(&["consume"])
-    .present_only();
+    .live_only();
 /// Opens the form of a topic.
-pub(crate) const NEW_TOPIC: KeyBinding = key("n", "new topic", update::open_topic_form)
-    .requires(HostCapability::Change)
+pub(crate) const NEW_TOPIC: KeyBinding = key_binding("n", "new topic", update::open_topic_form)
+    .with_requirement(HostCapability::Change)
     .with_commands(&["topic create"])
-    .present_only();
+    .live_only();
 /// Deletes the topic of the selected partition.
-pub(crate) const DELETE_TOPIC: KeyBinding = key("D", "delete the topic", changes::delete_topic)
-    .requires(HostCapability::Change)
+pub(crate) const DELETE_TOPIC: KeyBinding = key_binding("D", "delete the topic", changes::delete_topic)
+    .with_requirement(HostCapability::Change)
     .with_commands(&["topic delete"])
-    .present_only();
+    .live_only();
 
 /// The name of a key press in the tables; `None`: no table has it.
 pub(crate) fn key_name(event: &KeyEvent) -> Option<String> {

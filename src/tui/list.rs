@@ -146,7 +146,7 @@ impl<K: PartialEq> ListState<K> {
     }
 
     /// Moves the selection in a list whose items are all known.
-    pub fn move_within(&mut self, to: SelectionMove, mut items: Vec<K>, page: usize) {
+    pub fn move_among_items(&mut self, to: SelectionMove, mut items: Vec<K>, page: usize) {
         self.index = self.selected_index_in(&items);
         self.move_selection(to, items.len(), page, |index| Some(items.swap_remove(index)));
     }
@@ -217,7 +217,7 @@ impl<K: PartialEq> ListState<K> {
     }
 
     /// Handles a key if the user types the filter. Returns whether that is so.
-    pub fn on_key(&mut self, key: &KeyEvent) -> bool {
+    pub fn on_filter_key(&mut self, key: &KeyEvent) -> bool {
         let Some(input) = &mut self.filter_input else { return false };
         match key.code {
             KeyCode::Enter => {
@@ -235,7 +235,7 @@ impl<K: PartialEq> ListState<K> {
     }
 
     /// Pastes the first line of a text, if the user types the filter.
-    pub fn on_paste(&mut self, text: &str) {
+    pub fn on_filter_paste(&mut self, text: &str) {
         if let Some(input) = &mut self.filter_input {
             insert_text(input, text.lines().next().unwrap_or_default());
         }
@@ -313,7 +313,7 @@ mod tests {
         assert_eq!(from(9), [8, 9, 5, 9, 0, 9]);
         assert_eq!(keys.map(|to| to.apply(3, 0, 4)), [0; 6], "an empty list");
         let mut list = list_at("abcd", 'b');
-        list.move_within(SelectionMove::Down, "dcba".chars().collect(), 10);
+        list.move_among_items(SelectionMove::Down, "dcba".chars().collect(), 10);
         assert_eq!(list.selected, Some('a'), "from where it stands now");
     }
 
@@ -364,15 +364,15 @@ mod tests {
     #[test]
     fn a_filter_is_in_force_while_it_is_typed_and_escape_shows_all() {
         let mut list = list_at("abcdef", 'e');
-        assert!(!list.on_key(&KeyCode::Char('x').into()), "nothing is typed");
+        assert!(!list.on_filter_key(&KeyCode::Char('x').into()), "nothing is typed");
         list.start_filter_input();
-        list.on_paste("  or\nders");
-        assert!(list.on_key(&KeyCode::Char('d').into()));
+        list.on_filter_paste("  or\nders");
+        assert!(list.on_filter_key(&KeyCode::Char('d').into()));
         assert_eq!((list.active_filter(), &*list.filter, list.index), ("  ord", "", 0));
-        assert!(list.on_key(&KeyCode::Enter.into()) && list.filter_input.is_none());
+        assert!(list.on_filter_key(&KeyCode::Enter.into()) && list.filter_input.is_none());
         assert_eq!(list.active_filter(), "ord");
         list.start_filter_input();
-        assert!(list.on_key(&KeyCode::Esc.into()));
+        assert!(list.on_filter_key(&KeyCode::Esc.into()));
         assert_eq!((list.active_filter(), list.is_index_pending), ("", true));
     }
 }

@@ -140,7 +140,7 @@ impl Model {
     }
 
     /// The parts of the open screen: records replace their topics, and the SQL editor replaces both.
-    pub fn spec(&self) -> &'static ScreenSpec {
+    pub fn screen_spec(&self) -> &'static ScreenSpec {
         match (&self.query, self.shown_records()) {
             (Some(_), _) if self.screen == Screen::Topics => &query::SPEC,
             (_, Some(_)) => &records::SPEC,
@@ -210,7 +210,7 @@ impl Model {
             }),
             ..ViewRequest::default()
         };
-        (self.spec().request)(self, &mut request);
+        (self.screen_spec().request)(self, &mut request);
         request
     }
 
@@ -218,7 +218,7 @@ impl Model {
     pub fn tail_capacity(&self) -> usize {
         let has_dialog = self.overlays.iter().any(|overlay| matches!(overlay, Dialog::Tail(_)));
         if let Some(query) = self.query.as_ref().filter(|_| !has_dialog) {
-            return query.samples_needed();
+            return query.remaining_sample_count();
         }
         self.records.as_ref().filter(|_| !has_dialog).map_or(500, RecordsScreen::remaining_capacity)
     }
@@ -257,14 +257,14 @@ impl Model {
                 ExplainSubject::Partition(row.name.clone())
             }
             _ => match headline::cluster_headline(&self.view).subject {
-                ExplainSubject::Headline => self.selected_subject().unwrap_or(ExplainSubject::Headline),
+                ExplainSubject::Headline => self.selected_explain_subject().unwrap_or(ExplainSubject::Headline),
                 about => about,
             },
         }
     }
 
     /// The selected partition or group, if more is known about its clients.
-    fn selected_subject(&self) -> Option<ExplainSubject> {
+    fn selected_explain_subject(&self) -> Option<ExplainSubject> {
         match self.screen {
             Screen::Partition => {
                 let partition =
@@ -288,7 +288,7 @@ impl Model {
         let view = Arc::clone(&self.view);
         let layout = cluster::layout(self, &view, frame);
         let (total, attention) = (view.rows.total, view.rows.attention_total);
-        let (height, is_headed) = (layout.table.height, cluster::has_first_heading(&layout));
+        let (height, is_headed) = (layout.table.height, cluster::shows_first_heading(&layout));
         let selected = PartitionTableLine::Row(self.cluster.list.index.min(total.saturating_sub(1)));
         self.cluster.list.scroll_to_selection(total, height.into(), |first| {
             table_lines(first, total, attention, height, is_headed).contains(&selected)

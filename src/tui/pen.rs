@@ -156,7 +156,7 @@ impl Pen<'_> {
     }
 
     /// Writes `text` at (`x`, `y`), cut to `cells` cells. Returns the column after it.
-    pub fn text(&mut self, x: u16, y: u16, cells: u16, text: &str, style: Style) -> u16 {
+    pub fn draw_text(&mut self, x: u16, y: u16, cells: u16, text: &str, style: Style) -> u16 {
         let area = self.buffer.area;
         if y < area.top() || y >= area.bottom() || x < area.left() || x >= area.right() || cells == 0 {
             return x;
@@ -165,30 +165,30 @@ impl Pen<'_> {
     }
 
     /// Writes pieces side by side, cut to `cells` cells in all. Returns the column after them.
-    pub(crate) fn styled_text(&mut self, x: u16, y: u16, cells: u16, pieces: &[StyledText<'_>]) -> u16 {
+    pub(crate) fn draw_styled(&mut self, x: u16, y: u16, cells: u16, pieces: &[StyledText<'_>]) -> u16 {
         let end = x.saturating_add(cells);
         let mut at = x;
         for (text, style) in pieces {
-            at = self.text(at, y, end.saturating_sub(at), text, *style);
+            at = self.draw_text(at, y, end.saturating_sub(at), text, *style);
         }
         at
     }
 
     /// Writes `text` so that it ends before column `end`, not starting before `start`. Returns where it began.
-    pub(crate) fn text_right(&mut self, start: u16, end: u16, y: u16, text: &str, style: Style) -> u16 {
+    pub(crate) fn draw_text_right(&mut self, start: u16, end: u16, y: u16, text: &str, style: Style) -> u16 {
         let at = end.saturating_sub(width(text)).max(start);
-        self.text(at, y, end.saturating_sub(at), text, style);
+        self.draw_text(at, y, end.saturating_sub(at), text, style);
         at
     }
 
     /// Writes pieces so that they end before column `end`; nothing if they do not fit after `start`.
-    pub(crate) fn styled_text_right(&mut self, start: u16, end: u16, y: u16, pieces: &[StyledText<'_>]) -> u16 {
+    pub(crate) fn draw_styled_right(&mut self, start: u16, end: u16, y: u16, pieces: &[StyledText<'_>]) -> u16 {
         let cells = self.styled_width(pieces);
         let at = end.saturating_sub(cells);
         if at < start || cells > end {
             return end;
         }
-        self.styled_text(at, y, cells, pieces);
+        self.draw_styled(at, y, cells, pieces);
         at
     }
 
@@ -196,27 +196,27 @@ impl Pen<'_> {
     pub(crate) fn draw_more_line(&mut self, x: u16, y: u16, cells: u16, below: usize) {
         if below > 0 {
             let text = format!("… {} more", format_count(below as u64));
-            self.text(x, y, cells, &text, self.theme.fg(ColorRole::Dim));
+            self.draw_text(x, y, cells, &text, self.theme.fg(ColorRole::Dim));
         }
     }
 
     /// Writes pieces in the middle of an area's width.
-    pub(crate) fn text_centered(&mut self, area: Rect, y: u16, pieces: &[StyledText<'_>]) {
+    pub(crate) fn draw_styled_centered(&mut self, area: Rect, y: u16, pieces: &[StyledText<'_>]) {
         let cells = styled_width(pieces).min(area.width);
-        self.styled_text(area.x + (area.width - cells) / 2, y, cells, pieces);
+        self.draw_styled(area.x + (area.width - cells) / 2, y, cells, pieces);
     }
 
     /// Writes lines in the middle of an area, with a blank row between them.
-    pub(crate) fn centred_lines(&mut self, area: Rect, lines: [(&str, Style); 3]) {
+    pub(crate) fn draw_centered_lines(&mut self, area: Rect, lines: [(&str, Style); 3]) {
         for ((text, style), y) in lines.into_iter().zip((area.y + area.height.saturating_sub(5) / 2..).step_by(2)) {
-            self.text(area.x + area.width.saturating_sub(width(text)) / 2, y, area.width, text, style);
+            self.draw_text(area.x + area.width.saturating_sub(width(text)) / 2, y, area.width, text, style);
         }
     }
 
     /// Writes a text in the width of an area, from row `y` to the area's end at most. Returns the row after it.
-    pub fn paragraph(&mut self, area: Rect, mut y: u16, text: &str, style: Style) -> u16 {
+    pub fn draw_paragraph(&mut self, area: Rect, mut y: u16, text: &str, style: Style) -> u16 {
         for line in wrap(text, area.width).iter().take(area.bottom().saturating_sub(y).into()) {
-            self.text(area.x, y, area.width, line, style);
+            self.draw_text(area.x, y, area.width, line, style);
             y += 1;
         }
         y
@@ -225,14 +225,14 @@ impl Pen<'_> {
     /// Highlights row `y` of a list, with the mark of the selection in column `x`.
     pub(crate) fn draw_selection(&mut self, list: Rect, x: u16, y: u16, background: BackgroundRole) {
         self.set_background(Rect { y, height: 1, ..list }, background);
-        self.text(x, y, 1, SELECTED, self.theme.fg(ColorRole::Focus));
+        self.draw_text(x, y, 1, SELECTED, self.theme.fg(ColorRole::Focus));
     }
 
     /// Repeats a glyph over `cells` cells.
     pub fn repeat_glyph(&mut self, x: u16, y: u16, cells: u16, glyph: &str, style: Style) -> u16 {
         let end = x.saturating_add(cells).min(self.buffer.area.right());
         for column in x..end {
-            self.text(column, y, 1, glyph, style);
+            self.draw_text(column, y, 1, glyph, style);
         }
         end.max(x)
     }
@@ -280,26 +280,26 @@ impl Pen<'_> {
             self.repeat_glyph(area.x + 1, y, area.width - 2, horizontal, border);
         }
         for y in area.y + 1..bottom {
-            self.text(area.x, y, 1, vertical, border);
-            self.text(right, y, 1, vertical, border);
+            self.draw_text(area.x, y, 1, vertical, border);
+            self.draw_text(right, y, 1, vertical, border);
         }
         for (x, y, corner) in [(area.x, area.y, "╭"), (right, area.y, "╮"), (area.x, bottom, "╰"), (right, bottom, "╯")]
         {
-            self.text(x, y, 1, corner, border);
+            self.draw_text(x, y, 1, corner, border);
         }
         let available = area.width.saturating_sub(4);
         let title_cells = styled_width(title);
         if title_cells > 0 {
-            let x = self.text(area.x + 1, area.y, 1, " ", border);
-            let x = self.styled_text(x, area.y, available, title);
-            self.text(x, area.y, right.saturating_sub(x), " ", border);
+            let x = self.draw_text(area.x + 1, area.y, 1, " ", border);
+            let x = self.draw_styled(x, area.y, available, title);
+            self.draw_text(x, area.y, right.saturating_sub(x), " ", border);
         }
         let details_cells = self.styled_width(details);
         if details_cells > 0 && title_cells + details_cells + 4 <= available {
             let x = right - 2 - details_cells;
-            self.text(x, area.y, 1, " ", border);
-            self.styled_text(x + 1, area.y, details_cells, details);
-            self.text(x + 1 + details_cells, area.y, 1, " ", border);
+            self.draw_text(x, area.y, 1, " ", border);
+            self.draw_styled(x + 1, area.y, details_cells, details);
+            self.draw_text(x + 1 + details_cells, area.y, 1, " ", border);
         }
         inside
     }
@@ -327,11 +327,11 @@ impl Pen<'_> {
     /// Draws `Title ──────── details` from column `x` to `end`.
     pub(crate) fn draw_rule(&mut self, x: u16, end: u16, y: u16, title: &[StyledText<'_>], details: &[StyledText<'_>]) {
         let style = self.theme.fg(ColorRole::Line);
-        let mut from = self.styled_text(x, y, end.saturating_sub(x), title);
+        let mut from = self.draw_styled(x, y, end.saturating_sub(x), title);
         if from > x {
             from += 1;
         }
-        let details_at = self.styled_text_right(from, end, y, details);
+        let details_at = self.draw_styled_right(from, end, y, details);
         let until = if details_at < end { details_at.saturating_sub(1) } else { end };
         self.repeat_glyph(from, y, until.saturating_sub(from), "─", style);
     }
@@ -381,9 +381,9 @@ mod tests {
         let mut buffer = Buffer::empty(Rect::new(0, 0, 4, 2));
         let theme = Theme::new(ThemeName::Dark);
         let mut pen = Pen { buffer: &mut buffer, theme: &theme };
-        pen.text(3, 1, 10, "abc", Style::new());
-        pen.text(4, 0, 10, "abc", Style::new());
-        pen.text(0, 2, 10, "abc", Style::new());
+        pen.draw_text(3, 1, 10, "abc", Style::new());
+        pen.draw_text(4, 0, 10, "abc", Style::new());
+        pen.draw_text(0, 2, 10, "abc", Style::new());
         pen.draw_border(Rect::new(2, 1, 40, 40), Style::new(), false, &[styled("t", Style::new())], &[]);
         assert_eq!(pen.buffer[(2, 1)].symbol(), "╭");
     }

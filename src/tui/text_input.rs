@@ -7,7 +7,7 @@ use tui_input::{Input, InputRequest};
 pub const INPUT_CHARS_MAX: usize = 8_192;
 
 /// The edit of a key in a text field. These are the keys of tui-input's back end for crossterm, which needs a terminal.
-fn edit_request(key: &KeyEvent) -> Option<InputRequest> {
+fn to_input_request(key: &KeyEvent) -> Option<InputRequest> {
     use KeyCode::{Backspace, Char, Delete, End, Home, Left, Right};
     use KeyModifiers as Modifiers;
     Some(match (key.code, key.modifiers) {
@@ -35,7 +35,7 @@ fn edit_request(key: &KeyEvent) -> Option<InputRequest> {
 /// Passes a key to a text field. Returns whether the text changed.
 pub(crate) fn edit_input(input: &mut Input, key: &KeyEvent) -> bool {
     let before = input.clone();
-    let is_changed = edit_request(key).and_then(|request| input.handle(request)).is_some_and(|change| change.value);
+    let is_changed = to_input_request(key).and_then(|request| input.handle(request)).is_some_and(|change| change.value);
     let length = |input: &Input| input.value().chars().count();
     if is_changed && length(input) > INPUT_CHARS_MAX.max(length(&before)) {
         *input = before;

@@ -9,7 +9,7 @@ use kafkarium_client::consumer::{Consumer, ConsumerOptions, ConsumerRecord, Offs
 use kafkarium_client::group::GroupConsumer;
 use kafkarium_client::member::assignor::PartitionAssignor;
 use kafkarium_client::member::{GroupProtocolChoice, MemberOptions, MembershipEvent};
-use kafkarium_client::{Client, ConsumerError, Output, RequestResult};
+use kafkarium_client::{Client, ConsumerError, PollOutput, RequestResult};
 use kafkarium_command::{AcknowledgeTypeArg, AutoOffsetReset, ConsumeOptions, GroupMemberOptions, GroupProtocol};
 use std::hash::{BuildHasher, Hasher, RandomState};
 
@@ -87,7 +87,7 @@ impl AnyConsumer {
         match self {
             AnyConsumer::Standalone(_) => None,
             AnyConsumer::Group(consumer) => Some(consumer.member().generation()).filter(|generation| *generation >= 0),
-            AnyConsumer::Share(member) => member.consumer().membership().map(|(epoch, _)| epoch),
+            AnyConsumer::Share(member) => member.consumer().epoch_and_partition_count().map(|(epoch, _)| epoch),
         }
     }
 
@@ -163,9 +163,11 @@ impl AnyConsumer {
             AnyConsumer::Standalone(_) => false,
             // Unknown until it has its assignment.
             AnyConsumer::Group(consumer) => {
-                consumer.member().valid_generation().is_some() && consumer.member().owned().is_empty()
+                consumer.member().valid_generation().is_some() && consumer.member().owned_partitions().is_empty()
             }
-            AnyConsumer::Share(member) => member.consumer().membership().is_some_and(|(_, partitions)| partitions == 0),
+            AnyConsumer::Share(member) => {
+                member.consumer().epoch_and_partition_count().is_some_and(|(_, partitions)| partitions == 0)
+            }
         }
     }
 
@@ -217,7 +219,7 @@ impl AnyConsumer {
 }
 
 impl Client for AnyConsumer {
-    fn poll(&mut self, now_ms: u64) -> Output {
+    fn poll(&mut self, now_ms: u64) -> PollOutput {
         match self {
             AnyConsumer::Standalone(consumer) => consumer.poll(now_ms),
             AnyConsumer::Group(consumer) => consumer.poll(now_ms),

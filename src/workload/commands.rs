@@ -78,9 +78,10 @@ pub fn execute_produce(clients: &mut dyn WorkloadClients, command: &ProduceComma
         ProduceCommand::Stop { name } => match (name, clients.stop_loads(name.as_deref()).as_slice()) {
             (Some(name), []) => Reply::failed(format!("no load {name} runs")),
             (None, []) => Reply::done("no load runs"),
-            (_, names) => {
-                Reply::with_data(format!("stopped {}; the ledger stays", names.join(", ")), json!({ "stopped": names }))
-            }
+            (_, names) => Reply::done_with_data(
+                format!("stopped {}; the ledger stays", names.join(", ")),
+                json!({ "stopped": names }),
+            ),
         },
         ProduceCommand::Records(produce) => {
             let Some(rate) = produce.load.rate else { return clients.produce_once(produce) };
@@ -89,7 +90,7 @@ pub fn execute_produce(clients: &mut dyn WorkloadClients, command: &ProduceComma
                 return Reply::failed(format!("a load {name} runs already: stop it, or choose another --name"));
             }
             let text = format!("{name} writes {rate} to {topic}; `produce stop {name}` ends it");
-            Reply::with_data(text, json!({ "load": name, "topic": topic }))
+            Reply::done_with_data(text, json!({ "load": name, "topic": topic }))
         }
     }
 }
@@ -116,7 +117,7 @@ pub fn execute_consume(clients: &mut dyn WorkloadClients, command: &ConsumeComma
                 let name = &join.name;
                 return Reply::failed(format!("a reader {name} runs already: stop it, or choose another --name"));
             }
-            return Reply::with_data(
+            return Reply::done_with_data(
                 join.started_message(),
                 json!({ "reader": join.name, "topic": join.consume.topic }),
             );
@@ -138,7 +139,7 @@ pub fn execute_consume(clients: &mut dyn WorkloadClients, command: &ConsumeComma
         }
     };
     if clients.control_consumer(name, action) {
-        return Reply::with_data(format!("{name} {done}"), json!({ "reader": name }));
+        return Reply::done_with_data(format!("{name} {done}"), json!({ "reader": name }));
     }
     Reply::failed(action.not_found_message(name))
 }

@@ -6,10 +6,10 @@
 //! Not here: the runtime: `tasks/` over TCP, or the clients of a simulated cluster.
 
 use crate::any_consumer::AnyConsumer;
-use crate::{ClockSpeed, ProduceRatePacer};
+use crate::{ClockSpeed, RecordPacer};
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, StartOffset};
 use kafkarium_client::metadata::INTERACTIVE_MAX_AGE_MS;
-use kafkarium_client::{Client, ConsumerErrorKind, Output, RequestResult};
+use kafkarium_client::{Client, ConsumerErrorKind, PollOutput, RequestResult};
 use kafkarium_command::values::RecordRate;
 use kafkarium_command::{AcknowledgeTypeArg, BackgroundConsumerSpec};
 use kafkarium_engine::time::Instant;
@@ -64,13 +64,13 @@ impl LedgerConsumer {
     }
 
     /// Whether it has a position in every partition that it knows.
-    pub fn is_ready(&self) -> bool {
-        self.positions.is_ready(self.consumer.positions().count())
+    pub fn has_all_positions(&self) -> bool {
+        self.positions.has_positions(self.consumer.positions().count())
     }
 }
 
 impl Client for LedgerConsumer {
-    fn poll(&mut self, now_ms: u64) -> Output {
+    fn poll(&mut self, now_ms: u64) -> PollOutput {
         self.consumer.poll(now_ms)
     }
 
@@ -87,7 +87,7 @@ pub struct RateLimitedConsumer {
     pub group: String,
     consumer: AnyConsumer,
     /// How fast it processes records, if it is slow.
-    rate_limit: Option<(RecordRate, ProduceRatePacer)>,
+    rate_limit: Option<(RecordRate, RecordPacer)>,
     is_leaving: bool,
     last_polled_at: Instant,
     process_at: Instant,
@@ -120,7 +120,7 @@ impl RateLimitedConsumer {
 
     /// Limits how many records it processes from now on; `None`: no limit.
     pub fn set_rate(&mut self, rate: Option<RecordRate>, now: Instant) {
-        self.rate_limit = rate.map(|rate| (rate, ProduceRatePacer::new(rate.interval())));
+        self.rate_limit = rate.map(|rate| (rate, RecordPacer::new(rate.interval())));
         let per_s = |rate: RecordRate| (1_000 / rate.interval().as_millis().max(1)).try_into().unwrap_or(u32::MAX);
         self.consumer.set_rate(rate.map(per_s));
         (self.last_polled_at, self.process_at) = (now, now);
@@ -187,7 +187,7 @@ impl RateLimitedConsumer {
 }
 
 impl Client for RateLimitedConsumer {
-    fn poll(&mut self, now_ms: u64) -> Output {
+    fn poll(&mut self, now_ms: u64) -> PollOutput {
         self.consumer.poll(now_ms)
     }
 

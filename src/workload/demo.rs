@@ -15,7 +15,7 @@ use kafkarium_client::consumer::{ConsumerOptions, OffsetResetStrategy};
 use kafkarium_client::group::GroupConsumer;
 use kafkarium_client::member::MemberOptions;
 use kafkarium_client::member::assignor::PartitionAssignor;
-use kafkarium_client::metadata::topic_name;
+use kafkarium_client::metadata::to_topic_name;
 use kafkarium_client::producer::ProducerRecord;
 use kafkarium_command::DEMO_TOPICS as TOPICS;
 use kafkarium_engine::prng::Prng;
@@ -80,7 +80,7 @@ pub fn create_topics_request() -> Request {
     };
     let topic = |(name, partitions): &(&str, i32)| {
         CreatableTopic::default()
-            .with_name(topic_name(name))
+            .with_name(to_topic_name(name))
             .with_num_partitions(*partitions)
             .with_replication_factor(-1)
             .with_configs(vec![config("retention.bytes", RETENTION_BYTES), config("segment.bytes", SEGMENT_BYTES)])
@@ -90,7 +90,7 @@ pub fn create_topics_request() -> Request {
 }
 
 /// Record `number`, from 1.
-pub(super) fn record(number: u64, timestamp_ms: i64) -> ProducerRecord {
+pub(super) fn generate_record(number: u64, timestamp_ms: i64) -> ProducerRecord {
     let mut rng = Prng::new(number);
     let customer = rng.next_below(CUSTOMERS);
     let key = format!("{}-{}", REGIONS[usize::try_from(customer % 4).expect("below 4")], 4_400 + customer);
@@ -152,7 +152,7 @@ mod tests {
         let mut partitions_used: BTreeMap<String, BTreeSet<i32>> = BTreeMap::new();
         let mut counts: BTreeMap<String, u64> = BTreeMap::new();
         for number in 1..=2_000 {
-            let record = record(number, 0);
+            let record = generate_record(number, 0);
             let partitions = TOPICS.iter().find(|(name, _)| *name == record.topic).expect("a known topic").1;
             let key = record.key.expect("every record has a key");
             partitions_used.entry(record.topic.clone()).or_default().insert(partition_for_key(&key, partitions));
@@ -167,10 +167,10 @@ mod tests {
     #[test]
     fn values_are_json_and_the_same_in_every_run() {
         for number in 1..200 {
-            let record = record(number, 5);
+            let record = generate_record(number, 5);
             let value = record.value.clone().expect("every record has a value");
             serde_json::from_slice::<serde_json::Value>(&value).expect("the value is JSON");
-            assert_eq!(super::record(number, 5), record);
+            assert_eq!(super::generate_record(number, 5), record);
         }
     }
 }

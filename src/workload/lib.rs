@@ -32,8 +32,8 @@ pub use demo::{
     topics as demo_topics,
 };
 pub use load::LoadProducerStatus;
-pub use one_shot::{OneShotConsumer, OneShotProducer, ProduceJob, records_reply, start_position, to_display_record};
-pub use pacer::{ClockSpeed, ProduceRatePacer};
+pub use one_shot::{OneShotConsumer, OneShotProducer, ProduceJob, records_reply, to_display_record, to_start_offset};
+pub use pacer::{ClockSpeed, RecordPacer};
 pub use source::LoadRecordSource;
 
 #[cfg(not(target_family = "wasm"))]

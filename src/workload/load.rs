@@ -6,11 +6,11 @@
 //! Not here: the records (`source`), the ledger (`ledger`), and the runtime: `tasks/load.rs` over TCP, or the clients
 //! of a simulated cluster.
 
-use crate::{ClockSpeed, LoadRecordSource, ProduceRatePacer, acks_number};
+use crate::{ClockSpeed, LoadRecordSource, RecordPacer, acks_number};
 use bytes::Bytes;
 use kafkarium_client::metadata::INTERACTIVE_MAX_AGE_MS;
 use kafkarium_client::producer::{Producer, ProducerOptions};
-use kafkarium_client::{Client, Output, RequestResult};
+use kafkarium_client::{Client, PollOutput, RequestResult};
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::ledger::{Ledger, LedgerTag, TAG_HEADER, WorkloadId};
 use std::collections::BTreeMap;
@@ -54,7 +54,7 @@ pub struct LoadProducer {
     producer: Producer,
     source: LoadRecordSource,
     id: WorkloadId,
-    pacer: ProduceRatePacer,
+    pacer: RecordPacer,
     /// Records of this much time go in one batch: fewer requests, without a visible delay.
     tick: Duration,
     /// In how many partitions its reader needs a position.
@@ -95,7 +95,7 @@ impl LoadProducer {
             name: name.to_owned(),
             client_id: format!("kafkarium-{name}"),
             producer: Producer::new(options),
-            pacer: ProduceRatePacer::new(source.interval()),
+            pacer: RecordPacer::new(source.interval()),
             source,
             id,
             tick,
@@ -148,11 +148,11 @@ impl LoadProducer {
         self.missing_topics.retain(|_, stopped_at| *stopped_at > now);
         let due = self.pacer.take_due(elapsed, speed);
         self.next_send_at = now + self.pacer.next_delay(self.tick, speed);
-        for _ in 0..due.min(self.source.count().map_or(u64::MAX, |count| count - self.last_number)) {
+        for _ in 0..due.min(self.source.record_limit().map_or(u64::MAX, |count| count - self.last_number)) {
             self.last_number += 1;
             self.send_next_record(now, wall_ms);
         }
-        if self.source.count() == Some(self.last_number) {
+        if self.source.record_limit() == Some(self.last_number) {
             self.stop(now);
         }
     }
@@ -163,7 +163,7 @@ impl LoadProducer {
     }
 
     fn send_next_record(&mut self, now: Instant, wall_ms: i64) {
-        let mut record = self.source.record(self.last_number, wall_ms);
+        let mut record = self.source.generate_record(self.last_number, wall_ms);
         if self.producer.pending_count() >= IN_FLIGHT_MAX || self.missing_topics.contains_key(&record.topic) {
             self.status.skipped += 1;
             return;
@@ -201,7 +201,7 @@ impl LoadProducer {
 }
 
 impl Client for LoadProducer {
-    fn poll(&mut self, now_ms: u64) -> Output {
+    fn poll(&mut self, now_ms: u64) -> PollOutput {
         self.producer.poll(now_ms)
     }
 

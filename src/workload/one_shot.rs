@@ -12,7 +12,7 @@ use bytes::Bytes;
 use kafkarium_client::consumer::{ConsumerRecord, StartOffset};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::producer::{DeliveryError, Producer, ProducerOptions, ProducerRecord};
-use kafkarium_client::{Client, Output, RequestResult};
+use kafkarium_client::{Client, PollOutput, RequestResult};
 use kafkarium_command::values::StartPosition;
 use kafkarium_command::{Acks, ConsumeOptions, DisplayRecord, ProduceFormInput, ProduceOptions, Reply};
 use kafkarium_engine::time::Instant;
@@ -93,7 +93,7 @@ impl ProduceJob {
         ProduceJob { acks, count, transaction: None, template: RecordTemplate::Fixed(Box::new(record)) }
     }
 
-    fn record(&self, number: u64, timestamp_ms: i64) -> ProducerRecord {
+    fn generate_record(&self, number: u64, timestamp_ms: i64) -> ProducerRecord {
         match &self.template {
             RecordTemplate::Generated(produce) => generate_record(produce, number, timestamp_ms),
             RecordTemplate::Fixed(record) => ProducerRecord { timestamp_ms, ..(**record).clone() },
@@ -140,13 +140,13 @@ impl OneShotProducer {
             ProducerKind::Plain(producer) => {
                 while self.sent < self.job.count && (producer.pending_count() as u64) < IN_FLIGHT_MAX {
                     self.sent += 1;
-                    producer.send(now_ms, self.job.record(self.sent, wall_ms));
+                    producer.send(now_ms, self.job.generate_record(self.sent, wall_ms));
                 }
             }
             ProducerKind::Hanging(hanging) => {
                 if self.sent == 0 {
                     self.sent = self.job.count;
-                    hanging.begin(now_ms, (1..=self.sent).map(|number| self.job.record(number, wall_ms)));
+                    hanging.begin(now_ms, (1..=self.sent).map(|number| self.job.generate_record(number, wall_ms)));
                 }
                 hanging.check_timeout(now_ms);
             }
@@ -198,7 +198,7 @@ impl OneShotProducer {
 }
 
 impl Client for OneShotProducer {
-    fn poll(&mut self, now_ms: u64) -> Output {
+    fn poll(&mut self, now_ms: u64) -> PollOutput {
         self.client().poll(now_ms)
     }
 
@@ -221,7 +221,9 @@ impl ProduceSummary {
                 format!("Sent 1 record to {partition} at offset {offset}")
             }
             (1, Some((partition, _))) => format!("Sent 1 record to {partition}"),
-            (count, _) => format!("Sent {count} records to {} of {topic}", format_partitions(self.partitions.len())),
+            (count, _) => {
+                format!("Sent {count} records to {} of {topic}", format_partition_count(self.partitions.len()))
+            }
         }
     }
 
@@ -231,11 +233,11 @@ impl ProduceSummary {
             json!({"topic": partition.topic, "partition": partition.partition, "records": count, "last_offset": last})
         };
         let partitions: Vec<Value> = self.partitions.iter().map(entry).collect();
-        Reply::with_data(self.to_text(topic), json!({ "records": self.count, "partitions": partitions }))
+        Reply::done_with_data(self.to_text(topic), json!({ "records": self.count, "partitions": partitions }))
     }
 }
 
-fn format_partitions(count: usize) -> String {
+fn format_partition_count(count: usize) -> String {
     format!("{count} partition{}", if count == 1 { "" } else { "s" })
 }
 
@@ -243,7 +245,7 @@ fn format_partitions(count: usize) -> String {
 const NO_ASSIGNMENT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Where a reader begins, at a wall time in milliseconds.
-pub fn start_position(from: StartPosition, wall_ms: i64) -> StartOffset {
+pub fn to_start_offset(from: StartPosition, wall_ms: i64) -> StartOffset {
     match from {
         StartPosition::Earliest => StartOffset::Earliest,
         StartPosition::Latest => StartOffset::Latest,
@@ -337,7 +339,7 @@ impl OneShotConsumer {
 }
 
 impl Client for OneShotConsumer {
-    fn poll(&mut self, now_ms: u64) -> Output {
+    fn poll(&mut self, now_ms: u64) -> PollOutput {
         self.reader.poll(now_ms)
     }
 
@@ -401,7 +403,7 @@ pub fn records_reply(topic: &str, records: &[DisplayRecord]) -> Reply {
     } else {
         records.iter().map(line).collect::<Vec<_>>().join("\n")
     };
-    Reply::with_data(text, Value::Array(records.iter().map(value).collect()))
+    Reply::done_with_data(text, Value::Array(records.iter().map(value).collect()))
 }
 
 #[cfg(test)]
@@ -439,7 +441,7 @@ mod tests {
         let draft =
             ProduceFormInput { topic: "t".into(), key: Some(String::new()), count: 0, ..ProduceFormInput::default() };
         let job = ProduceJob::from_draft(&draft);
-        let record = job.record(1, 5);
+        let record = job.generate_record(1, 5);
         assert_eq!((job.count, record.key, record.value), (1, Some(Bytes::new()), None));
     }
 

@@ -53,7 +53,7 @@ impl OpenTxnProducer {
         self.counts = parts.iter().map(|(partition, records)| (partition.clone(), records.len() as u64)).collect();
         let batches = |records: Vec<ProducerRecord>| records.chunks(BATCH_RECORDS_MAX).map(build_batch).collect();
         self.producer
-            .begin_batches(parts.into_iter().map(|(partition, records)| (partition, batches(records))).collect());
+            .begin_with_batches(parts.into_iter().map(|(partition, records)| (partition, batches(records))).collect());
         self.deadline_ms = now_ms.saturating_add(u64::try_from(COMMAND_TIMEOUT.as_millis()).unwrap_or(u64::MAX));
     }
 
@@ -84,7 +84,7 @@ impl OpenTxnProducer {
 }
 
 fn build_batch(records: &[ProducerRecord]) -> Batch {
-    let mut builder = BatchBuilder::new().producer(0, 0, 0).transactional();
+    let mut builder = BatchBuilder::new().with_producer(0, 0, 0).mark_transactional();
     for record in records {
         builder.push(record.timestamp_ms, record.key.as_deref(), record.value.as_deref(), &record.headers);
     }

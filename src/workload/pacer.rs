@@ -24,18 +24,18 @@ impl Default for ClockSpeed {
 
 /// Computes how many records are due at a constant rate.
 #[derive(Debug, Clone)]
-pub struct ProduceRatePacer {
+pub struct RecordPacer {
     /// Cluster time from one record to the next.
     interval: Duration,
     /// Cluster time that has passed since the last record.
     passed: Duration,
 }
 
-impl ProduceRatePacer {
+impl RecordPacer {
     /// A record each `interval`, the first at once.
-    pub fn new(interval: Duration) -> ProduceRatePacer {
+    pub fn new(interval: Duration) -> RecordPacer {
         let interval = interval.max(Duration::from_nanos(1));
-        ProduceRatePacer { interval, passed: interval }
+        RecordPacer { interval, passed: interval }
     }
 
     /// How many records are due after this much more real time.
@@ -64,7 +64,7 @@ mod tests {
 
     #[test]
     fn the_average_rate_is_exact_for_any_step_length() {
-        let mut pacer = ProduceRatePacer::new(Duration::from_millis(7));
+        let mut pacer = RecordPacer::new(Duration::from_millis(7));
         let steps = [1, 13, 40, 2, 99, 7];
         let sent: u64 = steps
             .iter()
@@ -78,7 +78,7 @@ mod tests {
 
     #[test]
     fn slowed_time_sends_less_and_paused_time_nothing() {
-        let mut pacer = ProduceRatePacer::new(Duration::from_millis(10));
+        let mut pacer = RecordPacer::new(Duration::from_millis(10));
         assert_eq!(pacer.take_due(Duration::from_millis(400), ClockSpeed { permille: 100 }), 5);
         assert_eq!(pacer.take_due(Duration::from_millis(400), ClockSpeed { permille: 0 }), 0);
         assert_eq!(
@@ -89,17 +89,17 @@ mod tests {
 
     #[test]
     fn a_machine_that_slept_causes_no_burst() {
-        let mut pacer = ProduceRatePacer::new(Duration::from_millis(1));
+        let mut pacer = RecordPacer::new(Duration::from_millis(1));
         assert!(pacer.take_due(Duration::from_secs(3_600), ClockSpeed::default()) <= 501);
     }
 
     #[test]
     fn slow_loads_wait_for_their_next_record_and_fast_ones_for_a_tick() {
         let tick = Duration::from_millis(100);
-        let mut slow = ProduceRatePacer::new(Duration::from_millis(400));
+        let mut slow = RecordPacer::new(Duration::from_millis(400));
         slow.take_due(Duration::ZERO, ClockSpeed::default());
         assert_eq!(slow.next_delay(tick, ClockSpeed::default()), Duration::from_millis(400));
-        let mut fast = ProduceRatePacer::new(Duration::from_millis(5));
+        let mut fast = RecordPacer::new(Duration::from_millis(5));
         fast.take_due(Duration::ZERO, ClockSpeed::default());
         assert!(fast.next_delay(tick, ClockSpeed::default()) <= tick);
     }

@@ -9,7 +9,7 @@ use kafkarium_client::consumer::ConsumerRecord;
 use kafkarium_client::share::{
     AcknowledgeType, AcquiredOffsetRange, ShareAckStatus, ShareConsumer, ShareConsumerOptions,
 };
-use kafkarium_client::{Client, ConsumerError, Output, RequestResult};
+use kafkarium_client::{Client, ConsumerError, PollOutput, RequestResult};
 use kafkarium_command::{AcknowledgeTypeArg, ConsumeOptions};
 
 /// About how many records it gets at once (`max.poll.records`).
@@ -62,7 +62,7 @@ impl ShareGroupReader {
     /// At most `limit` records, the oldest first.
     pub fn take_records(&mut self, limit: usize) -> Vec<ConsumerRecord> {
         let mut records = Vec::new();
-        let mut held: Vec<AcquiredOffsetRange> = self.consumer.unacknowledged().to_vec();
+        let mut held: Vec<AcquiredOffsetRange> = self.consumer.unacknowledged_ranges().to_vec();
         held.sort_by(|left, right| {
             (left.requested_ms, &left.partition, left.first).cmp(&(right.requested_ms, &right.partition, right.first))
         });
@@ -112,8 +112,8 @@ impl ShareGroupReader {
 }
 
 impl Client for ShareGroupReader {
-    fn poll(&mut self, now_ms: u64) -> Output {
-        let has_records = !self.consumer.unacknowledged().is_empty();
+    fn poll(&mut self, now_ms: u64) -> PollOutput {
+        let has_records = !self.consumer.unacknowledged_ranges().is_empty();
         self.consumer.set_fetch_paused(has_records);
         self.consumer.poll(now_ms)
     }

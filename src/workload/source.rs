@@ -20,9 +20,9 @@ pub enum LoadRecordSource {
 
 impl LoadRecordSource {
     /// Record `number`, from 1.
-    pub fn record(&self, number: u64, timestamp_ms: i64) -> ProducerRecord {
+    pub fn generate_record(&self, number: u64, timestamp_ms: i64) -> ProducerRecord {
         match self {
-            LoadRecordSource::Demo => demo::record(number, timestamp_ms),
+            LoadRecordSource::Demo => demo::generate_record(number, timestamp_ms),
             LoadRecordSource::Command(produce) => generate_record(produce, number, timestamp_ms),
         }
     }
@@ -46,7 +46,7 @@ impl LoadRecordSource {
     }
 
     /// How many records there are; `None`: no limit.
-    pub fn count(&self) -> Option<u64> {
+    pub fn record_limit(&self) -> Option<u64> {
         match self {
             LoadRecordSource::Demo => None,
             LoadRecordSource::Command(produce) => produce.load.count,

@@ -107,9 +107,9 @@ struct ExpectedData {
 }
 
 fn random_batch(offset: i64, rng: &mut Prng) -> Batch {
-    let length = usize::try_from(rng.range(1, 2_000)).expect("small");
+    let length = usize::try_from(rng.next_between(1, 2_000)).expect("small");
     let value: Vec<u8> = (0..length).map(|_| rng.next_below(256) as u8).collect();
-    BatchBuilder::new().base_offset(offset).with_value(5, &value).build().expect("a batch")
+    BatchBuilder::new().with_base_offset(offset).with_keyless_record(5, &value).build().expect("a batch")
 }
 
 /// A store with logs in its database and its journal, as one that was closed or killed leaves it.
@@ -151,7 +151,7 @@ fn populated_store(rng: &mut Prng, is_closed: bool) -> (FolderImage, ExpectedDat
             store.persist(seq, false);
         }
         if n == 300 {
-            crate::support::eventually("a flush", || (store.control().flush_count() > 0).then_some(()));
+            crate::support::eventually("a flush", || (store.fault_control().flush_count() > 0).then_some(()));
         }
     }
     store.persist(seq + 1, true);

@@ -345,9 +345,14 @@ fn all_interfaces_report_the_same_state() {
     let outside = AttachedCluster::open(options).expect("threads");
     let world = SimBackend::open(InteractiveSim::new(SimRun::interactive(1, 4), 1)).expect("a thread");
     let mut targets = [
-        ClusterUnderTest::new("live", "live", cluster.api(), Box::new(LiveBackend::open(&cluster).expect("a thread"))),
+        ClusterUnderTest::new(
+            "live",
+            "live",
+            cluster.open_api(),
+            Box::new(LiveBackend::open(&cluster).expect("a thread")),
+        ),
         ClusterUnderTest::new("simulated", "simulated", world.api(), Box::new(world)),
-        ClusterUnderTest::new("attached", "live", outside.api(), Box::new(AttachedBackend::open(&outside))),
+        ClusterUnderTest::new("attached", "live", outside.open_api(), Box::new(AttachedBackend::open(&outside))),
     ];
     let both = |targets: &[ClusterUnderTest], line: &str| {
         std::thread::scope(|scope| {

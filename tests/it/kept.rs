@@ -1,7 +1,7 @@
 //! What a cluster saw, kept in a file: written by `ctl`, over HTTP and by earlier versions, and opened again.
 
 use crate::support::{ServerProcess, TIMEOUT, kafkarium_command};
-use kafkarium_cluster::recorded::RecordingBackend;
+use kafkarium_cluster::recorded::PlaybackBackend;
 use kafkarium_observer::observation::file::Recording;
 use kafkarium_observer::view::{ClusterView, ConsoleBackend, ViewRequest};
 use std::fs::{self, File};
@@ -27,7 +27,7 @@ fn open_recording(file: &Path, input: &str) -> Output {
 
 /// The first moment at which something is so, from the oldest on.
 fn first_view_where(
-    backend: &mut RecordingBackend,
+    backend: &mut PlaybackBackend,
     condition: impl Fn(&ClusterView) -> bool,
 ) -> Option<Arc<ClusterView>> {
     let mut next = Some(0);
@@ -49,7 +49,7 @@ fn dead_brokers(view: &ClusterView) -> usize {
 fn assert_shows_kill(file: &Path) {
     let recording = Recording::read(File::open(file).expect("there"));
     let recording = recording.unwrap_or_else(|error| panic!("{}: {error}", file.display()));
-    let mut backend = RecordingBackend::open(recording, "a test");
+    let mut backend = PlaybackBackend::open(recording, "a test");
     let now = backend.view(&ViewRequest::default());
     assert_eq!((now.brokers.len(), dead_brokers(&now), now.recorded.is_some()), (3, 0, true));
     let killed = first_view_where(&mut backend, |view| dead_brokers(view) == 1).expect("the kill is in it");

@@ -86,9 +86,9 @@ fn batch(records: usize) -> Batch {
 fn compressed_batch(codec: Compression, records: usize) -> Batch {
     let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).expect("after 1970");
     let now = i64::try_from(now.as_millis()).expect("far ahead");
-    let builder = BatchBuilder::new().compression(codec);
+    let builder = BatchBuilder::new().with_compression(codec);
     (0..records)
-        .fold(builder, |builder, _| builder.with_value(now, b"a value of some length"))
+        .fold(builder, |builder, _| builder.with_keyless_record(now, b"a value of some length"))
         .build()
         .expect("a batch")
 }

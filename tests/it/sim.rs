@@ -100,26 +100,26 @@ fn an_assertion_of_the_engine_ends_its_line_of_history_before_it() {
     assert!(execute(&mut timeline, "topic create orders --partitions 1 --replicas 3"));
     timeline.run_to(at(9_000));
     let broken = timeline.violation().expect("the panic is noted").clone();
-    assert_eq!((broken.violation.rule, broken.step), (ASSERTION_RULE, timeline.steps() + 1));
+    assert_eq!((broken.violation.rule, broken.step), (ASSERTION_RULE, timeline.step_count() + 1));
     assert!(timeline.phase() == SimPhase::Done && timeline.now() < at(3_000) && !timeline.is_in_the_past());
-    let (steps, hash) = (timeline.steps(), timeline.world().trace.hash());
+    let (steps, hash) = (timeline.step_count(), timeline.world().trace.hash());
     timeline.go_to(at(1_000));
     timeline.run_to(at(9_000));
-    assert_eq!((timeline.steps(), timeline.world().trace.hash()), (steps, hash));
+    assert_eq!((timeline.step_count(), timeline.world().trace.hash()), (steps, hash));
     assert!(execute(&mut timeline, "expect leader orders-0 != none"), "it can be asked");
     assert!(!execute(&mut timeline, "wait alive = 1 --within 5s"), "a command gets as far as the assertion");
-    assert_eq!((timeline.steps(), timeline.now() < at(3_000)), (steps, true));
+    assert_eq!((timeline.step_count(), timeline.now() < at(3_000)), (steps, true));
 }
 
 #[test]
 fn a_failed_rewind_to_a_violation_changes_nothing() {
     let options = SimOptions { seconds: Some(1), ..options(7) };
-    let mut stage = InteractiveSim::paused(SimRun::new(options, None), 7);
+    let mut stage = InteractiveSim::new_paused(SimRun::new(options, None), 7);
     let mut execute = |line| stage.execute(parse_line(line).expect("a command")).is_success();
     assert!(execute("run 500ms") && !execute("rewind --violation"));
     assert!(!stage.timeline().is_in_the_past() && stage.timeline().now() <= Instant::from_millis(501));
     assert!(stage.execute(parse_line("kill 3").expect("a command")).is_success());
-    assert_eq!(stage.timeline().branch(), 0);
+    assert_eq!(stage.timeline().branch_count(), 0);
 }
 
 /// So many of the seeds that failed last run here, where nothing is optimised. `.ci/run` has them all.

@@ -21,7 +21,7 @@ impl RowSink for RowCollector {
         Ok(())
     }
 
-    fn row(&mut self, cells: &[ValueRef<'_>]) -> io::Result<()> {
+    fn write_row(&mut self, cells: &[ValueRef<'_>]) -> io::Result<()> {
         self.0.push(format!("{cells:?}"));
         Ok(())
     }

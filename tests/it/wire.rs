@@ -178,7 +178,7 @@ impl RandomMessageWriter<'_, '_> {
             _ if is_null => self.length(None, kind == FieldType::String),
             FieldType::Records => {
                 let count = self.choices.below(3);
-                let batch = BatchBuilder::new().with_value(5, b"a record").build().expect("a batch");
+                let batch = BatchBuilder::new().with_keyless_record(5, b"a record").build().expect("a batch");
                 let bytes: Vec<u8> = (0..count).flat_map(|_| batch.to_bytes()).collect();
                 self.length(Some(bytes.len()), false);
                 self.out.put_slice(&bytes);
@@ -373,7 +373,7 @@ proptest! {
         flipped in any::<prop::sample::Index>(),
     ) {
         let _ = Batch::parse_all(&Bytes::from(noise.clone()));
-        let good = BatchBuilder::new().with_value(1, b"one").with_value(2, b"two").build().expect("a batch");
+        let good = BatchBuilder::new().with_keyless_record(1, b"one").with_keyless_record(2, b"two").build().expect("a batch");
         let mut header = good.header;
         header.attributes = codec;
         let (_, peak) = peak_bytes(|| records::decode(&Batch::from_parts(header, Bytes::from(noise))).is_ok());
@@ -381,7 +381,7 @@ proptest! {
         // window.
         prop_assert!(peak <= if codec == 4 { 160 << 20 } else { 4 << 20 }, "{peak} bytes held for codec {codec}");
         for compression in Compression::ALL {
-            let mut builder = BatchBuilder::new().compression(compression);
+            let mut builder = BatchBuilder::new().with_compression(compression);
             builder.push(1, Some(b"key"), Some(&[9; 200]), &[]);
             let good = builder.build().expect("a batch");
             let mut body = good.body().to_vec();

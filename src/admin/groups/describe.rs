@@ -6,7 +6,9 @@
 
 use super::super::{AdminError, Transport, check_error, format_table, send_request, topics};
 use super::description::{GroupDescription, MemberDescription, format_heading, group_json, member_names};
-use super::{OffsetsByPartition, PLACEHOLDER, coordinator, fetch_committed, group_id, share_groups, topic_metadata};
+use super::{
+    OffsetsByPartition, PLACEHOLDER, fetch_committed, find_coordinator, share_groups, to_group_id, topic_metadata,
+};
 use kafka_protocol::messages::{
     ConsumerGroupDescribeRequest, DescribeGroupsRequest, ListGroupsRequest, consumer_group_describe_response as newer,
     describe_groups_response as classic,
@@ -35,7 +37,7 @@ pub(super) fn describe_group(
     coordinator: BrokerId,
     transport: &mut dyn Transport,
 ) -> Result<GroupDescription, AdminError> {
-    let request = DescribeGroupsRequest::default().with_groups(vec![group_id(group)]);
+    let request = DescribeGroupsRequest::default().with_groups(vec![to_group_id(group)]);
     let response = send_request!(transport, RequestTarget::Broker(coordinator), DescribeGroups, request)?;
     let found = response.groups.into_iter().next().ok_or_else(|| AdminError::new("the group is not described"))?;
     match ErrorCode::from_code(found.error_code) {
@@ -55,7 +57,7 @@ fn describe_consumer_group(
     coordinator: BrokerId,
     transport: &mut dyn Transport,
 ) -> Result<Option<GroupDescription>, AdminError> {
-    let request = ConsumerGroupDescribeRequest::default().with_group_ids(vec![group_id(group)]);
+    let request = ConsumerGroupDescribeRequest::default().with_group_ids(vec![to_group_id(group)]);
     // A cluster without this API has no such groups.
     let Ok(response) = send_request!(transport, RequestTarget::Broker(coordinator), ConsumerGroupDescribe, request)
     else {
@@ -208,7 +210,7 @@ fn from_consumer_group(found: newer::DescribedGroup) -> GroupDescription {
 }
 
 pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
-    let coordinator = coordinator(name, transport)?;
+    let coordinator = find_coordinator(name, transport)?;
     let group = describe_group(name, coordinator, transport)?;
     if group.protocol_type == SHARE_GROUP_TYPE && group.epochs.is_some() {
         return share_groups::describe(name, &group, coordinator, transport);
@@ -218,7 +220,7 @@ pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Repl
         let text =
             format!("{name}: {state} · a {kind} group, of which no more is known here · coordinator {coordinator}");
         let data = json!({ "group": name, "state": state, "protocol_type": kind, "coordinator": coordinator });
-        return Ok(Reply::with_data(text, data));
+        return Ok(Reply::done_with_data(text, data));
     }
     let offsets = fetch_committed(name, coordinator, transport)?;
     let names = member_names(&group.members);
@@ -265,14 +267,14 @@ pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Repl
         Some(format_heading(name, &group, coordinator)),
         Some(render),
         format_idle_members(&group, &names),
-        tasks(&group, &names),
+        format_tasks(&group, &names),
     ];
     let text = lines.into_iter().flatten().collect::<Vec<_>>().join("\n");
-    Ok(Reply::with_data(text, group_json(name, &group, coordinator, data)))
+    Ok(Reply::done_with_data(text, group_json(name, &group, coordinator, data)))
 }
 
 /// The tasks of each member of a group of Kafka Streams.
-fn tasks(group: &GroupDescription, names: &BTreeMap<&str, String>) -> Option<String> {
+fn format_tasks(group: &GroupDescription, names: &BTreeMap<&str, String>) -> Option<String> {
     let busy = group.members.iter().filter(|member| !member.tasks.is_empty());
     let lines: Vec<String> =
         busy.map(|member| format!("tasks of {}: {}", names[member.id.as_str()], member.tasks.join(", "))).collect();

@@ -22,7 +22,7 @@ use kafka_protocol::messages::{
     DeleteGroupsRequest, FindCoordinatorRequest, GroupId, ListGroupsRequest, OffsetCommitRequest, OffsetFetchRequest,
 };
 use kafkarium_client::RequestTarget;
-use kafkarium_client::metadata::topic_name;
+use kafkarium_client::metadata::to_topic_name;
 use kafkarium_command::values::StartPosition;
 use kafkarium_command::{GroupCommand, Reply};
 use kafkarium_engine::group::snapshot::SHARE_GROUP_TYPE;
@@ -79,12 +79,12 @@ fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     });
     let data = Value::Array(data.collect());
     if rows.is_empty() {
-        return Ok(Reply::with_data("no groups", data));
+        return Ok(Reply::done_with_data("no groups", data));
     }
-    Ok(Reply::with_data(format_table(&["GROUP", "STATE", "KIND", "PROTOCOL", "COORDINATOR"], &rows), data))
+    Ok(Reply::done_with_data(format_table(&["GROUP", "STATE", "KIND", "PROTOCOL", "COORDINATOR"], &rows), data))
 }
 
-fn coordinator(group: &str, transport: &mut dyn Transport) -> Result<BrokerId, AdminError> {
+fn find_coordinator(group: &str, transport: &mut dyn Transport) -> Result<BrokerId, AdminError> {
     let request = FindCoordinatorRequest::default().with_coordinator_keys(vec![str_bytes(group)]);
     let response = send_request!(transport, RequestTarget::Any, FindCoordinator, request)?;
     let found = response.coordinators.into_iter().next().ok_or_else(|| AdminError::new("no coordinator was named"))?;
@@ -92,7 +92,7 @@ fn coordinator(group: &str, transport: &mut dyn Transport) -> Result<BrokerId, A
     Ok(from_wire_id(found.node_id))
 }
 
-fn group_id(group: &str) -> GroupId {
+fn to_group_id(group: &str) -> GroupId {
     GroupId(str_bytes(group))
 }
 
@@ -102,7 +102,7 @@ fn fetch_committed(
     transport: &mut dyn Transport,
 ) -> Result<OffsetsByPartition, AdminError> {
     let request_group =
-        OffsetFetchRequestGroup::default().with_group_id(group_id(group)).with_member_epoch(-1).with_topics(None);
+        OffsetFetchRequestGroup::default().with_group_id(to_group_id(group)).with_member_epoch(-1).with_topics(None);
     let request = OffsetFetchRequest::default().with_groups(vec![request_group]);
     let response = send_request!(transport, RequestTarget::Broker(coordinator), OffsetFetch, request)?;
     let mut offsets = OffsetsByPartition::new();
@@ -134,10 +134,10 @@ fn reset(
     execute: bool,
     transport: &mut dyn Transport,
 ) -> Result<Reply, AdminError> {
-    let coordinator = coordinator(name, transport)?;
+    let coordinator = find_coordinator(name, transport)?;
     let is_share = require_no_members(name, coordinator, transport)?;
     let before = match is_share {
-        true => share_groups::start_offsets(name, coordinator, transport)?,
+        true => share_groups::fetch_start_offsets(name, coordinator, transport)?,
         false => fetch_committed(name, coordinator, transport)?,
     };
     let found = topic_metadata(topic, transport)?;
@@ -152,7 +152,7 @@ fn reset(
             false => commit(name, &after, coordinator, transport)?,
         }
     }
-    Ok(reset_reply(name, &before, &after, execute))
+    Ok(offset_reset_reply(name, &before, &after, execute))
 }
 
 /// Refuses a group with members, whose commits would overwrite a reset. Returns whether it is a share group.
@@ -170,7 +170,7 @@ fn require_no_members(name: &str, coordinator: BrokerId, transport: &mut dyn Tra
 }
 
 /// The offsets of a group before and after a reset.
-fn reset_reply(name: &str, before: &OffsetsByPartition, after: &OffsetsByPartition, execute: bool) -> Reply {
+fn offset_reset_reply(name: &str, before: &OffsetsByPartition, after: &OffsetsByPartition, execute: bool) -> Reply {
     let render = |offset: Option<&i64>| offset.map_or_else(|| PLACEHOLDER.to_owned(), ToString::to_string);
     let row = |(at, offset): (&(String, i32), &i64)| {
         vec![format!("{}/{}", at.0, at.1), render(before.get(at)), offset.to_string()]
@@ -180,7 +180,7 @@ fn reset_reply(name: &str, before: &OffsetsByPartition, after: &OffsetsByPartiti
     let text = format!("{}\n{last}", format_table(&["PARTITION", "BEFORE", "AFTER"], &rows));
     let partition = |(at, offset): (&(String, i32), &i64)| json!({"topic": at.0, "partition": at.1, "before": before.get(at), "after": offset});
     let partitions: Vec<Value> = after.iter().map(partition).collect();
-    Reply::with_data(text, json!({"group": name, "executed": execute, "partitions": partitions}))
+    Reply::done_with_data(text, json!({"group": name, "executed": execute, "partitions": partitions}))
 }
 
 /// The new offset of each partition, within its log.
@@ -189,7 +189,7 @@ fn target_offsets(
     to: StartPosition,
     transport: &mut dyn Transport,
 ) -> BTreeMap<i32, i64> {
-    let (starts, ends) = topics::offset_ranges(topic, transport);
+    let (starts, ends) = topics::fetch_offset_ranges(topic, transport);
     let timestamp_ms = match to {
         StartPosition::Timestamp(at_ms) => Some(at_ms),
         StartPosition::Ago(ago) => {
@@ -244,10 +244,10 @@ fn commit_with_metadata<'a>(
         topics.entry(topic).or_default().push(partition);
     }
     let topic = |(name, partitions): (&str, _)| {
-        OffsetCommitRequestTopic::default().with_name(topic_name(name)).with_partitions(partitions)
+        OffsetCommitRequestTopic::default().with_name(to_topic_name(name)).with_partitions(partitions)
     };
     let request = OffsetCommitRequest::default()
-        .with_group_id(group_id(name))
+        .with_group_id(to_group_id(name))
         .with_generation_id_or_member_epoch(membership.map_or(-1, |membership| membership.generation))
         .with_member_id(str_bytes(membership.map_or("", |membership| &membership.member_id)))
         .with_topics(topics.into_iter().map(topic).collect());
@@ -263,8 +263,8 @@ fn commit_with_metadata<'a>(
 }
 
 fn delete(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
-    let coordinator = coordinator(name, transport)?;
-    let request = DeleteGroupsRequest::default().with_groups_names(vec![group_id(name)]);
+    let coordinator = find_coordinator(name, transport)?;
+    let request = DeleteGroupsRequest::default().with_groups_names(vec![to_group_id(name)]);
     let response = send_request!(transport, RequestTarget::Broker(coordinator), DeleteGroups, request)?;
     let error = response.results.first().map_or(0, |result| result.error_code);
     match ErrorCode::from_code(error) {
@@ -275,6 +275,6 @@ fn delete(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError
             Err(AdminError::with_code(ErrorCode::NonEmptyGroup, format!("{name} has members: stop them first")))
         }
         _ => check_error(name, error, None)
-            .map(|()| Reply::with_data(format!("{name} is deleted."), json!({"group": name}))),
+            .map(|()| Reply::done_with_data(format!("{name} is deleted."), json!({"group": name}))),
     }
 }

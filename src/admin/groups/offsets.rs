@@ -5,13 +5,13 @@
 use super::super::{AdminError, Transport, check_error, pluralize, send_request, topics, with_retries};
 use super::topic_lock::MemberGeneration;
 use super::{
-    OffsetsByPartition, commit, commit_with_metadata, coordinator, fetch_committed, group_id, require_no_members,
-    reset_reply, target_offsets,
+    OffsetsByPartition, commit, commit_with_metadata, fetch_committed, find_coordinator, offset_reset_reply,
+    require_no_members, target_offsets, to_group_id,
 };
 use kafka_protocol::messages::OffsetFetchRequest;
 use kafka_protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
 use kafkarium_client::RequestTarget;
-use kafkarium_client::metadata::{TopicPartition, topic_name};
+use kafkarium_client::metadata::{TopicPartition, to_topic_name};
 use kafkarium_command::Reply;
 use kafkarium_command::values::StartPosition;
 use kafkarium_protocol::error::ErrorCode;
@@ -42,7 +42,7 @@ pub fn list_groups(transport: &mut dyn Transport) -> Result<Vec<String>, String>
 /// Why they are unknown.
 pub fn committed_offsets(group: &str, transport: &mut dyn Transport) -> Result<BTreeMap<TopicPartition, i64>, String> {
     let found = with_retries(transport, |transport| {
-        let coordinator = coordinator(group, transport)?;
+        let coordinator = find_coordinator(group, transport)?;
         fetch_committed(group, coordinator, transport)
     });
     found.map(by_topic_partition).map_err(|error| error.into_message(transport))
@@ -69,16 +69,16 @@ fn try_fetch_stable(
     partitions: &[TopicPartition],
     transport: &mut dyn Transport,
 ) -> Result<Option<OffsetsAndMetadata>, AdminError> {
-    let coordinator = coordinator(group, transport)?;
+    let coordinator = find_coordinator(group, transport)?;
     let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
     for at in partitions {
         topics.entry(&at.topic).or_default().push(at.partition);
     }
     let topic = |(name, partitions): (&str, Vec<i32>)| {
-        OffsetFetchRequestTopics::default().with_name(topic_name(name)).with_partition_indexes(partitions)
+        OffsetFetchRequestTopics::default().with_name(to_topic_name(name)).with_partition_indexes(partitions)
     };
     let request_group = OffsetFetchRequestGroup::default()
-        .with_group_id(group_id(group))
+        .with_group_id(to_group_id(group))
         .with_member_epoch(-1)
         .with_topics(Some(topics.into_iter().map(topic).collect()));
     let request = OffsetFetchRequest::default().with_groups(vec![request_group]).with_require_stable(true);
@@ -117,7 +117,7 @@ pub fn commit_as_member(
     transport: &mut dyn Transport,
 ) -> Result<(), String> {
     let result = with_retries(transport, |transport| {
-        let coordinator = coordinator(group, transport)?;
+        let coordinator = find_coordinator(group, transport)?;
         let offsets = offsets
             .iter()
             .map(|(at, (offset, metadata))| (at.topic.as_str(), at.partition, *offset, metadata.as_str()));
@@ -138,7 +138,7 @@ fn try_reset_all(
     execute: bool,
     transport: &mut dyn Transport,
 ) -> Result<Reply, AdminError> {
-    let coordinator = coordinator(group, transport)?;
+    let coordinator = find_coordinator(group, transport)?;
     require_no_members(group, coordinator, transport)?;
     let before = fetch_committed(group, coordinator, transport)?;
     let names: BTreeSet<&str> = before.keys().map(|(topic, _)| topic.as_str()).collect();
@@ -157,7 +157,7 @@ fn try_reset_all(
     if execute {
         commit(group, &after, coordinator, transport)?;
     }
-    Ok(reset_reply(group, &before, &after, execute))
+    Ok(offset_reset_reply(group, &before, &after, execute))
 }
 
 /// Shows the new offsets of a group without members, and commits them if `execute` is set. An offset outside a partition's log is replaced by the
@@ -178,14 +178,14 @@ fn try_reset_to(
     execute: bool,
     transport: &mut dyn Transport,
 ) -> Result<Reply, AdminError> {
-    let coordinator = coordinator(group, transport)?;
+    let coordinator = find_coordinator(group, transport)?;
     require_no_members(group, coordinator, transport)?;
     let before = fetch_committed(group, coordinator, transport)?;
     let names: BTreeSet<&str> = offsets.keys().map(|at| at.topic.as_str()).collect();
     let mut after = OffsetsByPartition::new();
     for name in names {
         let topic = topics::topic_metadata(name, transport)?;
-        let (starts, ends) = topics::offset_ranges(&topic, transport);
+        let (starts, ends) = topics::fetch_offset_ranges(&topic, transport);
         for (at, offset) in offsets.iter().filter(|(at, _)| at.topic == name) {
             if !topic.partitions.iter().any(|part| part.partition_index == at.partition) {
                 let has = pluralize(topic.partitions.len(), "partition");
@@ -200,5 +200,5 @@ fn try_reset_to(
     if execute {
         commit(group, &after, coordinator, transport)?;
     }
-    Ok(reset_reply(group, &before, &after, execute))
+    Ok(offset_reset_reply(group, &before, &after, execute))
 }

@@ -5,14 +5,14 @@
 
 use super::super::{AdminError, Transport, check_error, format_table, send_request, topics};
 use super::description::{GroupDescription, MemberDescription, format_heading, group_json, member_names};
-use super::{OffsetsByPartition, PLACEHOLDER, group_id, topic_metadata};
+use super::{OffsetsByPartition, PLACEHOLDER, to_group_id, topic_metadata};
 use kafka_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use kafka_protocol::messages::{
     AlterShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequest, ShareGroupDescribeRequest,
     alter_share_group_offsets_request as alter, share_group_describe_response,
 };
 use kafkarium_client::RequestTarget;
-use kafkarium_client::metadata::topic_name;
+use kafkarium_client::metadata::to_topic_name;
 use kafkarium_command::Reply;
 use kafkarium_engine::group::snapshot::SHARE_GROUP_TYPE;
 use kafkarium_protocol::ids::BrokerId;
@@ -25,7 +25,7 @@ pub(super) fn describe_share_group(
     coordinator: BrokerId,
     transport: &mut dyn Transport,
 ) -> Result<Option<GroupDescription>, AdminError> {
-    let request = ShareGroupDescribeRequest::default().with_group_ids(vec![group_id(group)]);
+    let request = ShareGroupDescribeRequest::default().with_group_ids(vec![to_group_id(group)]);
     let Ok(response) = send_request!(transport, RequestTarget::Broker(coordinator), ShareGroupDescribe, request) else {
         return Ok(None);
     };
@@ -58,13 +58,13 @@ pub(super) fn describe_share_group(
 }
 
 /// The start offset of each partition, if it has one.
-pub(super) fn start_offsets(
+pub(super) fn fetch_start_offsets(
     group: &str,
     coordinator: BrokerId,
     transport: &mut dyn Transport,
 ) -> Result<OffsetsByPartition, AdminError> {
     let request_group =
-        DescribeShareGroupOffsetsRequestGroup::default().with_group_id(group_id(group)).with_topics(None);
+        DescribeShareGroupOffsetsRequestGroup::default().with_group_id(to_group_id(group)).with_topics(None);
     let request = DescribeShareGroupOffsetsRequest::default().with_groups(vec![request_group]);
     let response = send_request!(transport, RequestTarget::Broker(coordinator), DescribeShareGroupOffsets, request)?;
     let mut offsets = OffsetsByPartition::new();
@@ -95,11 +95,11 @@ pub(super) fn alter_start_offsets(
     }
     let topic = |(name, partitions): (&str, Vec<_>)| {
         alter::AlterShareGroupOffsetsRequestTopic::default()
-            .with_topic_name(topic_name(name))
+            .with_topic_name(to_topic_name(name))
             .with_partitions(partitions)
     };
     let request = AlterShareGroupOffsetsRequest::default()
-        .with_group_id(group_id(group))
+        .with_group_id(to_group_id(group))
         .with_topics(topics.into_iter().map(topic).collect());
     let response = send_request!(transport, RequestTarget::Broker(coordinator), AlterShareGroupOffsets, request)?;
     check_error(group, response.error_code, response.error_message.as_ref())?;
@@ -114,7 +114,7 @@ pub(super) fn describe(
     coordinator: BrokerId,
     transport: &mut dyn Transport,
 ) -> Result<Reply, AdminError> {
-    let starts = start_offsets(name, coordinator, transport)?;
+    let starts = fetch_start_offsets(name, coordinator, transport)?;
     let names = member_names(&group.members);
     let mut readers: BTreeMap<(String, i32), Vec<&MemberDescription>> = BTreeMap::new();
     for member in &group.members {
@@ -149,5 +149,5 @@ pub(super) fn describe(
     };
     let text = format!("{}\n{partitions}", format_heading(name, group, coordinator));
     let data: Vec<Value> = data;
-    Ok(Reply::with_data(text, group_json(name, group, coordinator, data)))
+    Ok(Reply::done_with_data(text, group_json(name, group, coordinator, data)))
 }

@@ -8,7 +8,7 @@
 //! Not here: the work on the topics, and the thread that sends the heartbeats (`net/topic_lock.rs`).
 
 use super::super::{AdminError, Transport, send_request, str_bytes};
-use super::{coordinator, group_id};
+use super::{find_coordinator, to_group_id};
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
 use kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
@@ -112,7 +112,7 @@ impl LockGroupMember {
         on_held: impl Fn(MemberGeneration),
         wait_for_release: impl Fn(Duration) -> bool,
     ) -> Result<TopicLockStatus, AdminError> {
-        let to = coordinator(&self.group, transport)?;
+        let to = find_coordinator(&self.group, transport)?;
         loop {
             let members = match self.join(to, transport)? {
                 Ok(members) => members,
@@ -163,7 +163,7 @@ impl LockGroupMember {
         };
         let protocol = JoinGroupRequestProtocol::default().with_name(str_bytes(PROTOCOL));
         let request = JoinGroupRequest::default()
-            .with_group_id(group_id(&self.group))
+            .with_group_id(to_group_id(&self.group))
             .with_session_timeout_ms(self.session_ms)
             .with_rebalance_timeout_ms(REBALANCE_TIMEOUT_MS)
             .with_member_id(str_bytes(&self.membership.member_id))
@@ -209,7 +209,7 @@ impl LockGroupMember {
             assignment.with_assignment(encode_assignment(&assigned))
         };
         let request = SyncGroupRequest::default()
-            .with_group_id(group_id(&self.group))
+            .with_group_id(to_group_id(&self.group))
             .with_generation_id(self.membership.generation)
             .with_member_id(str_bytes(&self.membership.member_id))
             .with_protocol_type(Some(str_bytes(PROTOCOL_TYPE)))
@@ -226,7 +226,7 @@ impl LockGroupMember {
 
     fn heartbeat(&self, coordinator: BrokerId, transport: &mut dyn Transport) -> Result<MembershipStatus, AdminError> {
         let request = HeartbeatRequest::default()
-            .with_group_id(group_id(&self.group))
+            .with_group_id(to_group_id(&self.group))
             .with_generation_id(self.membership.generation)
             .with_member_id(str_bytes(&self.membership.member_id));
         match transport.send_best_effort(RequestTarget::Coordinator(coordinator), Request::Heartbeat(request)) {
@@ -249,7 +249,7 @@ impl LockGroupMember {
     fn leave(&self, coordinator: BrokerId, transport: &mut dyn Transport) {
         let member = str_bytes(&self.membership.member_id);
         let request = LeaveGroupRequest::default()
-            .with_group_id(group_id(&self.group))
+            .with_group_id(to_group_id(&self.group))
             .with_members(vec![MemberIdentity::default().with_member_id(member)]);
         let _ = transport.send_best_effort(RequestTarget::Coordinator(coordinator), Request::LeaveGroup(request));
     }

@@ -51,7 +51,7 @@ pub fn start(command: &Command, transport: &mut dyn Transport) -> Option<Started
                 _ if moving.plan => {
                     let (layout, moves) = plan_moves(&request, true, transport)?;
                     let plan = ReassignmentPlan::new(moves, moving).with_obstacles(&layout);
-                    Ok((Reply::with_data(plan.to_text(), plan.to_json()), None))
+                    Ok((Reply::done_with_data(plan.to_text(), plan.to_json()), None))
                 }
                 ReassignmentGoal::Explicit { partitions, to } if is_plain => {
                     Ok((partitions::reassign(partitions, Some(&to.to_vec()), transport)?, None))
@@ -76,7 +76,7 @@ pub fn start(command: &Command, transport: &mut dyn Transport) -> Option<Started
             });
             started.map(|(reply, reassigner)| match (reply, left) {
                 (Reply::Done { text, data, .. }, Some(left)) => {
-                    (Reply::with_data(format!("{text} {left}"), data), reassigner)
+                    (Reply::done_with_data(format!("{text} {left}"), data), reassigner)
                 }
                 (reply, _) => (reply, reassigner),
             })
@@ -98,7 +98,7 @@ fn append_warnings((reply, reassigner): StartedReassignment) -> StartedReassignm
     let reply = match reply {
         reply if warnings.is_empty() => reply,
         Reply::Done { text, .. } if rejections.is_some() => Reply::failed(format!("{text} {}", warnings.join(" "))),
-        Reply::Done { text, data, .. } => Reply::with_data(format!("{text} {}", warnings.join(" ")), data),
+        Reply::Done { text, data, .. } => Reply::done_with_data(format!("{text} {}", warnings.join(" ")), data),
         failed @ Reply::Failed { .. } => failed,
     };
     (reply, reassigner)
@@ -150,7 +150,7 @@ fn plan_moves(
     if with_sizes {
         let leaders = moves.iter().filter(|planned| planned.added_replicas().next().is_some());
         let wanted = leaders.filter_map(|planned| Some((planned.current.leader?, planned.current.partition.clone())));
-        let sizes = progress::replica_sizes(&wanted.collect(), transport);
+        let sizes = progress::fetch_replica_sizes(&wanted.collect(), transport);
         for planned in &mut moves {
             let leader = planned.current.leader;
             planned.current.size_bytes =
@@ -168,7 +168,7 @@ fn remove_stale_throttles(transport: &mut dyn Transport) -> Option<&'static str>
         return None;
     }
     // Without the right to read settings we have set none.
-    let left = throttle::find(transport).ok().filter(|left| !left.is_empty())?;
+    let left = throttle::fetch(transport).ok().filter(|left| !left.is_empty())?;
     // With `--batch`, nothing moves for a moment between two batches.
     if !transport.wait(progress::BATCH_GAP) || !is_quiet(transport) {
         return None;
@@ -213,7 +213,7 @@ fn started_reply(goal: &ReassignmentGoal<'_>, plan: &ReassignmentPlan) -> Reply 
             moving => format!("{what}: {} moving, spread over {}.", format_partitions_are(moving), join_ids(&to)),
         };
         let to: Vec<i32> = to.iter().map(|id| id.0).collect();
-        return Reply::with_data(message, json!({"topics": topics, "to": to, "moving": moving}));
+        return Reply::done_with_data(message, json!({"topics": topics, "to": to, "moving": moving}));
     }
     let sentence = match (moving, goal) {
         (0, ReassignmentGoal::Spread { .. }) => "Spread evenly already: nothing has to move.".to_owned(),
@@ -223,7 +223,7 @@ fn started_reply(goal: &ReassignmentGoal<'_>, plan: &ReassignmentPlan) -> Reply 
         (0, _) => "Nothing has to move.".to_owned(),
         _ => format!("{} `reassign list` shows how far they are.", plan.summary()[0]),
     };
-    Reply::with_data(sentence, json!({"moving": moving, "bytes": plan.copied_bytes()}))
+    Reply::done_with_data(sentence, json!({"moving": moving, "bytes": plan.bytes_to_copy()}))
 }
 
 fn format_replica_count(number: usize) -> String {
@@ -240,7 +240,7 @@ fn cancel(named: &[PartitionArg], transport: &mut dyn Transport) -> Result<Start
         named
     };
     let reply = match selected {
-        [] => Reply::with_data("no reassignment in progress", json!({"partitions": [], "to": Value::Null})),
+        [] => Reply::done_with_data("no reassignment in progress", json!({"partitions": [], "to": Value::Null})),
         selected => partitions::reassign(selected, None, transport)?,
     };
     Ok((reply, Some(Reassigner::cleanup_only())))
@@ -339,7 +339,7 @@ impl BrokerDrain<'_> {
         }
         let brokers: Vec<i32> = drained.iter().map(|id| id.0).collect();
         let data = json!({"brokers": brokers, "leads": leads, "copying": copies, "moved": moved - copies.min(moved), "kept": kept});
-        Ok((Reply::with_data(text, data), copies == 0))
+        Ok((Reply::done_with_data(text, data), copies == 0))
     }
 }
 

@@ -10,7 +10,7 @@ use super::throttle;
 use kafka_protocol::messages::DescribeLogDirsRequest;
 use kafka_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use kafkarium_client::RequestTarget;
-use kafkarium_client::metadata::topic_name;
+use kafkarium_client::metadata::to_topic_name;
 use kafkarium_command::placement::format_bytes;
 use kafkarium_command::{PartitionArg, Reply};
 use kafkarium_engine::time::format_duration;
@@ -30,7 +30,7 @@ pub(super) const BATCH_GAP: Duration = Duration::from_millis(2_500);
 type ReplicaIds = BTreeSet<(BrokerId, PartitionArg)>;
 
 /// The size of replicas on their brokers, in bytes. Those that no broker reports are left out.
-pub(super) fn replica_sizes(
+pub(super) fn fetch_replica_sizes(
     replicas: &ReplicaIds,
     transport: &mut dyn Transport,
 ) -> BTreeMap<(BrokerId, PartitionArg), u64> {
@@ -41,7 +41,7 @@ pub(super) fn replica_sizes(
     let mut found = BTreeMap::new();
     for (broker, topics) in of_broker {
         let topics = topics.into_iter().map(|(name, numbers)| {
-            DescribableLogDirTopic::default().with_topic(topic_name(name)).with_partitions(numbers)
+            DescribableLogDirTopic::default().with_topic(to_topic_name(name)).with_partitions(numbers)
         });
         let request = DescribeLogDirsRequest::default().with_topics(Some(topics.collect()));
         let result = transport.send(RequestTarget::Broker(broker), Request::DescribeLogDirs(request));
@@ -98,17 +98,17 @@ fn ongoing_reassignments(transport: &mut dyn Transport) -> Result<Vec<OngoingRea
     }
     let names: BTreeSet<String> = all.iter().map(|moving| moving.partition.topic.clone()).collect();
     if !names.is_empty() {
-        let leaders = topics::partition_leaders(&names.into_iter().collect::<Vec<_>>(), transport)?;
+        let leaders = topics::fetch_leaders(&names.into_iter().collect::<Vec<_>>(), transport)?;
         all.iter_mut().for_each(|moving| moving.leader = leaders.get(&moving.partition).copied());
     }
     Ok(all)
 }
 
 /// The reply without moves. Any throttles are leftovers.
-fn idle_reply(stale: &throttle::ClusterThrottles, transport: &mut dyn Transport) -> Reply {
+fn clean_up_and_reply(stale: &throttle::ClusterThrottles, transport: &mut dyn Transport) -> Reply {
     let text = match () {
         () if stale.is_empty() => "no reassignment in progress".to_owned(),
-        () if !transport.may_change() => {
+        () if !transport.allows_cleanup() => {
             "no reassignment in progress; throttles of earlier reassignments are still set".to_owned()
         }
         () => match throttle::remove(stale, transport) {
@@ -121,7 +121,7 @@ fn idle_reply(stale: &throttle::ClusterThrottles, transport: &mut dyn Transport)
             }
         },
     };
-    Reply::with_data(text, json!([]))
+    Reply::done_with_data(text, json!([]))
 }
 
 /// Lists the moves in progress.
@@ -129,13 +129,13 @@ pub(crate) fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     let mut all = ongoing_reassignments(transport)?;
     if all.is_empty() {
         // Without the right to read settings, the moves are still listed.
-        let left = throttle::find(transport).unwrap_or_default();
+        let left = throttle::fetch(transport).unwrap_or_default();
         // With `--batch`, nothing moves for a moment between two batches.
         if !left.is_empty() && transport.wait(BATCH_GAP) {
             all = ongoing_reassignments(transport)?;
         }
         if all.is_empty() {
-            return Ok(idle_reply(&left, transport));
+            return Ok(clean_up_and_reply(&left, transport));
         }
     }
     let replicas = all.iter().flat_map(|moving| {
@@ -146,9 +146,9 @@ pub(crate) fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
         let copied = all.iter().filter_map(|moving| moving.copied_bytes(sizes));
         copied.fold((0, 0), |(done, of), (copied, total_bytes)| (done + copied, of + total_bytes))
     };
-    let before = replica_sizes(&replicas, transport);
+    let before = fetch_replica_sizes(&replicas, transport);
     let now = if total(&before).1 > 0 && transport.wait(MEASUREMENT_WINDOW) {
-        replica_sizes(&replicas, transport)
+        fetch_replica_sizes(&replicas, transport)
     } else {
         before.clone()
     };
@@ -184,5 +184,5 @@ pub(crate) fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
         let (moving, estimate) = (pluralize(all.len(), "partition"), estimate.unwrap_or_default());
         lines.push(format!("{moving} · {} of {} to copy{estimate}", format_bytes(left), format_bytes(total_bytes)));
     }
-    Ok(Reply::with_data(lines.join("\n"), Value::Array(data)))
+    Ok(Reply::done_with_data(lines.join("\n"), Value::Array(data)))
 }

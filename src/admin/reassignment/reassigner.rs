@@ -10,7 +10,7 @@ use super::super::partitions::{self, RejectedMoves};
 use super::super::runner::{AdminOperation, AdminRunner};
 use super::super::{AdminError, Transport, topics};
 use super::throttle::{self, AppliedThrottles, ThrottledMove};
-use kafkarium_client::{Client, Output, RequestResult};
+use kafkarium_client::{Client, PollOutput, RequestResult};
 use kafkarium_command::PartitionArg;
 use kafkarium_command::placement::ReassignmentPlan;
 use kafkarium_protocol::ids::BrokerId;
@@ -261,7 +261,7 @@ impl Reassigner {
         transport: &mut dyn Transport,
     ) -> Result<BTreeMap<PartitionArg, Vec<BrokerId>>, AdminError> {
         let names: BTreeSet<&String> = indexes.iter().map(|index| &self.partition(*index).topic).collect();
-        topics::replicas(&names.into_iter().cloned().collect::<Vec<_>>(), transport)
+        topics::fetch_replicas(&names.into_iter().cloned().collect::<Vec<_>>(), transport)
     }
 
     /// Starts some moves; `is_only_move`: nothing else moves.
@@ -299,7 +299,7 @@ impl Reassigner {
         let rejected = partitions::alter_reassignments(&moves, transport);
         if rejected.is_err() && is_only_move && self.plan.throttle.is_some() {
             // The throttles are for moves that did not start.
-            let _ = throttle::find(transport).and_then(|found| throttle::remove(&found, transport));
+            let _ = throttle::fetch(transport).and_then(|found| throttle::remove(&found, transport));
         }
         let rejected = rejected?;
         for index in chosen {
@@ -318,7 +318,7 @@ impl Reassigner {
             if has_other_moves {
                 return Ok(());
             }
-            let mut found = throttle::find(transport)?;
+            let mut found = throttle::fetch(transport)?;
             if let Some(AppliedThrottles { brokers: own, .. }) = &mut self.throttled {
                 // Only a broker itself can change its settings (`validateResourceNameIsCurrentNodeId`).
                 let running = throttle::running_brokers(transport)?;
@@ -355,11 +355,11 @@ impl AdminOperation for Reassigner {
     type Outcome = Reassigner;
 
     fn execute(&self, transport: &mut dyn Transport) -> Reassigner {
-        self.try_poll(transport).unwrap_or_else(|error| self.on_failure(error.reason))
+        self.try_poll(transport).unwrap_or_else(|error| self.failure_outcome(error.reason))
     }
 
     /// A broker may be down for a while.
-    fn on_failure(&self, reason: String) -> Reassigner {
+    fn failure_outcome(&self, reason: String) -> Reassigner {
         let failures = self.failures + 1;
         let outcome = (failures >= FAILURES_MAX).then_some(ReassignmentOutcome::Failed(reason));
         Reassigner { failures, outcome, ..self.clone() }
@@ -408,17 +408,17 @@ impl ReassignmentRunner {
 }
 
 impl Client for ReassignmentRunner {
-    fn poll(&mut self, now_ms: u64) -> Output {
+    fn poll(&mut self, now_ms: u64) -> PollOutput {
         self.collect_result(now_ms);
         if self.is_done() {
-            return Output::default();
+            return PollOutput::default();
         }
         if self.runner.is_none() && now_ms >= self.next_poll_ms {
             self.runner =
                 Some(AdminRunner::new(self.reassigner.clone(), self.last_request_id, now_ms + POLL_TIMEOUT_MS));
         }
         let Some(runner) = &mut self.runner else {
-            let mut output = Output::default();
+            let mut output = PollOutput::default();
             output.wake_at(self.next_poll_ms);
             return output;
         };

@@ -14,7 +14,7 @@ use kafka_protocol::messages::list_partition_reassignments_response::{
 };
 use kafka_protocol::messages::metadata_response::{MetadataResponseBroker, MetadataResponseTopic};
 use kafka_protocol::protocol::StrBytes;
-use kafkarium_client::metadata::topic_name;
+use kafkarium_client::metadata::to_topic_name;
 use kafkarium_client::{RequestError, RequestTarget};
 use kafkarium_command::parse_line;
 use kafkarium_protocol::codec::{Request, Response};
@@ -74,7 +74,7 @@ impl FakeCluster {
                 .with_replica_nodes(ids(&all))
                 .with_isr_nodes(ids(now))
         });
-        let topic = MetadataResponseTopic::default().with_name(Some(topic_name("orders")));
+        let topic = MetadataResponseTopic::default().with_name(Some(to_topic_name("orders")));
         let brokers = (1..=self.brokers).map(|id| MetadataResponseBroker::default().with_node_id(m::BrokerId(id)));
         let response = m::MetadataResponse::default().with_brokers(brokers.collect());
         Response::Metadata(response.with_topics(vec![topic.with_partitions(partitions.collect())]))
@@ -94,7 +94,8 @@ impl FakeCluster {
                 .with_removing_replicas(ids(removing))
         };
         let parts: Vec<_> = self.moving().into_iter().map(part).collect();
-        let topic = OngoingTopicReassignment::default().with_name(topic_name("orders")).with_partitions(parts.clone());
+        let topic =
+            OngoingTopicReassignment::default().with_name(to_topic_name("orders")).with_partitions(parts.clone());
         let topics = if parts.is_empty() { Vec::new() } else { vec![topic] };
         Response::ListPartitionReassignments(m::ListPartitionReassignmentsResponse::default().with_topics(topics))
     }
@@ -116,7 +117,7 @@ impl FakeCluster {
             let part = ReassignablePartitionResponse::default().with_partition_index(*index);
             part.with_error_code(ErrorCode::InvalidReplicaAssignment.code())
         };
-        let topic = ReassignableTopicResponse::default().with_name(topic_name("orders"));
+        let topic = ReassignableTopicResponse::default().with_name(to_topic_name("orders"));
         let topic = topic.with_partitions(self.rejected_partitions.iter().map(refused).collect());
         let response = m::AlterPartitionReassignmentsResponse::default().with_responses(vec![topic]);
         Response::AlterPartitionReassignments(response)
@@ -164,7 +165,7 @@ impl FakeCluster {
             let size = i64::try_from(size).expect("small");
             Some(DescribeLogDirsPartition::default().with_partition_index(index).with_partition_size(size))
         });
-        let topic = DescribeLogDirsTopic::default().with_name(topic_name("orders")).with_partitions(parts.collect());
+        let topic = DescribeLogDirsTopic::default().with_name(to_topic_name("orders")).with_partitions(parts.collect());
         let result = DescribeLogDirsResult::default().with_topics(vec![topic]);
         Response::DescribeLogDirs(m::DescribeLogDirsResponse::default().with_results(vec![result]))
     }
@@ -195,9 +196,9 @@ impl Transport for FakeCluster {
             Request::ElectLeaders(_) => Response::ElectLeaders(m::ElectLeadersResponse::default()),
             Request::DescribeLogDirs(_) => match to {
                 RequestTarget::Broker(broker) => self.describe_log_dirs(broker.0),
-                _ => return Err(RequestError::connection("only a single broker reports sizes")),
+                _ => return Err(RequestError::connection_failed("only a single broker reports sizes")),
             },
-            other => return Err(RequestError::connection(format!("{other:?}"))),
+            other => return Err(RequestError::connection_failed(format!("{other:?}"))),
         })
     }
 
@@ -206,7 +207,7 @@ impl Transport for FakeCluster {
         self.waits < 3
     }
 
-    fn may_change(&self) -> bool {
+    fn allows_cleanup(&self) -> bool {
         self.may_change
     }
 }

@@ -80,7 +80,7 @@ pub(super) fn set(
     let permanent = match before {
         Some(before) => before.permanent.clone(),
         // Without the right to read settings we assume no permanent throttle.
-        None => find(transport).unwrap_or_default().permanent,
+        None => fetch(transport).unwrap_or_default().permanent,
     };
     let brokers = if permanent.is_empty() { brokers } else { Vec::new() };
     let mut topics: BTreeMap<&str, [Vec<String>; 2]> = BTreeMap::new();
@@ -91,9 +91,13 @@ pub(super) fn set(
         followers.extend(to.iter().filter(|broker| !from.contains(broker)).map(named));
     }
     let names: Vec<String> = topics.keys().map(|topic| (*topic).to_owned()).collect();
-    let own =
-        dynamic_configs((configs::TOPIC, &names), &[LEADER_REPLICAS, FOLLOWER_REPLICAS], RequestTarget::Any, transport)
-            .unwrap_or_default();
+    let own = fetch_dynamic_configs(
+        (configs::TOPIC, &names),
+        &[LEADER_REPLICAS, FOLLOWER_REPLICAS],
+        RequestTarget::Any,
+        transport,
+    )
+    .unwrap_or_default();
     let is_permanent = |topic: &str| own.iter().any(|(name, _, value)| name == topic && value.trim() == ALL_REPLICAS);
     let changes: Vec<_> = topics
         .into_iter()
@@ -134,7 +138,7 @@ pub(super) fn set(
 }
 
 /// The own settings of these resources: resource, name and value.
-fn dynamic_configs(
+fn fetch_dynamic_configs(
     (kind, names): (i8, &[String]),
     keys: &[&str],
     to: RequestTarget,
@@ -161,11 +165,11 @@ fn dynamic_configs(
 }
 
 /// The throttles of moves, now or earlier, and the permanent ones.
-pub(super) fn find(transport: &mut dyn Transport) -> Result<ClusterThrottles, AdminError> {
+pub(super) fn fetch(transport: &mut dyn Transport) -> Result<ClusterThrottles, AdminError> {
     let cluster = fetch_metadata(None, transport)?;
     let mut brokers = Vec::new();
     for broker in cluster.brokers.iter().map(|broker| BrokerId(broker.node_id.0)) {
-        let rates = dynamic_configs(
+        let rates = fetch_dynamic_configs(
             (configs::BROKER, &[broker.to_string()]),
             &RATE_CONFIGS,
             RequestTarget::Broker(broker),
@@ -192,7 +196,7 @@ fn throttled_topics(
     let names: Vec<String> = names.collect();
     let (mut some, mut all) = (BTreeSet::new(), BTreeSet::new());
     for names in names.chunks(TOPICS_PER_REQUEST) {
-        for (topic, _, value) in dynamic_configs(
+        for (topic, _, value) in fetch_dynamic_configs(
             (configs::TOPIC, names),
             &[LEADER_REPLICAS, FOLLOWER_REPLICAS],
             RequestTarget::Any,

@@ -79,15 +79,15 @@ pub fn check_gaps(
 ) -> Result<bool, CliError> {
     let names: BTreeSet<String> = partitions.keys().map(|at| at.topic.clone()).collect();
     let names: Vec<String> = names.into_iter().collect();
-    let firsts =
-        topic_copy::list_offsets(&names, OffsetSpec::Earliest, &mut from.transport()?).map_err(CliError::failed)?;
-    let ends = topic_copy::list_offsets(&names, OffsetSpec::HighWatermark, &mut from.transport()?)
+    let firsts = topic_copy::list_offsets(&names, OffsetSpec::Earliest, &mut from.open_transport()?)
+        .map_err(CliError::failed)?;
+    let ends = topic_copy::list_offsets(&names, OffsetSpec::HighWatermark, &mut from.open_transport()?)
         .map_err(CliError::failed)?;
     let (mut deleted, mut is_recreated) = (Vec::new(), false);
     for (at, partition) in partitions.iter_mut() {
         let (next, first) = (partition.progress.next_offset, firsts.get(at).copied().unwrap_or(0));
         if let Some(end) = ends.get(at).filter(|end| next > **end) {
-            let source = topic_copy::describe_cluster(&mut from.transport()?).map_err(CliError::failed)?;
+            let source = topic_copy::describe_cluster(&mut from.open_transport()?).map_err(CliError::failed)?;
             if source.topics.get(&at.topic).is_some_and(|topic| topic.id == partition.progress.source_topic_id) {
                 output::print_notice(&format!(
                     "{at}: the original has lost its records from {end} on, which were copied."
@@ -120,7 +120,7 @@ pub fn add_partitions(plan: &CopyPlan, target: &ConnectionArgs) -> CliResult {
     for topic in plan.topics.iter().filter(|topic| topic.lacks_partitions) {
         let (name, partitions) = (topic.to.clone(), i32::try_from(topic.partition_count).ok());
         let command = Command::Topic(TopicCommand::Alter { name, partitions, config: Vec::new() });
-        match kafkarium_admin::run(&command, &mut target.transport()?) {
+        match kafkarium_admin::run(&command, &mut target.open_transport()?) {
             Some(Reply::Failed { reason, .. }) => return Err(CliError::failed(reason)),
             _ => output::print_notice(&format!(
                 "{} has {} partitions now, as the original.",
@@ -149,7 +149,7 @@ impl CopySourceWatcher {
         if !copy.follow {
             return Ok(CopySourceWatcher { thread: None });
         }
-        let (mut transport, changes) = (from.transport()?, Arc::clone(&copy.changes));
+        let (mut transport, changes) = (from.open_transport()?, Arc::clone(&copy.changes));
         let (known, patterns) = (plan.topics.clone(), copy.topics.clone());
         let is_selected = move |name: &str| patterns.is_empty() || patterns.iter().any(|pattern| pattern.matches(name));
         let (stop, stopped) = mpsc::channel();

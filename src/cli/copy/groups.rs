@@ -38,7 +38,7 @@ pub fn fetch_group_offsets(
     if patterns.is_empty() {
         return Ok(OffsetsByGroup::new());
     }
-    let transport = || if retries { from.retrying_transport() } else { from.transport() };
+    let transport = || if retries { from.open_retrying_transport() } else { from.open_transport() };
     let names = offsets::list_groups(&mut transport()?).map_err(CliError::failed)?;
     if let Some(name) =
         patterns.iter().filter_map(NamePattern::as_literal).find(|name| !names.iter().any(|n| n == name))
@@ -78,7 +78,7 @@ pub fn translate_offsets<'a>(
 
 /// The state of a request to translate group offsets, which the copy shares with the thread that syncs them.
 #[derive(Debug, Default)]
-enum OffsetTranslation {
+enum OffsetTranslationState {
     #[default]
     Empty,
     /// The committed offsets in the source.
@@ -92,29 +92,29 @@ enum OffsetTranslation {
 /// Updates the positions of groups in the copy as long as the copy follows.
 #[derive(Debug, Default)]
 pub struct GroupOffsetSync {
-    slot: Mutex<OffsetTranslation>,
+    slot: Mutex<OffsetTranslationState>,
     changed: Condvar,
 }
 
 impl GroupOffsetSync {
-    fn slot(&self) -> MutexGuard<'_, OffsetTranslation> {
+    fn lock_state(&self) -> MutexGuard<'_, OffsetTranslationState> {
         self.slot.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Called by the copy: returns the offsets for the groups that the sync thread has requested.
     pub fn translate_pending<'a>(&self, partition_copy: impl Fn(&TopicPartition) -> Option<&'a PartitionCopyTask>) {
-        let mut slot = self.slot();
-        if let OffsetTranslation::Requested(groups) = &*slot {
+        let mut slot = self.lock_state();
+        if let OffsetTranslationState::Requested(groups) = &*slot {
             let translated =
                 groups.iter().map(|(name, committed)| (name.clone(), translate_offsets(committed, &partition_copy)));
-            *slot = OffsetTranslation::Translated(translated.collect());
+            *slot = OffsetTranslationState::Translated(translated.collect());
             self.changed.notify_all();
         }
     }
 
     /// The copy has ended.
     pub fn close(&self) {
-        *self.slot() = OffsetTranslation::Closed;
+        *self.lock_state() = OffsetTranslationState::Closed;
         self.changed.notify_all();
     }
 
@@ -122,9 +122,9 @@ impl GroupOffsetSync {
     pub fn run(&self, fetch: impl Fn() -> Result<OffsetsByGroup, CliError>, to: &ConnectionArgs) {
         let mut put = OffsetsByGroup::new();
         loop {
-            let is_open = |slot: &mut OffsetTranslation| !matches!(slot, OffsetTranslation::Closed);
-            let waited = self.changed.wait_timeout_while(self.slot(), POLL_INTERVAL, is_open);
-            if matches!(*waited.unwrap_or_else(PoisonError::into_inner).0, OffsetTranslation::Closed) {
+            let is_open = |slot: &mut OffsetTranslationState| !matches!(slot, OffsetTranslationState::Closed);
+            let waited = self.changed.wait_timeout_while(self.lock_state(), POLL_INTERVAL, is_open);
+            if matches!(*waited.unwrap_or_else(PoisonError::into_inner).0, OffsetTranslationState::Closed) {
                 return;
             }
             let Ok(groups) = fetch() else { continue };
@@ -133,7 +133,7 @@ impl GroupOffsetSync {
                 if put.get(&name) == Some(&offsets) {
                     continue;
                 }
-                let Ok(mut transport) = to.transport() else { break };
+                let Ok(mut transport) = to.open_transport() else { break };
                 if let Reply::Done { .. } = offsets::reset_to(&name, &offsets, true, &mut transport) {
                     put.insert(name, offsets);
                 }
@@ -143,15 +143,17 @@ impl GroupOffsetSync {
 
     /// Waits until the copy has translated these offsets; `None` once it has ended.
     fn request_translation(&self, groups: OffsetsByGroup) -> Option<OffsetsByGroup> {
-        let mut slot = self.slot();
-        if matches!(*slot, OffsetTranslation::Closed) {
+        let mut slot = self.lock_state();
+        if matches!(*slot, OffsetTranslationState::Closed) {
             return None;
         }
-        *slot = OffsetTranslation::Requested(groups);
-        let waited = self.changed.wait_while(slot, |slot| matches!(slot, OffsetTranslation::Requested(_)));
+        *slot = OffsetTranslationState::Requested(groups);
+        let waited = self.changed.wait_while(slot, |slot| matches!(slot, OffsetTranslationState::Requested(_)));
         match mem::take(&mut *waited.unwrap_or_else(PoisonError::into_inner)) {
-            OffsetTranslation::Translated(translated) => Some(translated),
-            OffsetTranslation::Empty | OffsetTranslation::Requested(_) | OffsetTranslation::Closed => None,
+            OffsetTranslationState::Translated(translated) => Some(translated),
+            OffsetTranslationState::Empty | OffsetTranslationState::Requested(_) | OffsetTranslationState::Closed => {
+                None
+            }
         }
     }
 }

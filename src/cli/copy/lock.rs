@@ -53,7 +53,7 @@ impl CopyLock {
         // Earlier versions wrote all copies under the group's name, and it may be the only one that we may use.
         let names = [plan.transactional_id.as_str(), plan.group_id.as_str()];
         let transactional_id =
-            topic_copy::fence_producers(&names, TRANSACTION_TIMEOUT_MS, &mut to.retrying_transport()?)
+            topic_copy::fence_producers(&names, TRANSACTION_TIMEOUT_MS, &mut to.open_retrying_transport()?)
                 .map_err(CliError::failed)?;
         Ok(CopyLock { topic_lock, transactional_id: transactional_id.to_owned() })
     }
@@ -68,11 +68,11 @@ impl CopyLock {
 }
 
 /// The stored progress of each partition. Waits for the end of a transaction that another copy has left open.
-pub fn stored_progress(plan: &CopyPlan, to: &ConnectionArgs) -> Result<OffsetsAndMetadata, CliError> {
+pub fn fetch_stored_progress(plan: &CopyPlan, to: &ConnectionArgs) -> Result<OffsetsAndMetadata, CliError> {
     let (started_at, mut is_reported) = (Instant::now(), false);
     loop {
         if let Some(progress) =
-            offsets::fetch_stable_offsets(&plan.group_id, &plan.target_partitions(), &mut to.retrying_transport()?)
+            offsets::fetch_stable_offsets(&plan.group_id, &plan.target_partitions(), &mut to.open_retrying_transport()?)
                 .map_err(CliError::failed)?
         {
             return Ok(progress);

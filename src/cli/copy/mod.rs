@@ -17,7 +17,7 @@ use super::connection::ConnectionArgs;
 use super::exit::{CliError, CliResult};
 use super::new_runtime;
 use super::output::{self, OutputFormat};
-use super::signals::shutdown_flag;
+use super::signals::register_shutdown_flag;
 use changes::{CopySourceChanges, CopySourceWatcher};
 use clap::Args;
 use groups::{GroupOffsetSync, OffsetSyncGuard, OffsetsByGroup};
@@ -31,7 +31,7 @@ use kafkarium_command::values::StartPosition;
 use kafkarium_net::wall_ms;
 use kafkarium_workload::transfer::TransferOutcome;
 use kafkarium_workload::transfer::copy::{self, TopicCopyOptions, TopicCopyProgress};
-use lock::{CopyLock, stored_progress};
+use lock::{CopyLock, fetch_stored_progress};
 use patterns::{NamePattern, TopicRenameRule};
 use plan::{CopyPlan, TopicCopyPlan};
 use progress::CopyProgressLine;
@@ -152,7 +152,7 @@ impl CopyArgs {
         let plan = CopyPlan::build(self, &clusters.from, &clusters.to)?;
         let groups = groups::fetch_group_offsets(&self.groups, &plan, &clusters.from, true)?;
         let lock = (!self.dry_run).then(|| CopyLock::acquire(&plan, &clusters.to)).transpose()?;
-        let stored = stored_progress(&plan, &clusters.to)?;
+        let stored = fetch_stored_progress(&plan, &clusters.to)?;
         let progress = plan.progress(&stored);
         if !self.append {
             plan.check_target_empty(&progress, self, &clusters.to)?;
@@ -217,10 +217,10 @@ impl CopyArgs {
         groups: &OffsetsByGroup,
         clusters: &SourceAndTarget,
     ) -> Result<BTreeMap<TopicPartition, PartitionCopyTask>, CliError> {
-        let mut progress = plan.progress(&stored_progress(plan, &clusters.to)?);
+        let mut progress = plan.progress(&fetch_stored_progress(plan, &clusters.to)?);
         let names: Vec<String> = plan.topics.iter().map(|topic| topic.to.clone()).collect();
-        let settings =
-            topic_copy::readable_configs(&names, &mut clusters.to.retrying_transport()?).map_err(CliError::failed)?;
+        let settings = topic_copy::fetch_readable_configs(&names, &mut clusters.to.open_retrying_transport()?)
+            .map_err(CliError::failed)?;
         let copy = |(from, to, topic): (&TopicPartition, TopicPartition, &TopicCopyPlan)| {
             let mut pinned_offsets: Vec<i64> =
                 groups.values().filter_map(|offsets| offsets.get(from).copied()).collect();
@@ -280,7 +280,7 @@ impl CopyArgs {
             transactional_id: String::new(),
             filter: filter.clone(),
         };
-        let shutdown = shutdown_flag().map_err(CliError::internal)?;
+        let shutdown = register_shutdown_flag().map_err(CliError::internal)?;
         let _watch = CopySourceWatcher::start(self, plan, &clusters.from, &shutdown)?;
         let runtime = new_runtime().map_err(CliError::internal)?;
         let starts: BTreeMap<TopicPartition, i64> =
@@ -363,7 +363,7 @@ impl CopyArgs {
                     "{name} has moved since the copy began: some of its records come again there."
                 ));
             }
-            match offsets::reset_to(name, &offsets, true, &mut to.transport()?) {
+            match offsets::reset_to(name, &offsets, true, &mut to.open_transport()?) {
                 Reply::Done { data, .. } if self.output == OutputFormat::Json => output::print_json(&data)?,
                 Reply::Done { text, .. } => output::print_text(&format!("\n{name}\n{text}"))?,
                 Reply::Failed { reason, .. } => {
@@ -391,8 +391,13 @@ fn create_topics(plan: &CopyPlan, to: &ConnectionArgs) -> CliResult {
     for topic in plan.topics.iter().filter(|topic| !topic.exists) {
         let partitions = i32::try_from(topic.partition_count).unwrap_or(i32::MAX);
         let replicas = i16::try_from(topic.replication_factor).unwrap_or(i16::MAX);
-        let left_out =
-            topic_copy::create_topic(&topic.to, partitions, replicas, &topic.settings.overrides, &mut to.transport()?);
+        let left_out = topic_copy::create_topic(
+            &topic.to,
+            partitions,
+            replicas,
+            &topic.settings.overrides,
+            &mut to.open_transport()?,
+        );
         let left_out = left_out.map_err(CliError::failed)?;
         if !left_out.is_empty() {
             let settings: Vec<String> = left_out.iter().map(ToString::to_string).collect();
@@ -415,6 +420,11 @@ fn store_start_offsets(
     if stored.is_empty() {
         return Ok(());
     }
-    offsets::commit_as_member(&plan.group_id, &stored, || lock.topic_lock.membership(), &mut to.retrying_transport()?)
-        .map_err(CliError::failed)
+    offsets::commit_as_member(
+        &plan.group_id,
+        &stored,
+        || lock.topic_lock.member_generation(),
+        &mut to.open_retrying_transport()?,
+    )
+    .map_err(CliError::failed)
 }

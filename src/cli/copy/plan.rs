@@ -56,8 +56,8 @@ impl CopyPlan {
         // This shows at once whether the cluster answers.
         from.connect()?;
         to.connect()?;
-        let source = topic_copy::describe_cluster(&mut from.retrying_transport()?).map_err(CliError::failed)?;
-        let target = topic_copy::describe_cluster(&mut to.retrying_transport()?).map_err(CliError::failed)?;
+        let source = topic_copy::describe_cluster(&mut from.open_retrying_transport()?).map_err(CliError::failed)?;
+        let target = topic_copy::describe_cluster(&mut to.open_retrying_transport()?).map_err(CliError::failed)?;
         let selected = select_topics(copy, &source)?;
         if copy.topics.is_empty() {
             output::print_notice(&format!("{}: all but the cluster's own.", pluralize(selected.len(), "topic")));
@@ -66,11 +66,12 @@ impl CopyPlan {
         let exists = |(_, to): &(String, String)| target.topics.contains_key(to);
         let (old, new): (Vec<_>, Vec<_>) = pairs.iter().cloned().partition(exists);
         let names = |topics: Vec<(String, String)>| topics.into_iter().map(|(name, _)| name).collect::<Vec<_>>();
-        let mut settings =
-            topic_copy::settings(&names(new), &mut from.retrying_transport()?).map_err(CliError::failed)?;
+        let mut settings = topic_copy::fetch_all_configs(&names(new), &mut from.open_retrying_transport()?)
+            .map_err(CliError::failed)?;
         // An existing topic keeps its settings, so these are not needed.
         settings.extend(
-            topic_copy::readable_configs(&names(old), &mut from.retrying_transport()?).map_err(CliError::failed)?,
+            topic_copy::fetch_readable_configs(&names(old), &mut from.open_retrying_transport()?)
+                .map_err(CliError::failed)?,
         );
         let mut topics = Vec::new();
         for (name, to) in pairs {
@@ -106,7 +107,7 @@ impl CopyPlan {
                 (pluralize(target.broker_count, "broker"), pluralize(first.replication_factor, "replica"));
             output::print_notice(&format!("The other cluster has {brokers}: copies get {replicas} at most."));
         }
-        let offset_ranges = offset_ranges(copy, &selected, from)?;
+        let offset_ranges = fetch_offset_ranges(copy, &selected, from)?;
         let origin = source.id.map_or_else(|| from.connection_config().map(|config| config.bootstrap_servers()), Ok)?;
         // Other records of the same topics are another copy. How far it goes may change.
         let identity = format!("{origin}\n{}\n{}", copy.since, copy.condition.as_deref().unwrap_or_default());
@@ -161,9 +162,9 @@ impl CopyPlan {
         if target.is_empty() {
             return Ok(());
         }
-        let starts = topic_copy::list_offsets(&target, OffsetSpec::Earliest, &mut to.retrying_transport()?)
+        let starts = topic_copy::list_offsets(&target, OffsetSpec::Earliest, &mut to.open_retrying_transport()?)
             .map_err(CliError::failed)?;
-        let ends = topic_copy::list_offsets(&target, OffsetSpec::HighWatermark, &mut to.retrying_transport()?)
+        let ends = topic_copy::list_offsets(&target, OffsetSpec::HighWatermark, &mut to.open_retrying_transport()?)
             .map_err(CliError::failed)?;
         let has_others = |(from, at, _): &(&TopicPartition, TopicPartition, &TopicCopyPlan)| {
             !progress[*from].1 && ends.get(at).copied().unwrap_or(0) > starts.get(at).copied().unwrap_or(0)
@@ -220,13 +221,13 @@ fn target_names(copy: &CopyArgs, names: &[String], is_same_cluster: bool) -> Res
 }
 
 /// The offset range to copy of each partition.
-fn offset_ranges(
+fn fetch_offset_ranges(
     copy: &CopyArgs,
     names: &[String],
     from: &ConnectionArgs,
 ) -> Result<BTreeMap<TopicPartition, (i64, i64)>, CliError> {
     let list_offsets = |which: OffsetSpec| {
-        topic_copy::list_offsets(names, which, &mut from.retrying_transport()?).map_err(CliError::failed)
+        topic_copy::list_offsets(names, which, &mut from.open_retrying_transport()?).map_err(CliError::failed)
     };
     // In this order, so that what is written meanwhile is no open transaction.
     let (firsts, last_ends, ends) = (

@@ -1,19 +1,19 @@
 //! The progress of a copy: one line that is updated in a terminal, and a line now and then elsewhere.
 
-use crate::cli::progress::{ProgressTimer, StallDetector, format_eta, format_rate, report_interval};
+use crate::cli::progress::{ProgressPrinter, StallReporter, format_eta, format_rate, report_interval};
 use kafkarium_client::copying::PartitionCopyTask;
 use kafkarium_workload::transfer::copy::TopicCopyProgress;
 
 /// Prints the progress of a copy to standard error.
 pub struct CopyProgressLine {
-    timer: ProgressTimer,
-    stall: StallDetector,
+    timer: ProgressPrinter,
+    stall: StallReporter,
     /// The offsets that were already copied at the start.
     initial_done: u64,
 }
 
 /// The copied and the total offsets of a partition. Without an end offset, the total is the current position.
-fn offsets_done(copy: &PartitionCopyTask, start: i64) -> (u64, u64) {
+fn copied_and_total(copy: &PartitionCopyTask, start: i64) -> (u64, u64) {
     let done = u64::try_from(copy.progress.next_offset - start).unwrap_or(0);
     let all = copy.end.map_or(done, |end| u64::try_from(end - start).unwrap_or(0));
     if copy.is_done() { (all, all) } else { (done, all) }
@@ -22,7 +22,7 @@ fn offsets_done(copy: &PartitionCopyTask, start: i64) -> (u64, u64) {
 impl CopyProgressLine {
     /// Nothing was shown yet.
     pub fn new() -> CopyProgressLine {
-        let (timer, stall) = (ProgressTimer::new(report_interval()), StallDetector::new("Nothing has come"));
+        let (timer, stall) = (ProgressPrinter::new(report_interval()), StallReporter::new("Nothing has come"));
         CopyProgressLine { timer, stall, initial_done: u64::MAX }
     }
 
@@ -30,7 +30,7 @@ impl CopyProgressLine {
     pub fn update(&mut self, status: TopicCopyProgress<'_>, start: impl Fn(&PartitionCopyTask) -> i64, follows: bool) {
         let copies = || status.copier.tasks().map(|(_, copy)| copy);
         let (done, all) =
-            copies().map(|copy| offsets_done(copy, start(copy))).fold((0, 0), |a, b| (a.0 + b.0, a.1 + b.1));
+            copies().map(|copy| copied_and_total(copy, start(copy))).fold((0, 0), |a, b| (a.0 + b.0, a.1 + b.1));
         self.initial_done = self.initial_done.min(done);
         self.stall.update(status.received + done, || status.last_error.map(str::to_owned));
         self.timer.update(|elapsed| {

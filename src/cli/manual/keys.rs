@@ -3,7 +3,7 @@
 //! Invariant: the page has the texts of `?`; a key with the same meaning on several screens is described once.
 
 use super::reference::escape_cell;
-use crate::cli::grouped_help::wrap_options;
+use crate::cli::grouped_help::wrapping_options;
 use kafkarium_tui::keymap::{HelpSection, HostCapability, KEYMAP, ScreenKeymap};
 use kafkarium_tui::overlays::help::pages;
 use std::fmt::Write as _;
@@ -15,7 +15,7 @@ const PER_ROW: usize = 3;
 const SHARED_SCREENS_MIN: usize = 3;
 
 /// The screens on which a key has this meaning.
-fn screens_with(key_label: &str, help: &str) -> Vec<&'static str> {
+fn screens_with_key(key_label: &str, help: &str) -> Vec<&'static str> {
     let has = |keys: ScreenKeymap| keys.help_rows().any(|(_, key, meaning)| (key, meaning) == (key_label, help));
     pages::ALL.iter().filter(|sheet| has(sheet.keys)).map(|sheet| sheet.name).collect()
 }
@@ -24,12 +24,12 @@ fn screens_with(key_label: &str, help: &str) -> Vec<&'static str> {
 pub(super) fn screens_section() -> String {
     let mut text = String::new();
     for sheet in pages::ALL {
-        let reading: Vec<String> = sheet.help.iter().map(|part| textwrap::fill(part, wrap_options(120))).collect();
+        let reading: Vec<String> = sheet.help.iter().map(|part| textwrap::fill(part, wrapping_options(120))).collect();
         let _ = write!(text, "### {}\n\n{}\n\n", sheet.name, reading.join("\n\n"));
         let own = sheet
             .keys
             .help_rows()
-            .filter(|(_, key_label, help)| screens_with(key_label, help).len() < SHARED_SCREENS_MIN);
+            .filter(|(_, key_label, help)| screens_with_key(key_label, help).len() < SHARED_SCREENS_MIN);
         write_table(
             &mut text,
             own.map(|(requirement, key_label, help)| key_cells(*requirement, key_label, help)).collect(),
@@ -43,7 +43,7 @@ fn shared_keys_section() -> String {
     let mut text = "### On several screens\n\n| key | what it does | screens |\n|---|---|---|\n".to_owned();
     let mut listed = Vec::new();
     for (_, key_label, help) in pages::ALL.iter().flat_map(|sheet| sheet.keys.help_rows()) {
-        let screens = screens_with(key_label, help);
+        let screens = screens_with_key(key_label, help);
         if screens.len() >= SHARED_SCREENS_MIN && !listed.contains(&(key_label, help)) {
             listed.push((key_label, help));
             let _ = writeln!(text, "| {} | {} | {} |", format_keys(key_label), escape_cell(help), screens.join(", "));

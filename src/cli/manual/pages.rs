@@ -30,7 +30,7 @@ const PARTS: [GeneratedDocSection; 8] = [
 /// If a page cannot be read, or lacks the markers of one of its parts.
 pub fn generate_pages(folder: &Path) -> Result<Vec<(PathBuf, String)>, CliError> {
     let mut pages = vec![
-        (folder.join("commands.md"), reference::render_page(&crate::cli::grammar())),
+        (folder.join("commands.md"), reference::render_page(&crate::cli::build_grammar())),
         (folder.join("terms.md"), terms::render_page()),
         (folder.join("openapi.json"), kafkarium_http::OPENAPI_JSON.to_owned()),
     ];

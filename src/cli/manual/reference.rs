@@ -74,7 +74,7 @@ pub fn render_page(grammar: &Command) -> String {
         append_fmt(&mut text, format_args!("\n## {}\n{note}\n| command | what it does |\n|---|---|\n", section.title));
         for command in &commands {
             let rows = if is_language_command(command) {
-                operation_rows(command, &docs)
+                language_command_rows(command, &docs)
             } else {
                 program_command_rows(command, &shared)
             };
@@ -84,7 +84,10 @@ pub fn render_page(grammar: &Command) -> String {
             let is_on_a_page = PAGES.iter().any(|(name, _)| *name == command.get_name());
             if let Some(more) = command.get_after_long_help().filter(|_| !is_on_a_page) {
                 let more = format!("**`{}`:** {more}", command.get_name());
-                append_fmt(&mut text, format_args!("\n{}\n", textwrap::fill(&more, grouped_help::wrap_options(120))));
+                append_fmt(
+                    &mut text,
+                    format_args!("\n{}\n", textwrap::fill(&more, grouped_help::wrapping_options(120))),
+                );
             }
         }
     }
@@ -133,9 +136,9 @@ fn all_options(command: &Command, docs: &[CommandDoc]) -> Vec<OptionDocRow> {
     let mut rows: Vec<OptionDocRow> = Vec::new();
     let subcommand =
         command.get_subcommands().filter(|subcommand| subcommand.get_name() != "help" && command.get_name() != "ctl");
-    let all = std::iter::once((command, language_doc(command, None, docs)));
+    let all = std::iter::once((command, find_command_doc(command, None, docs)));
     for (command, doc) in
-        all.chain(subcommand.map(|subcommand| (subcommand, language_doc(command, Some(subcommand), docs))))
+        all.chain(subcommand.map(|subcommand| (subcommand, find_command_doc(command, Some(subcommand), docs))))
     {
         for row in own_options(command, doc) {
             if !rows.contains(&row) {
@@ -216,7 +219,7 @@ fn program_command_rows(command: &Command, shared: &[(String, Vec<SharedOptionRo
 }
 
 /// A command of the program that is one of the command language, as rows: where that describes it, and what it has besides.
-fn operation_rows(command: &Command, docs: &[CommandDoc]) -> Vec<String> {
+fn language_command_rows(command: &Command, docs: &[CommandDoc]) -> Vec<String> {
     let name = command.get_name();
     let subcommand = || command.get_subcommands().filter(|subcommand| subcommand.get_name() != "help");
     let first = docs.iter().find(|doc| doc.name.split(' ').next() == Some(name.trim_end_matches('s')));
@@ -224,7 +227,7 @@ fn operation_rows(command: &Command, docs: &[CommandDoc]) -> Vec<String> {
     let what = escape_cell(&about_text(command));
     let mut rows = vec![format!("| **`kafkarium {name}`** | {what}: [{title}](#{anchor}). |")];
     for subcommand in subcommand() {
-        let doc = language_doc(command, Some(subcommand), docs);
+        let doc = find_command_doc(command, Some(subcommand), docs);
         let full = format!("{name} {}", subcommand.get_name());
         if doc.is_none() {
             let value = subcommand.get_positionals().next().map(value_name).unwrap_or_default();
@@ -260,7 +263,11 @@ fn is_language_command(command: &Command) -> bool {
 }
 
 /// That command, or one below it: `topic list` for `topics list`.
-fn language_doc<'a>(command: &Command, subcommand: Option<&Command>, docs: &'a [CommandDoc]) -> Option<&'a CommandDoc> {
+fn find_command_doc<'a>(
+    command: &Command,
+    subcommand: Option<&Command>,
+    docs: &'a [CommandDoc],
+) -> Option<&'a CommandDoc> {
     let names = [command.get_name(), command.get_name().trim_end_matches('s')];
     let names: Vec<String> = match subcommand {
         Some(subcommand) => names.map(|name| format!("{name} {}", subcommand.get_name())).to_vec(),
@@ -277,7 +284,7 @@ fn own_options(command: &Command, doc: Option<&CommandDoc>) -> Vec<OptionDocRow>
     };
     let is_visible =
         |argument: &&Arg| !argument.is_hide_set() && !["help", "version"].contains(&argument.get_id().as_str());
-    command.get_arguments().filter(is_visible).filter(|argument| !is_described(argument)).map(row).collect()
+    command.get_arguments().filter(is_visible).filter(|argument| !is_described(argument)).map(to_option_row).collect()
 }
 
 /// The commands of the command language: arguments, then a table for each group.
@@ -302,7 +309,7 @@ fn write_language_section(text: &mut String, docs: &[CommandDoc], grammar: &Comm
         append_fmt(text, format_args!("\n### {title}\n\n| command | what it does |\n|---|---|\n"));
         let of_section = |doc: &&CommandDoc| doc.name.split(' ').next().is_some_and(|first| commands.contains(&first));
         for doc in docs.iter().filter(of_section) {
-            write_language_command(text, doc, &listed, &program_options(doc, grammar));
+            write_language_command(text, doc, &listed, &matching_program_options(doc, grammar));
         }
     }
     text.push_str("\n### Conditions\n\nFor `wait`, `expect` and `run until`. In a shell, put `<` and `>` in quotes.\n");
@@ -313,7 +320,7 @@ fn write_language_section(text: &mut String, docs: &[CommandDoc], grammar: &Comm
 }
 
 /// The options that the program's command of the same name has too, with the same meaning.
-fn program_options(doc: &CommandDoc, grammar: &Command) -> Vec<String> {
+fn matching_program_options(doc: &CommandDoc, grammar: &Command) -> Vec<String> {
     const DIFFERENT: [&str; 2] = ["--rate", "--value"];
     let command = grammar.find_subcommand(&doc.name).filter(|command| !is_language_command(command));
     let has = |name: &str| {
@@ -407,7 +414,7 @@ fn value_name(argument: &Arg) -> String {
     value.unwrap_or_else(|| argument.get_id().as_str().to_uppercase())
 }
 
-fn row(argument: &Arg) -> OptionDocRow {
+fn to_option_row(argument: &Arg) -> OptionDocRow {
     let short = argument.get_short().map(|short| format!("-{short}, ")).unwrap_or_default();
     let mut name = argument.get_long().map(|long| format!("{short}--{long}")).unwrap_or_default();
     if argument.is_positional() || argument.get_action().takes_values() {
@@ -453,7 +460,7 @@ mod tests {
 
     #[test]
     fn an_option_of_several_commands_is_described_once() {
-        let page = render_page(&crate::cli::grammar());
+        let page = render_page(&crate::cli::build_grammar());
         for option in ["--bootstrap-server HOST:PORT", "--theme NAME", "--durability MODE", "--throttle SIZE/s"] {
             assert_eq!(page.matches(&format!("{option}` |")).count(), 1, "{option}");
         }

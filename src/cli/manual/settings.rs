@@ -3,7 +3,7 @@
 //! Invariant: a default is the value in a new cluster of three brokers, for each preset of `--timing`.
 
 use super::reference::escape_cell;
-use crate::cli::grouped_help::wrap_options;
+use crate::cli::grouped_help::wrapping_options;
 use kafkarium_engine::config::{ClusterConfig, Timing};
 use kafkarium_engine::controller::config_def::{ConfigDef, ConfigScope, ConfigType, ConfigUpdateMode, ConfigValidator};
 use kafkarium_engine::controller::config_ignored::IGNORED_CONFIGS;
@@ -42,7 +42,7 @@ pub(super) fn broker_table() -> String {
          [listeners of your own](security.md#listeners-of-your-own), they have no effect here, and are refused at start.",
         IGNORED_CONFIGS.len()
     );
-    format!("{}\n{}\n", settings_table(BROKER_CONFIGS, true), textwrap::fill(&list, wrap_options(120)))
+    format!("{}\n{}\n", settings_table(BROKER_CONFIGS, true), textwrap::fill(&list, wrapping_options(120)))
 }
 
 /// Every API that is served, with its versions.
@@ -72,7 +72,7 @@ fn settings_table(defs: &[ConfigDef], is_broker_table: bool) -> String {
     for def in defs.iter().filter(is_row) {
         let [lab, kafka] = default_values(def);
         let kafka = if kafka == lab { "" } else { &kafka };
-        let column = if is_broker_table { update_mode(def).to_owned() } else { format_synonyms(def) };
+        let column = if is_broker_table { format_update_mode(def).to_owned() } else { format_synonyms(def) };
         let (name, values, what) = (def.name, allowed_values(def), quote_setting_names(def.doc));
         let _ = writeln!(text, "| `{name}` | {values} | {lab} | {kafka} | {column} | {what} |");
     }
@@ -80,12 +80,12 @@ fn settings_table(defs: &[ConfigDef], is_broker_table: bool) -> String {
         let names: Vec<String> = defs.iter().filter(|def| is_in(def)).map(|def| format!("`{}`", def.name)).collect();
         if !names.is_empty() {
             let list = format!("{title}: {}.", names.join(", "));
-            let _ = write!(text, "\n{}\n", textwrap::fill(&list, wrap_options(120)));
+            let _ = write!(text, "\n{}\n", textwrap::fill(&list, wrapping_options(120)));
         }
     };
     if is_broker_table {
         let is_listed =
-            |def: &ConfigDef, update| is_effective(def) && has_kafka_default(def) && update_mode(def) == update;
+            |def: &ConfigDef, update| is_effective(def) && has_kafka_default(def) && format_update_mode(def) == update;
         list("With Kafka's meaning and default, set at the start", &|def| is_listed(def, AT_START));
         list("With Kafka's meaning and default, changeable at any time", &|def| is_listed(def, ANY_TIME));
     }
@@ -139,7 +139,7 @@ fn format_synonyms(def: &ConfigDef) -> String {
 }
 
 /// When a broker's configuration may change.
-fn update_mode(def: &ConfigDef) -> &'static str {
+fn format_update_mode(def: &ConfigDef) -> &'static str {
     if def.update == ConfigUpdateMode::ReadOnly { AT_START } else { ANY_TIME }
 }
 

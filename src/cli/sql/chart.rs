@@ -34,7 +34,7 @@ impl RowSink for ChartPrinter<'_> {
         Ok(())
     }
 
-    fn row(&mut self, cells: &[ValueRef<'_>]) -> io::Result<()> {
+    fn write_row(&mut self, cells: &[ValueRef<'_>]) -> io::Result<()> {
         let Some((last, names)) = cells.split_last() else { return Ok(()) };
         if matches!(last, ValueRef::Null) {
             return Ok(());

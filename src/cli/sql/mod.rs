@@ -16,7 +16,7 @@ use super::input::BomDecodingReader;
 use super::output;
 use super::progress::report_interval;
 use super::schemas::RegistryUrlArgs;
-use super::signals::shutdown_flag;
+use super::signals::register_shutdown_flag;
 use chart::ChartPrinter;
 use clap::{Args, ValueEnum};
 use kafkarium_client::consumer::OffsetResetStrategy;
@@ -98,8 +98,8 @@ pub struct SqlArgs {
 impl SqlArgs {
     /// Runs the statements.
     pub fn run(&self) -> CliResult {
-        let sql = self.statements()?;
-        let monitor = Arc::new(QueryMonitor::new(shutdown_flag().map_err(CliError::internal)?));
+        let sql = self.read_statements()?;
+        let monitor = Arc::new(QueryMonitor::new(register_shutdown_flag().map_err(CliError::internal)?));
         let config = self.cluster.connection_config()?;
         let decoder = Arc::new(CellDecoder::new(self.schemas.schema_cache(&self.cluster)?));
         let opened = SqlSession::open(config, self.db.as_deref(), Arc::clone(&decoder), Arc::clone(&monitor));
@@ -114,7 +114,7 @@ impl SqlArgs {
         let result = session.run(&sql, &mut *rows).map_err(|failure| self.to_cli_error(failure));
         drop(rows);
         ticker.stop();
-        formulas.report();
+        formulas.print_escaped_count();
         print_query_warnings(&monitor);
         if let Some((errors, message)) = decoder.schema_errors() {
             let some = pluralize(usize::try_from(errors).unwrap_or(usize::MAX), "value");
@@ -164,7 +164,7 @@ impl SqlArgs {
         }
     }
 
-    fn statements(&self) -> Result<String, CliError> {
+    fn read_statements(&self) -> Result<String, CliError> {
         if let Some(name) = &self.saved {
             return saved_queries::read(name).map_err(CliError::failed);
         }
@@ -199,13 +199,13 @@ fn fetch_events(cluster_id: Option<&str>) -> Result<Vec<Value>, String> {
         "kafkarium_facts: only a cluster that kafkarium hosts reports its history; \
          the console of `kafkarium attach` has what it sees (`S`)",
     )?;
-    let response = ControlSocketClient::connect(&socket).and_then(|mut host| host.events());
+    let response = ControlSocketClient::connect(&socket).and_then(|mut host| host.fetch_events());
     response.unwrap_or_else(|error| Err(error.to_string())).map_err(|reason| format!("kafkarium_facts: {reason}"))
 }
 
 /// Prints notes about a result.
 fn print_query_warnings(monitor: &QueryMonitor) {
-    if let (values, not_json @ 1..) = monitor.json_counts() {
+    if let (values, not_json @ 1..) = monitor.json_check_counts() {
         let (is, them) = if not_json == 1 { ("is", "it") } else { ("are", "them") };
         let some = pluralize(usize::try_from(not_json).unwrap_or(usize::MAX), "value");
         output::print_notice(&format!(

@@ -95,7 +95,7 @@ impl RowSink for TableRowPrinter<'_> {
         Ok(())
     }
 
-    fn row(&mut self, cells: &[ValueRef<'_>]) -> io::Result<()> {
+    fn write_row(&mut self, cells: &[ValueRef<'_>]) -> io::Result<()> {
         let row: Vec<String> = cells.iter().map(|cell| format_cell(*cell)).collect();
         if self.is_measured {
             let line = self.format_line(&row);
@@ -155,7 +155,7 @@ impl RowSink for JsonRowPrinter<'_> {
         Ok(())
     }
 
-    fn row(&mut self, cells: &[ValueRef<'_>]) -> io::Result<()> {
+    fn write_row(&mut self, cells: &[ValueRef<'_>]) -> io::Result<()> {
         let line = row_to_json(&self.columns, cells) + "\n";
         self.out.write(line.as_bytes())
     }
@@ -198,7 +198,7 @@ impl RowSink for CsvRowPrinter<'_> {
         self.write_line(columns.iter().map(|name| ValueRef::Text(name.as_bytes())))
     }
 
-    fn row(&mut self, cells: &[ValueRef<'_>]) -> io::Result<()> {
+    fn write_row(&mut self, cells: &[ValueRef<'_>]) -> io::Result<()> {
         self.write_line(cells.iter().copied())
     }
 

@@ -12,10 +12,10 @@ mod fetch_size;
 mod preferred_replica;
 pub mod validation;
 
-use crate::metadata::{MetadataCache, TopicPartition, topic_name};
+use crate::metadata::{MetadataCache, TopicPartition, to_topic_name};
 use crate::producer::is_retriable;
 use crate::throttle::ThrottleDeadlines;
-use crate::{Client, ConsumerError, InFlightRequests, Output, RequestResult, RequestTarget};
+use crate::{Client, ConsumerError, InFlightRequests, PollOutput, RequestResult, RequestTarget};
 use fetch_size::AdaptiveFetchSize;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
@@ -228,7 +228,7 @@ impl Consumer {
             is_manually_assigned: false,
             assignment_count: 0,
             positions: BTreeMap::new(),
-            calls: InFlightRequests::after(0),
+            calls: InFlightRequests::with_last_id(0),
             fetching_from: BTreeSet::new(),
             throttled: ThrottleDeadlines::default(),
             needs_metadata: true,
@@ -275,7 +275,7 @@ impl Consumer {
     }
 
     /// Sets what to do when an offset is out of range.
-    pub fn set_reset(&mut self, reset: OffsetResetStrategy) {
+    pub fn set_reset_strategy(&mut self, reset: OffsetResetStrategy) {
         self.options.reset = reset;
     }
 
@@ -318,7 +318,13 @@ impl Consumer {
         self.positions.iter().map(|(partition, position)| (partition, position.next, position.high_watermark))
     }
 
-    fn send_request(&mut self, output: &mut Output, to: RequestTarget, request: Request, pending: ConsumerRequestKind) {
+    fn send_request(
+        &mut self,
+        output: &mut PollOutput,
+        to: RequestTarget,
+        request: Request,
+        pending: ConsumerRequestKind,
+    ) {
         self.calls.send(output, to, request, self.options.request_timeout_ms, Some(pending));
     }
 
@@ -374,7 +380,7 @@ impl Consumer {
     }
 
     /// Requests the start offsets from the leaders.
-    fn request_offsets(&mut self, now_ms: u64, output: &mut Output) {
+    fn request_offsets(&mut self, now_ms: u64, output: &mut PollOutput) {
         let mut by_leader: BTreeMap<BrokerId, Vec<(TopicPartition, i64, i32)>> = BTreeMap::new();
         for (partition, position) in &mut self.positions {
             if position.next.is_some() || position.is_in_flight {
@@ -408,7 +414,7 @@ impl Consumer {
                 topics.entry(partition.topic.clone()).or_default().push(part);
             }
             let topic = |(name, parts): (String, Vec<ListOffsetsPartition>)| {
-                ListOffsetsTopic::default().with_name(topic_name(&name)).with_partitions(parts)
+                ListOffsetsTopic::default().with_name(to_topic_name(&name)).with_partitions(parts)
             };
             let request = ListOffsetsRequest::default()
                 .with_replica_id(WireBrokerId(-1))
@@ -464,7 +470,7 @@ impl Consumer {
         }
     }
 
-    fn send_fetches(&mut self, now_ms: u64, output: &mut Output) {
+    fn send_fetches(&mut self, now_ms: u64, output: &mut PollOutput) {
         let mut by_leader: BTreeMap<BrokerId, Vec<FetchTopic>> = BTreeMap::new();
         let mut requested: BTreeMap<BrokerId, BTreeMap<TopicPartition, i64>> = BTreeMap::new();
         let (first, max_bytes) = (self.sizer.first_partition(), i32::try_from(self.sizer.limit()).unwrap_or(i32::MAX));
@@ -495,7 +501,9 @@ impl Consumer {
                     match topics.iter_mut().find(|topic| *topic.topic.0 == *partition.topic) {
                         Some(topic) => topic.partitions.push(part),
                         None => topics.push(
-                            FetchTopic::default().with_topic(topic_name(&partition.topic)).with_partitions(vec![part]),
+                            FetchTopic::default()
+                                .with_topic(to_topic_name(&partition.topic))
+                                .with_partitions(vec![part]),
                         ),
                     }
                     requested.entry(leader).or_default().insert(partition.clone(), next);
@@ -682,8 +690,8 @@ impl Consumer {
 }
 
 impl Client for Consumer {
-    fn poll(&mut self, now_ms: u64) -> Output {
-        let mut output = Output { addresses: std::mem::take(&mut self.addresses), ..Output::default() };
+    fn poll(&mut self, now_ms: u64) -> PollOutput {
+        let mut output = PollOutput { addresses: std::mem::take(&mut self.addresses), ..PollOutput::default() };
         self.request_offsets(now_ms, &mut output);
         self.validate_positions(now_ms, &mut output);
         self.send_fetches(now_ms, &mut output);

@@ -18,7 +18,7 @@ fn partition() -> TopicPartition {
 fn metadata(leader: i32, epoch: i32) -> Response {
     let leader = WireBrokerId(leader);
     let partition = MetadataResponsePartition::default().with_leader_id(leader).with_leader_epoch(epoch);
-    let topic = MetadataResponseTopic::default().with_name(Some(topic_name("t"))).with_partitions(vec![partition]);
+    let topic = MetadataResponseTopic::default().with_name(Some(to_topic_name("t"))).with_partitions(vec![partition]);
     let topic = topic.with_topic_id(uuid::Uuid::from_u128(7));
     Response::Metadata(MetadataResponse::default().with_topics(vec![topic]))
 }
@@ -32,7 +32,7 @@ fn fetch_response(part: FetchReplyPartition) -> Response {
 fn epoch_end(error: ErrorCode, epoch: i32, end_offset: i64) -> Response {
     let end = EpochEndOffset::default().with_leader_epoch(epoch).with_end_offset(end_offset);
     let end = end.with_partition(0).with_error_code(error.code());
-    let topic = OffsetForLeaderTopicResult::default().with_topic(topic_name("t")).with_partitions(vec![end]);
+    let topic = OffsetForLeaderTopicResult::default().with_topic(to_topic_name("t")).with_partitions(vec![end]);
     Response::OffsetForLeaderEpoch(OffsetForLeaderEpochResponse::default().with_topics(vec![topic]))
 }
 
@@ -68,7 +68,7 @@ fn consumer_after_election(reset: OffsetResetStrategy) -> (Consumer, OutgoingReq
     respond(&mut consumer, 0, &call, metadata(1, 1));
     let call = only_request(&mut consumer, 0);
     assert_eq!(fetch_offset(&call), 0, "nothing is known of the record before: nothing to compare");
-    let five = (0..5).fold(BatchBuilder::new().leader_epoch(1), |batch, _| batch.with_value(7, b"v"));
+    let five = (0..5).fold(BatchBuilder::new().with_leader_epoch(1), |batch, _| batch.with_keyless_record(7, b"v"));
     let records = vec![five.build().expect("a batch")];
     let part = FetchReplyPartition::from_error(0, ErrorCode::None);
     respond(&mut consumer, 0, &call, fetch_response(FetchReplyPartition { high_watermark: 5, records, ..part }));
@@ -135,7 +135,11 @@ fn validation_is_retried_if_the_leader_does_not_know_its_epoch_yet() {
     let mut calls = consumer.poll(later_ms).requests;
     assert_eq!(calls.len(), 2, "a metadata request and a validation: {calls:?}");
     assert!(matches!(calls.remove(1).request, Request::Metadata(_)));
-    consumer.on_result(later_ms, calls[0].id, RequestResult::Failed(RequestError::connection("connection reset")));
+    consumer.on_result(
+        later_ms,
+        calls[0].id,
+        RequestResult::Failed(RequestError::connection_failed("connection reset")),
+    );
     assert_eq!(consumer.position(&partition()), Some((5, 1)));
 }
 
@@ -174,7 +178,7 @@ fn a_consumer_of_raw_batches_skips_a_compacted_gap_at_the_end() {
     consumer.assign(partition(), StartOffset::Offset(3), -1);
     let call = only_request(&mut consumer, 0);
     respond(&mut consumer, 0, &call, metadata(1, 1));
-    let five = (0..5).fold(BatchBuilder::new().leader_epoch(1), |batch, _| batch.with_value(7, b"v"));
+    let five = (0..5).fold(BatchBuilder::new().with_leader_epoch(1), |batch, _| batch.with_keyless_record(7, b"v"));
     let part = FetchReplyPartition { high_watermark: 9, ..FetchReplyPartition::from_error(0, ErrorCode::None) };
     let call = only_request(&mut consumer, 0);
     let records = vec![five.build().expect("a batch")];
@@ -212,7 +216,7 @@ fn consumer_with_read_replica(reset: OffsetResetStrategy) -> (Consumer, Outgoing
 #[test]
 fn a_follower_nearby_is_read_until_the_leader_is_due_again() {
     let (mut consumer, call) = consumer_with_read_replica(OffsetResetStrategy::Earliest);
-    let three = (0..3).fold(BatchBuilder::new().leader_epoch(1), |batch, _| batch.with_value(7, b"v"));
+    let three = (0..3).fold(BatchBuilder::new().with_leader_epoch(1), |batch, _| batch.with_keyless_record(7, b"v"));
     let records = vec![three.build().expect("a batch")];
     let part = FetchReplyPartition { high_watermark: 3, ..FetchReplyPartition::from_error(0, ErrorCode::None) };
     respond(&mut consumer, 0, &call, fetch_response(FetchReplyPartition { records, ..part.clone() }));
@@ -243,7 +247,7 @@ fn an_offset_that_a_follower_lacks_is_fetched_from_the_leader() {
 #[test]
 fn a_follower_that_dies_is_left_for_the_leader() {
     let (mut consumer, call) = consumer_with_read_replica(OffsetResetStrategy::Earliest);
-    consumer.on_result(0, call.id, RequestResult::Failed(RequestError::connection("connection reset")));
+    consumer.on_result(0, call.id, RequestResult::Failed(RequestError::connection_failed("connection reset")));
     let calls = consumer.poll(RETRY_BACKOFF_MS).requests;
     assert!(
         calls
@@ -261,7 +265,7 @@ fn leaders_that_fail_in_turn_do_not_delay_the_metadata() {
         let led = MetadataResponsePartition::default().with_partition_index(partition);
         led.with_leader_id(WireBrokerId(leader)).with_leader_epoch(1)
     };
-    let topic = MetadataResponseTopic::default().with_name(Some(topic_name("t")));
+    let topic = MetadataResponseTopic::default().with_name(Some(to_topic_name("t")));
     let topic = topic.with_partitions(vec![led_by(0, 2), led_by(1, 3)]);
     respond(&mut consumer, 0, &call, Response::Metadata(MetadataResponse::default().with_topics(vec![topic])));
     for now_ms in (0..=2 * RETRY_BACKOFF_MS).step_by(RETRY_BACKOFF_MS as usize / 2) {
@@ -274,7 +278,7 @@ fn leaders_that_fail_in_turn_do_not_delay_the_metadata() {
             consumer.on_result(
                 now_ms + late_ms,
                 call.id,
-                RequestResult::Failed(RequestError::connection("connection refused")),
+                RequestResult::Failed(RequestError::connection_failed("connection refused")),
             );
         }
     }

@@ -9,9 +9,9 @@
 //! epoch, unless that epoch is unknown.
 
 use super::{Consumer, ConsumerRequestKind, OffsetResetStrategy, PartitionFetchState, RETRY_BACKOFF_MS};
-use crate::metadata::{TopicPartition, topic_name};
+use crate::metadata::{TopicPartition, to_topic_name};
 use crate::producer::is_retriable;
-use crate::{ConsumerError, Output, RequestTarget};
+use crate::{ConsumerError, PollOutput, RequestTarget};
 use kafka_protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
 use kafka_protocol::messages::offset_for_leader_epoch_response::{EpochEndOffset, OffsetForLeaderTopicResult};
 use kafka_protocol::messages::{BrokerId as WireBrokerId, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse};
@@ -54,7 +54,7 @@ impl Consumer {
     }
 
     /// Asks new leaders whether their logs contain the positions.
-    pub(super) fn validate_positions(&mut self, now_ms: u64, output: &mut Output) {
+    pub(super) fn validate_positions(&mut self, now_ms: u64, output: &mut PollOutput) {
         let mut by_leader: BTreeMap<BrokerId, BTreeMap<TopicPartition, PositionValidation>> = BTreeMap::new();
         let is_new = |(partition, position): &(&TopicPartition, &PartitionFetchState)| {
             !self.is_position_valid(partition, position)
@@ -186,7 +186,7 @@ fn build_request(pending: &BTreeMap<TopicPartition, PositionValidation>) -> Offs
         topics.entry(&partition.topic).or_default().push(part);
     }
     let topic = |(name, parts): (&str, Vec<OffsetForLeaderPartition>)| {
-        OffsetForLeaderTopic::default().with_topic(topic_name(name)).with_partitions(parts)
+        OffsetForLeaderTopic::default().with_topic(to_topic_name(name)).with_partitions(parts)
     };
     OffsetForLeaderEpochRequest::default()
         .with_replica_id(WireBrokerId(-1))

@@ -166,7 +166,7 @@ impl TopicCopier {
     }
 
     /// Partitions that need no more fetches.
-    pub fn fully_fetched(&self) -> impl Iterator<Item = &TopicPartition> {
+    pub fn fully_fetched_partitions(&self) -> impl Iterator<Item = &TopicPartition> {
         self.partitions.iter().filter(|(_, state)| state.is_fully_fetched()).map(|(from, _)| from)
     }
 
@@ -216,7 +216,7 @@ impl TopicCopier {
                 }
             }
             // The lag of the group then shows the progress of the copy.
-            let position = OffsetAndEpoch { offset: offset_map.end().unwrap_or(0), leader_epoch: -1 };
+            let position = OffsetAndEpoch { offset: offset_map.target_end().unwrap_or(0), leader_epoch: -1 };
             positions.insert(state.copy.to.clone(), position);
             metadata.insert(state.copy.to.clone(), in_flight.after.to_metadata(&state.copy.pinned_offsets));
         }

@@ -79,7 +79,7 @@ impl CopyOffsetMap {
     }
 
     /// The end offset of the copied records in the copy.
-    pub fn end(&self) -> Option<i64> {
+    pub fn target_end(&self) -> Option<i64> {
         self.runs.last().map(MappedOffsetRange::target_end)
     }
 

@@ -75,7 +75,7 @@ impl<'a> CopyBatchPacker<'a> {
                 (self.remaining - count.unsigned_abs(), self.record_count + count.unsigned_abs());
             return Ok(header.next_offset());
         }
-        let compression = Compression::from_number(header.compression()).unwrap_or(Compression::None);
+        let compression = Compression::from_number(header.compression_number()).unwrap_or(Compression::None);
         for record in records::decode(&read.batch).map_err(|error| wrong(error.to_string()))? {
             if record.offset >= end {
                 return Ok(end);
@@ -100,7 +100,7 @@ impl<'a> CopyBatchPacker<'a> {
         (SMALL_BYTES..=self.bytes_max).contains(&batch.size())
     }
 
-    fn push(&mut self, compression: Compression, record: &Record) -> Result<(), records::RecordError> {
+    fn push(&mut self, compression: Compression, record: &Record) -> Result<(), records::BatchBodyError> {
         let bytes = |bytes: &Option<bytes::Bytes>| bytes.as_ref().map_or(0, bytes::Bytes::len);
         let headers = record.headers.iter().map(|(name, value)| name.len() + bytes(value) + 10).sum::<usize>();
         let size = bytes(&record.key) + bytes(&record.value) + headers + OVERHEAD_BYTES;
@@ -112,7 +112,7 @@ impl<'a> CopyBatchPacker<'a> {
         }
         let open = self.open.get_or_insert_with(|| OpenBatch {
             compression,
-            builder: BatchBuilder::new().compression(compression),
+            builder: BatchBuilder::new().with_compression(compression),
             sources: Vec::new(),
         });
         open.builder.push(record.timestamp, record.key.as_deref(), record.value.as_deref(), &record.headers);
@@ -124,7 +124,7 @@ impl<'a> CopyBatchPacker<'a> {
         Ok(())
     }
 
-    fn close_batch(&mut self) -> Result<(), records::RecordError> {
+    fn close_batch(&mut self) -> Result<(), records::BatchBodyError> {
         if let Some(OpenBatch { builder, sources, .. }) = self.open.take() {
             self.packed.push(CopyBatch { batch: builder.build()?, sources });
         }
@@ -168,7 +168,8 @@ mod tests {
 
     /// Records from an offset on, each with its offset as its key.
     fn read(base: i64, count: i64, value: usize, compression: Compression, from: i64) -> FetchedBatch {
-        let mut builder = BatchBuilder::new().base_offset(base).producer(7, 1, 40).compression(compression);
+        let mut builder =
+            BatchBuilder::new().with_base_offset(base).with_producer(7, 1, 40).with_compression(compression);
         for offset in base..base + count {
             builder.push(1_000 + offset, Some(offset.to_string().as_bytes()), Some(&vec![b'v'; value]), &[]);
         }
@@ -200,7 +201,7 @@ mod tests {
         assert_eq!(packer.record_count(), 28);
         let packed = packer.finish().expect("packs");
         assert_eq!(packed.len(), 2);
-        assert_eq!(packed[0].batch.header.compression(), Compression::Lz4.number());
+        assert_eq!(packed[0].batch.header.compression_number(), Compression::Lz4.number());
         assert_eq!(packed[1].batch.body().as_ptr(), large.batch.body().as_ptr(), "not even copied");
         assert_eq!(offsets(&packed), [0, 1, 2].into_iter().chain(5..30).collect::<Vec<_>>());
     }

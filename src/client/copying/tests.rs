@@ -22,7 +22,7 @@ fn partition_copy(end: Option<i64>, max_records: u64, marks: &[i64]) -> Partitio
 }
 
 fn read(offsets: std::ops::Range<i64>, next: i64) -> FetchedBatch {
-    let mut builder = BatchBuilder::new().base_offset(offsets.start).compression(Compression::None);
+    let mut builder = BatchBuilder::new().with_base_offset(offsets.start).with_compression(Compression::None);
     offsets.for_each(|offset| builder.push(offset, None, Some(offset.to_string().as_bytes()), &[]));
     FetchedBatch { partition: source_partition(), batch: builder.build().expect("a batch"), from: next }
 }
@@ -61,7 +61,7 @@ fn the_committed_progress_matches_the_transaction_and_a_restart_resumes_there() 
         [(source_partition(), PartitionCopyTask { progress: known, ..partition_copy(Some(60), u64::MAX, &[]) })].into(),
     );
     next.add_fetched(vec![read(38..55, 41), read(55..70, 55)], |_| Some(70));
-    assert_eq!(next.fully_fetched().collect::<Vec<_>>(), [&source_partition()]);
+    assert_eq!(next.fully_fetched_partitions().collect::<Vec<_>>(), [&source_partition()]);
     let batches = next.next_transaction(1 << 20, None).expect("readable").expect("something");
     assert_eq!(values(&batches), (41..60).collect::<Vec<_>>());
     next.on_written(&[(TopicPartition::new("copy", 0), vec![121])].into());

@@ -12,7 +12,7 @@ use super::assignor::{GroupAssignment, MemberSubscription, PartitionAssignor};
 use super::coordinator::GroupResponseStatus;
 use super::{GroupMember, MemberRequestKind, MembershipEvent, RETRY_BACKOFF_MS};
 use crate::metadata::{MetadataCache, TopicPartition};
-use crate::{ConsumerError, Output, RequestTarget};
+use crate::{ConsumerError, PollOutput, RequestTarget};
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
 use kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
@@ -26,7 +26,7 @@ use kafkarium_protocol::consumer_protocol::{
     ConsumerSubscription, decode_assignment, decode_subscription, encode_assignment, encode_subscription,
 };
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::messages::text;
+use kafkarium_protocol::messages::to_str_bytes;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The protocol type of the group.
@@ -54,7 +54,7 @@ enum ClassicMemberPhase {
 
 /// The topics and partition counts for which the leader computed the assignment.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct AssignmentSnapshot {
+struct MetadataSnapshot {
     topics: Vec<String>,
     /// The partitions of existing topics; `None` as long as they are unknown, because the assignment is from before a
     /// restart.
@@ -68,7 +68,7 @@ pub(super) struct ClassicMemberState {
     phase: ClassicMemberPhase,
     assignor: Option<PartitionAssignor>,
     heartbeat_at_ms: u64,
-    watched: Option<AssignmentSnapshot>,
+    watched: Option<MetadataSnapshot>,
     rejoin_reason: &'static str,
     /// It took over an assignment that may be the first half of a cooperative rebalance.
     must_assign: bool,
@@ -76,7 +76,7 @@ pub(super) struct ClassicMemberState {
 
 impl GroupMember {
     /// Sends the next request of the group protocol, if one is due.
-    pub(super) fn poll_classic(&mut self, now_ms: u64, output: &mut Output) {
+    pub(super) fn poll_classic(&mut self, now_ms: u64, output: &mut PollOutput) {
         if let ClassicMemberPhase::Releasing { until_ms } = self.classic.phase
             && self.commit_before_revocation(now_ms, until_ms, output)
         {
@@ -87,7 +87,7 @@ impl GroupMember {
         }
         match &self.classic.phase {
             ClassicMemberPhase::Joining => {
-                self.send_unless_in_flight(output, MemberRequestKind::Join, GroupMember::join_request)
+                self.send_unless_in_flight(output, MemberRequestKind::Join, GroupMember::build_join_request)
             }
             ClassicMemberPhase::Assigning(candidates) => {
                 let topics: Vec<String> = subscribed_topics(candidates);
@@ -101,7 +101,7 @@ impl GroupMember {
                 }
             }
             ClassicMemberPhase::Syncing(_) => {
-                self.send_unless_in_flight(output, MemberRequestKind::Sync, GroupMember::sync_request)
+                self.send_unless_in_flight(output, MemberRequestKind::Sync, GroupMember::build_sync_request)
             }
             ClassicMemberPhase::Stable => {
                 self.send_classic_heartbeat(now_ms, output);
@@ -118,7 +118,7 @@ impl GroupMember {
 
     pub(super) fn send_unless_in_flight(
         &mut self,
-        output: &mut Output,
+        output: &mut PollOutput,
         pending: MemberRequestKind,
         request: impl Fn(&GroupMember) -> Request,
     ) {
@@ -131,14 +131,14 @@ impl GroupMember {
     }
 
     pub(super) fn group_id(&self) -> GroupId {
-        GroupId(text(&self.options.group))
+        GroupId(to_str_bytes(&self.options.group))
     }
 
     pub(super) fn wire_instance_id(&self) -> Option<StrBytes> {
-        self.options.instance_id.as_deref().map(text)
+        self.options.instance_id.as_deref().map(to_str_bytes)
     }
 
-    fn join_request(&self) -> Request {
+    fn build_join_request(&self) -> Request {
         let is_cooperative = self.options.is_cooperative();
         let owned = |partition: &TopicPartition| (partition.topic.clone(), partition.partition);
         let subscription = ConsumerSubscription {
@@ -148,18 +148,18 @@ impl GroupMember {
         };
         let metadata = encode_subscription(&subscription);
         let protocol = |assignor: &PartitionAssignor| {
-            JoinGroupRequestProtocol::default().with_name(text(assignor.name())).with_metadata(metadata.clone())
+            JoinGroupRequestProtocol::default().with_name(to_str_bytes(assignor.name())).with_metadata(metadata.clone())
         };
         let milliseconds = |value: u32| i32::try_from(value).unwrap_or(i32::MAX);
-        let reason = (!self.classic.rejoin_reason.is_empty()).then(|| text(self.classic.rejoin_reason));
+        let reason = (!self.classic.rejoin_reason.is_empty()).then(|| to_str_bytes(self.classic.rejoin_reason));
         Request::JoinGroup(
             JoinGroupRequest::default()
                 .with_group_id(self.group_id())
                 .with_session_timeout_ms(milliseconds(self.options.session_timeout_ms))
                 .with_rebalance_timeout_ms(milliseconds(self.options.rebalance_timeout_ms))
-                .with_member_id(text(&self.member_id))
+                .with_member_id(to_str_bytes(&self.member_id))
                 .with_group_instance_id(self.wire_instance_id())
-                .with_protocol_type(text(PROTOCOL_TYPE))
+                .with_protocol_type(to_str_bytes(PROTOCOL_TYPE))
                 .with_protocols(self.options.assignors.iter().map(protocol).collect())
                 .with_reason(reason),
         )
@@ -208,7 +208,7 @@ impl GroupMember {
             // (KIP-814).
             self.classic.phase = ClassicMemberPhase::Syncing(GroupAssignment::new());
             self.classic.watched =
-                Some(AssignmentSnapshot { topics: subscribed_topics(&candidates), partitions: None, check_at_ms: 0 });
+                Some(MetadataSnapshot { topics: subscribed_topics(&candidates), partitions: None, check_at_ms: 0 });
             // Before its restart it may have lost partitions of this generation without reporting it: then no member
             // has them, and no other would notice. A rebalance interrupts no member in the cooperative protocol.
             self.classic.must_assign = self.options.is_cooperative();
@@ -228,7 +228,7 @@ impl GroupMember {
         let ClassicMemberPhase::Assigning(candidates) = std::mem::take(&mut self.classic.phase) else { return };
         self.classic.phase = ClassicMemberPhase::Syncing(assignor.assign(&candidates, &partitions));
         let check_at_ms = now_ms + self.watch_interval_ms(&topics, &partitions);
-        self.classic.watched = Some(AssignmentSnapshot { topics, partitions: Some(partitions), check_at_ms });
+        self.classic.watched = Some(MetadataSnapshot { topics, partitions: Some(partitions), check_at_ms });
     }
 
     /// The number of partitions of each existing topic.
@@ -245,7 +245,7 @@ impl GroupMember {
         if is_complete { age_ms } else { age_ms.min(MISSING_TOPIC_MS) }
     }
 
-    fn sync_request(&self) -> Request {
+    fn build_sync_request(&self) -> Request {
         let assigned = match &self.classic.phase {
             ClassicMemberPhase::Syncing(assignments) => assignments.iter().collect(),
             _ => Vec::new(),
@@ -253,17 +253,17 @@ impl GroupMember {
         let assignment = |(member, partitions): (&String, &Vec<TopicPartition>)| {
             let partitions = partitions.iter().map(|assigned| (assigned.topic.clone(), assigned.partition)).collect();
             SyncGroupRequestAssignment::default()
-                .with_member_id(text(member))
+                .with_member_id(to_str_bytes(member))
                 .with_assignment(encode_assignment(&partitions))
         };
         Request::SyncGroup(
             SyncGroupRequest::default()
                 .with_group_id(self.group_id())
                 .with_generation_id(self.generation)
-                .with_member_id(text(&self.member_id))
+                .with_member_id(to_str_bytes(&self.member_id))
                 .with_group_instance_id(self.wire_instance_id())
-                .with_protocol_type(Some(text(PROTOCOL_TYPE)))
-                .with_protocol_name(self.classic.assignor.map(|assignor| text(assignor.name())))
+                .with_protocol_type(Some(to_str_bytes(PROTOCOL_TYPE)))
+                .with_protocol_name(self.classic.assignor.map(|assignor| to_str_bytes(assignor.name())))
                 .with_assignments(assigned.into_iter().map(assignment).collect()),
         )
     }
@@ -354,7 +354,7 @@ impl GroupMember {
         self.classic.phase = ClassicMemberPhase::Joining;
     }
 
-    fn send_classic_heartbeat(&mut self, now_ms: u64, output: &mut Output) {
+    fn send_classic_heartbeat(&mut self, now_ms: u64, output: &mut PollOutput) {
         if now_ms < self.classic.heartbeat_at_ms {
             return output.wake_at(self.classic.heartbeat_at_ms);
         }
@@ -364,7 +364,7 @@ impl GroupMember {
                 HeartbeatRequest::default()
                     .with_group_id(member.group_id())
                     .with_generation_id(member.generation)
-                    .with_member_id(text(&member.member_id))
+                    .with_member_id(to_str_bytes(&member.member_id))
                     .with_group_instance_id(member.wire_instance_id()),
             )
         });
@@ -383,7 +383,7 @@ impl GroupMember {
         self.handle_outcome(now_ms, outcome);
     }
 
-    fn check_topic_metadata(&mut self, now_ms: u64, output: &mut Output) {
+    fn check_topic_metadata(&mut self, now_ms: u64, output: &mut PollOutput) {
         let Some(watched) = &self.classic.watched else { return };
         if now_ms < watched.check_at_ms {
             return output.wake_at(watched.check_at_ms);
@@ -450,10 +450,10 @@ impl GroupMember {
         self.classic.watched = Some(watched);
     }
 
-    pub(super) fn leave_request(&self) -> Request {
+    pub(super) fn build_leave_request(&self) -> Request {
         let own = MemberIdentity::default()
-            .with_member_id(text(&self.member_id))
-            .with_reason(Some(text("the consumer is being closed")));
+            .with_member_id(to_str_bytes(&self.member_id))
+            .with_reason(Some(to_str_bytes("the consumer is being closed")));
         Request::LeaveGroup(LeaveGroupRequest::default().with_group_id(self.group_id()).with_members(vec![own]))
     }
 }

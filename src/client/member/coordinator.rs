@@ -4,7 +4,7 @@
 //! follows.
 
 use super::{GroupMember, MemberRequestKind, RETRY_BACKOFF_MS};
-use crate::{ConsumerError, Output, RequestTarget};
+use crate::{ConsumerError, PollOutput, RequestTarget};
 use kafka_protocol::messages::{FindCoordinatorRequest, FindCoordinatorResponse};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::{Request, Response};
@@ -53,7 +53,7 @@ impl GroupResponseStatus {
 
 impl GroupMember {
     /// Looks for the coordinator if it is unknown; returns whether it is known.
-    pub(super) fn find_coordinator(&mut self, now_ms: u64, output: &mut Output) -> bool {
+    pub(super) fn find_coordinator(&mut self, now_ms: u64, output: &mut PollOutput) -> bool {
         if self.coordinator.is_some() {
             return true;
         }

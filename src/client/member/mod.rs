@@ -18,7 +18,7 @@ mod reconcile;
 mod tests;
 
 use crate::metadata::TopicPartition;
-use crate::{Client, ConsumerError, InFlightRequests, Output, RequestResult, RequestTarget};
+use crate::{Client, ConsumerError, InFlightRequests, PollOutput, RequestResult, RequestTarget};
 use assignor::PartitionAssignor;
 use classic::ClassicMemberState;
 use kafkarium_protocol::codec::{Request, Response};
@@ -222,7 +222,7 @@ impl GroupMember {
         };
         GroupMember {
             options,
-            calls: InFlightRequests::after(0),
+            calls: InFlightRequests::with_last_id(0),
             coordinator: None,
             not_before_ms: 0,
             addresses: Vec::new(),
@@ -250,7 +250,7 @@ impl GroupMember {
     }
 
     /// Its partitions.
-    pub fn owned(&self) -> &BTreeSet<TopicPartition> {
+    pub fn owned_partitions(&self) -> &BTreeSet<TopicPartition> {
         &self.owned
     }
 
@@ -281,14 +281,14 @@ impl GroupMember {
     }
 
     /// Notes that the records before a position are processed. Ignored for partitions that it does not own.
-    pub fn processed(&mut self, partition: &TopicPartition, position: OffsetAndEpoch) {
+    pub fn mark_processed(&mut self, partition: &TopicPartition, position: OffsetAndEpoch) {
         if self.owned.contains(partition) || self.revoking.contains(partition) {
             self.processed.insert(partition.clone(), position);
         }
     }
 
     /// The committed offset that the coordinator returned last for a partition; −1: none is committed.
-    pub fn fetched_offsets(&self, partition: &TopicPartition) -> Option<i64> {
+    pub fn last_fetched_commit(&self, partition: &TopicPartition) -> Option<i64> {
         self.fetched_offsets.get(partition).copied()
     }
 
@@ -325,7 +325,13 @@ impl GroupMember {
         self.failure.as_ref()
     }
 
-    fn send_request(&mut self, output: &mut Output, to: RequestTarget, request: Request, pending: MemberRequestKind) {
+    fn send_request(
+        &mut self,
+        output: &mut PollOutput,
+        to: RequestTarget,
+        request: Request,
+        pending: MemberRequestKind,
+    ) {
         let timeout_ms = match pending {
             MemberRequestKind::Join => TIMEOUT_MS + u64::from(self.options.rebalance_timeout_ms),
             MemberRequestKind::Sync => TIMEOUT_MS.max(u64::from(self.options.rebalance_timeout_ms)),
@@ -389,7 +395,7 @@ impl GroupMember {
     }
 
     /// Commits processed offsets until a time in milliseconds; true when that is done or no longer possible.
-    fn commit_before_revocation(&mut self, now_ms: u64, until_ms: u64, output: &mut Output) -> bool {
+    fn commit_before_revocation(&mut self, now_ms: u64, until_ms: u64, output: &mut PollOutput) -> bool {
         let commits = self.options.auto_commit_interval_ms.is_some() || self.is_commit_requested;
         if commits && !self.is_committed() && now_ms < until_ms {
             output.wake_at(until_ms);
@@ -412,7 +418,7 @@ impl GroupMember {
         }
     }
 
-    fn leave_group(&mut self, now_ms: u64, until_ms: u64, output: &mut Output) {
+    fn leave_group(&mut self, now_ms: u64, until_ms: u64, output: &mut PollOutput) {
         let commits = self.options.auto_commit_interval_ms.is_some() || self.is_commit_requested;
         let is_past_deadline = now_ms >= until_ms;
         if self.is_in_generation() && commits && !self.is_committed() && !is_past_deadline {
@@ -429,9 +435,9 @@ impl GroupMember {
                 output.wake_at(until_ms);
                 if !self.has_in_flight(|pending| *pending == MemberRequestKind::Leave) {
                     let request = if self.uses_consumer_protocol() {
-                        self.leave_heartbeat_request()
+                        self.build_leave_heartbeat()
                     } else {
-                        self.leave_request()
+                        self.build_leave_request()
                     };
                     self.send_request(
                         output,
@@ -456,8 +462,8 @@ impl GroupMember {
 }
 
 impl Client for GroupMember {
-    fn poll(&mut self, now_ms: u64) -> Output {
-        let mut output = Output { addresses: std::mem::take(&mut self.addresses), ..Output::default() };
+    fn poll(&mut self, now_ms: u64) -> PollOutput {
+        let mut output = PollOutput { addresses: std::mem::take(&mut self.addresses), ..PollOutput::default() };
         match self.leaving {
             GroupLeaveState::Left => return output,
             GroupLeaveState::Until(until_ms) => {

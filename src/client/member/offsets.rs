@@ -7,20 +7,20 @@
 
 use super::coordinator::GroupResponseStatus;
 use super::{GroupMember, MemberRequestKind, MembershipEvent, OffsetAndEpoch, RETRY_BACKOFF_MS};
-use crate::metadata::{TopicPartition, topic_name};
-use crate::{ConsumerError, Output, RequestTarget};
+use crate::metadata::{TopicPartition, to_topic_name};
+use crate::{ConsumerError, PollOutput, RequestTarget};
 use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use kafka_protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
 use kafka_protocol::messages::{OffsetCommitRequest, OffsetFetchRequest, OffsetFetchResponse};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::messages::text;
+use kafkarium_protocol::messages::to_str_bytes;
 use std::collections::{BTreeMap, BTreeSet};
 
 impl GroupMember {
     /// Requests the committed offsets of new partitions.
-    pub(super) fn fetch_committed_offsets(&mut self, now_ms: u64, output: &mut Output) {
+    pub(super) fn fetch_committed_offsets(&mut self, now_ms: u64, output: &mut PollOutput) {
         let Some(coordinator) = self.coordinator else { return };
         if self.awaiting_offsets.is_empty() || !self.is_in_generation() {
             return;
@@ -36,10 +36,13 @@ impl GroupMember {
             topics.entry(&partition.topic).or_default().push(partition.partition);
         }
         let topic = |(name, partitions)| {
-            OffsetFetchRequestTopics::default().with_name(topic_name(name)).with_partition_indexes(partitions)
+            OffsetFetchRequestTopics::default().with_name(to_topic_name(name)).with_partition_indexes(partitions)
         };
-        let (member_id, epoch) =
-            if self.uses_consumer_protocol() { (Some(text(&self.member_id)), self.generation) } else { (None, -1) };
+        let (member_id, epoch) = if self.uses_consumer_protocol() {
+            (Some(to_str_bytes(&self.member_id)), self.generation)
+        } else {
+            (None, -1)
+        };
         let group = OffsetFetchRequestGroup::default()
             .with_group_id(self.group_id())
             .with_member_id(member_id)
@@ -110,7 +113,7 @@ impl GroupMember {
         self.options.auto_commit_interval_ms.map_or(u64::MAX, |interval_ms| now_ms.saturating_add(interval_ms))
     }
 
-    pub(super) fn commit_when_due(&mut self, now_ms: u64, output: &mut Output) {
+    pub(super) fn commit_when_due(&mut self, now_ms: u64, output: &mut PollOutput) {
         if !self.is_in_generation() {
             return;
         }
@@ -126,7 +129,7 @@ impl GroupMember {
     }
 
     /// Commits processed offsets that are not committed yet.
-    pub(super) fn commit_processed(&mut self, now_ms: u64, output: &mut Output) {
+    pub(super) fn commit_processed(&mut self, now_ms: u64, output: &mut PollOutput) {
         let Some(coordinator) = self.coordinator else { return };
         if !self.is_in_generation() {
             return;
@@ -149,12 +152,12 @@ impl GroupMember {
             }
             return;
         }
-        let request = self.commit_request(&positions);
+        let request = self.build_commit_request(&positions);
         let pending = MemberRequestKind::Commit { generation: self.generation, positions };
         self.send_request(output, RequestTarget::Coordinator(coordinator), request, pending);
     }
 
-    fn commit_request(&self, positions: &BTreeMap<TopicPartition, OffsetAndEpoch>) -> Request {
+    fn build_commit_request(&self, positions: &BTreeMap<TopicPartition, OffsetAndEpoch>) -> Request {
         let mut topics: BTreeMap<&str, Vec<OffsetCommitRequestPartition>> = BTreeMap::new();
         for (partition, position) in positions {
             let part = OffsetCommitRequestPartition::default()
@@ -165,13 +168,13 @@ impl GroupMember {
             topics.entry(&partition.topic).or_default().push(part);
         }
         let topic = |(name, partitions)| {
-            OffsetCommitRequestTopic::default().with_name(topic_name(name)).with_partitions(partitions)
+            OffsetCommitRequestTopic::default().with_name(to_topic_name(name)).with_partitions(partitions)
         };
         Request::OffsetCommit(
             OffsetCommitRequest::default()
                 .with_group_id(self.group_id())
                 .with_generation_id_or_member_epoch(self.generation)
-                .with_member_id(text(&self.member_id))
+                .with_member_id(to_str_bytes(&self.member_id))
                 .with_group_instance_id(self.wire_instance_id())
                 .with_topics(topics.into_iter().map(topic).collect()),
         )

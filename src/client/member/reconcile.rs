@@ -9,13 +9,13 @@
 
 use super::coordinator::GroupResponseStatus;
 use super::{GroupMember, MemberRequestKind, MembershipEvent, RETRY_BACKOFF_MS};
-use crate::metadata::{MetadataCache, TopicPartition, topic_name};
-use crate::{ConsumerError, ConsumerErrorKind, Output, RequestTarget};
+use crate::metadata::{MetadataCache, TopicPartition, to_topic_name};
+use crate::{ConsumerError, ConsumerErrorKind, PollOutput, RequestTarget};
 use kafka_protocol::messages::ConsumerGroupHeartbeatRequest;
 use kafka_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::messages::text;
+use kafkarium_protocol::messages::to_str_bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use uuid::Uuid;
 
@@ -63,7 +63,7 @@ impl ReconciliationState {
 
 impl GroupMember {
     /// Moves towards the target assignment, and reports the present one.
-    pub(super) fn reconcile(&mut self, now_ms: u64, output: &mut Output) {
+    pub(super) fn reconcile(&mut self, now_ms: u64, output: &mut PollOutput) {
         if let Some(until_ms) = self.reconciling.release_until_ms
             && self.commit_before_revocation(now_ms, until_ms, output)
         {
@@ -87,7 +87,7 @@ impl GroupMember {
         self.send_heartbeat(now_ms, output);
     }
 
-    fn apply_target_assignment(&mut self, now_ms: u64, output: &mut Output) {
+    fn apply_target_assignment(&mut self, now_ms: u64, output: &mut PollOutput) {
         let Some(target) = &self.reconciling.target else { return };
         let mut assigned = BTreeSet::new();
         for (id, numbers) in target {
@@ -124,7 +124,7 @@ impl GroupMember {
         self.not_before_ms = self.not_before_ms.max(now_ms + RETRY_BACKOFF_MS);
     }
 
-    fn send_heartbeat(&mut self, now_ms: u64, output: &mut Output) {
+    fn send_heartbeat(&mut self, now_ms: u64, output: &mut PollOutput) {
         if self.has_in_flight(|pending| matches!(pending, MemberRequestKind::ConsumerHeartbeat { .. })) {
             return;
         }
@@ -140,7 +140,8 @@ impl GroupMember {
             self.reconciling.target = None;
         }
         let owned = (is_full || has_moved).then(|| self.owned_and_revoking());
-        let request = self.heartbeat_request(if joins { JOIN_EPOCH } else { self.generation }, is_full, owned.as_ref());
+        let request =
+            self.build_heartbeat_request(if joins { JOIN_EPOCH } else { self.generation }, is_full, owned.as_ref());
         let pending = MemberRequestKind::ConsumerHeartbeat { epoch: self.generation, owned };
         self.send_request(output, RequestTarget::Coordinator(coordinator), request, pending);
     }
@@ -150,16 +151,16 @@ impl GroupMember {
         self.owned.union(&self.revoking).cloned().collect()
     }
 
-    fn heartbeat_request(&self, epoch: i32, is_full: bool, owned: Option<&BTreeSet<TopicPartition>>) -> Request {
+    fn build_heartbeat_request(&self, epoch: i32, is_full: bool, owned: Option<&BTreeSet<TopicPartition>>) -> Request {
         let mut request = ConsumerGroupHeartbeatRequest::default()
             .with_group_id(self.group_id())
-            .with_member_id(text(&self.member_id))
+            .with_member_id(to_str_bytes(&self.member_id))
             .with_member_epoch(epoch)
             .with_instance_id(self.wire_instance_id())
             .with_rebalance_timeout_ms(-1)
             .with_topic_partitions(None);
         if is_full {
-            let topics = self.options.topics.iter().map(|topic| topic_name(topic)).collect();
+            let topics = self.options.topics.iter().map(|topic| to_topic_name(topic)).collect();
             request = request
                 .with_rebalance_timeout_ms(i32::try_from(self.options.rebalance_timeout_ms).unwrap_or(i32::MAX))
                 .with_subscribed_topic_names(Some(topics));
@@ -201,7 +202,7 @@ impl GroupMember {
         };
         if let GroupResponseStatus::Fatal(error) = outcome {
             let message = response.error_message.map(|message| format!(": {message}")).unwrap_or_default();
-            let message = format!("{}: {}{message}", self.options.group, describe_error(error));
+            let message = format!("{}: {}{message}", self.options.group, format_error(error));
             return self.fail(ConsumerError { kind: ConsumerErrorKind::Broker(error), message });
         }
         if outcome != GroupResponseStatus::Success {
@@ -241,14 +242,14 @@ impl GroupMember {
         self.reconciling.is_stale = false;
     }
 
-    pub(super) fn leave_heartbeat_request(&self) -> Request {
+    pub(super) fn build_leave_heartbeat(&self) -> Request {
         let epoch = if self.options.instance_id.is_some() { STATIC_LEAVE_EPOCH } else { LEAVE_EPOCH };
-        self.heartbeat_request(epoch, false, None)
+        self.build_heartbeat_request(epoch, false, None)
     }
 }
 
 /// The error of a heartbeat, as text if its name does not explain it.
-fn describe_error(error: ErrorCode) -> String {
+fn format_error(error: ErrorCode) -> String {
     match error {
         ErrorCode::UnreleasedInstanceId => "another member of this instance id is in the group".to_owned(),
         error => error.to_string(),

@@ -7,9 +7,9 @@
 
 mod out_of_order;
 
-use crate::metadata::{MetadataCache, TopicPartition, partition_for_key, topic_name};
+use crate::metadata::{MetadataCache, TopicPartition, partition_for_key, to_topic_name};
 use crate::throttle::ThrottleDeadlines;
-use crate::{Client, InFlightRequests, Output, RequestResult, RequestTarget};
+use crate::{Client, InFlightRequests, PollOutput, RequestResult, RequestTarget};
 use bytes::Bytes;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{InitProducerIdRequest, ProduceRequest};
@@ -17,7 +17,7 @@ use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_protocol::records::{self, BatchBuilder, Compression, RecordError};
+use kafkarium_protocol::records::{self, BatchBodyError, BatchBuilder, Compression};
 use std::collections::{BTreeMap, VecDeque};
 
 /// The overhead of a record in a batch, in bytes: its lengths, timestamp and offset.
@@ -230,7 +230,7 @@ impl Producer {
             topics: Vec::new(),
             queues: BTreeMap::new(),
             unrouted: VecDeque::new(),
-            calls: InFlightRequests::after(0),
+            calls: InFlightRequests::with_last_id(0),
             last_record: 0,
             round_robin: 0,
             producer: None,
@@ -299,7 +299,7 @@ impl Producer {
 
     fn send_request(
         &mut self,
-        output: &mut Output,
+        output: &mut PollOutput,
         to: RequestTarget,
         request: Request,
         pending: ProducerRequestKind,
@@ -308,7 +308,7 @@ impl Producer {
         self.calls.send(output, to, request, self.options.request_timeout_ms, expects_response.then_some(pending));
     }
 
-    fn assign_partitions(&mut self) {
+    fn route_records(&mut self) {
         let mut unknown = VecDeque::new();
         for (number, record, deadline_ms) in std::mem::take(&mut self.unrouted) {
             let partitions = self.metadata.partitions(&record.topic);
@@ -382,7 +382,7 @@ impl Producer {
     }
 
     /// Sends batches that are ready: one request per broker, and one batch per partition.
-    fn send_batches(&mut self, now_ms: u64, output: &mut Output) {
+    fn send_batches(&mut self, now_ms: u64, output: &mut PollOutput) {
         let mut ready: BTreeMap<BrokerId, Vec<TopicPartition>> = BTreeMap::new();
         for (partition, queue) in &mut self.queues {
             if queue.in_flight || (queue.sealed.is_none() && queue.open.is_empty()) {
@@ -415,7 +415,7 @@ impl Producer {
                 }
             }
             let topic = |(name, parts): (String, Vec<PartitionProduceData>)| {
-                TopicProduceData::default().with_name(topic_name(&name)).with_partition_data(parts)
+                TopicProduceData::default().with_name(to_topic_name(&name)).with_partition_data(parts)
             };
             let timeout_ms = i32::try_from(self.options.request_timeout_ms).unwrap_or(i32::MAX);
             let request = ProduceRequest::default()
@@ -449,9 +449,9 @@ impl Producer {
             if queue.producer != self.producer {
                 (queue.producer, queue.next_sequence) = (self.producer, 0);
             }
-            let mut builder = BatchBuilder::new().compression(self.options.compression);
+            let mut builder = BatchBuilder::new().with_compression(self.options.compression);
             if let Some((id, epoch)) = self.producer {
-                builder = builder.producer(id, epoch, queue.next_sequence);
+                builder = builder.with_producer(id, epoch, queue.next_sequence);
             }
             let (mut records, mut last_deadline_ms) = (Vec::new(), 0);
             let limit = queue.batch_bytes_max.unwrap_or(self.options.batch_bytes_max);
@@ -482,7 +482,7 @@ impl Producer {
         queue.sealed.as_ref().map(|sealed| sealed.batch.to_bytes())
     }
 
-    fn fail_records(&mut self, partition: &TopicPartition, records: &[u64], error: &RecordError) {
+    fn fail_records(&mut self, partition: &TopicPartition, records: &[u64], error: &BatchBodyError) {
         let outcome = Err(DeliveryError::Encoding(error.to_string()));
         for record in records {
             let (record, partition) = (*record, Some(partition.clone()));
@@ -565,10 +565,10 @@ impl Producer {
 }
 
 impl Client for Producer {
-    fn poll(&mut self, now_ms: u64) -> Output {
-        let mut output = Output { addresses: std::mem::take(&mut self.addresses), ..Output::default() };
+    fn poll(&mut self, now_ms: u64) -> PollOutput {
+        let mut output = PollOutput { addresses: std::mem::take(&mut self.addresses), ..PollOutput::default() };
         self.expire_records(now_ms);
-        self.assign_partitions();
+        self.route_records();
         if self.pending_count() == 0 {
             return output;
         }

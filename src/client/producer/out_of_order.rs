@@ -11,7 +11,7 @@
 
 use super::{Producer, ProducerRequestKind};
 use crate::metadata::{MetadataCache, TopicPartition};
-use crate::{Output, RequestTarget};
+use crate::{PollOutput, RequestTarget};
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeSet;
@@ -50,7 +50,7 @@ impl Producer {
     }
 
     /// Requests the leader from every broker, if the current one is not confirmed yet.
-    pub(super) fn request_leader_checks(&mut self, output: &mut Output) {
+    pub(super) fn request_leader_checks(&mut self, output: &mut PollOutput) {
         if !std::mem::take(&mut self.needs_leader_check) {
             return;
         }

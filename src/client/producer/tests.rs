@@ -22,7 +22,7 @@ fn respond(producer: &mut Producer, now_ms: u64, call: &OutgoingRequest, respons
 
 fn metadata(leader: i32) -> Response {
     let partition = MetadataResponsePartition::default().with_leader_id(WireBrokerId(leader)).with_leader_epoch(1);
-    let topic = MetadataResponseTopic::default().with_name(Some(topic_name("t"))).with_partitions(vec![partition]);
+    let topic = MetadataResponseTopic::default().with_name(Some(to_topic_name("t"))).with_partitions(vec![partition]);
     Response::Metadata(MetadataResponse::default().with_topics(vec![topic]))
 }
 
@@ -51,7 +51,7 @@ fn after_a_batch_expired_sequences_restart_in_the_next_epoch() {
     let (mut producer, first) = ready_producer(ProducerOptions { delivery_timeout_ms: 1_000, ..Default::default() });
     assert_eq!(epoch_and_sequence(&first), (0, 0));
     send(&mut producer, 900);
-    producer.on_result(1_200, first.id, RequestResult::Failed(RequestError::connection("no answer in time")));
+    producer.on_result(1_200, first.id, RequestResult::Failed(RequestError::connection_failed("no answer in time")));
     let calls = producer.poll(1_250).requests;
     let response = producer.take_deliveries();
     assert_eq!(
@@ -67,7 +67,8 @@ fn a_batch_that_is_too_large_is_split() {
     let (mut producer, call) = ready_producer(ProducerOptions::default());
     let response_with = |error: ErrorCode| {
         let response = PartitionProduceResponse::default().with_index(0).with_error_code(error.code());
-        let topic = TopicProduceResponse::default().with_name(topic_name("t")).with_partition_responses(vec![response]);
+        let topic =
+            TopicProduceResponse::default().with_name(to_topic_name("t")).with_partition_responses(vec![response]);
         Response::Produce(ProduceResponse::default().with_responses(vec![topic]))
     };
     (0..4).for_each(|_| send(&mut producer, 0));
@@ -107,7 +108,7 @@ fn out_of_order(
     let (mut producer, mut call) = ready_producer(ProducerOptions::default());
     let code = ErrorCode::OutOfOrderSequenceNumber.code();
     let response = PartitionProduceResponse::default().with_index(0).with_error_code(code);
-    let topic = TopicProduceResponse::default().with_name(topic_name("t")).with_partition_responses(vec![response]);
+    let topic = TopicProduceResponse::default().with_name(to_topic_name("t")).with_partition_responses(vec![response]);
     let error_response = Response::Produce(ProduceResponse::default().with_responses(vec![topic]));
     let (mut now_ms, mut times) = (0, 0);
     while times < times_max && epoch_and_sequence(&call) == (0, 0) && call.to == RequestTarget::Broker(BrokerId(1)) {
@@ -124,7 +125,7 @@ fn out_of_order(
                 None => producer.on_result(
                     now_ms,
                     request.id,
-                    RequestResult::Failed(RequestError::connection("no answer in time")),
+                    RequestResult::Failed(RequestError::connection_failed("no answer in time")),
                 ),
             }
         }
@@ -172,7 +173,7 @@ fn the_epoch_stays_if_only_a_deposed_leader_is_reachable() {
 #[test]
 fn without_a_leader_metadata_is_requested_at_intervals() {
     let (mut producer, first) = ready_producer(ProducerOptions::default());
-    producer.on_result(10, first.id, RequestResult::Failed(RequestError::connection("connection reset")));
+    producer.on_result(10, first.id, RequestResult::Failed(RequestError::connection_failed("connection reset")));
     let mut now_ms = 10;
     let mut request = 0;
     while now_ms < 1_010 {

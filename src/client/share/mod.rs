@@ -12,8 +12,8 @@
 mod responses;
 
 use crate::consumer::ConsumerRecord;
-use crate::metadata::{MetadataCache, TopicPartition, topic_name};
-use crate::{Client, ConsumerError, InFlightRequests, Output, RequestResult, RequestTarget};
+use crate::metadata::{MetadataCache, TopicPartition, to_topic_name};
+use crate::{Client, ConsumerError, InFlightRequests, PollOutput, RequestResult, RequestTarget};
 use kafka_protocol::messages::{
     FindCoordinatorRequest, GroupId, ShareAcknowledgeRequest, ShareFetchRequest, ShareGroupHeartbeatRequest,
     ShareGroupHeartbeatResponse, share_acknowledge_request as acknowledge, share_fetch_request as fetch,
@@ -179,7 +179,7 @@ impl ShareConsumer {
     pub fn new(options: ShareConsumerOptions, last_call: u64) -> ShareConsumer {
         ShareConsumer {
             options,
-            calls: InFlightRequests::after(last_call),
+            calls: InFlightRequests::with_last_id(last_call),
             last_session: 0,
             coordinator: None,
             not_before_ms: 0,
@@ -203,7 +203,7 @@ impl ShareConsumer {
     }
 
     /// The number of its last request.
-    pub fn last_call(&self) -> u64 {
+    pub fn last_request_id(&self) -> u64 {
         self.calls.last_id
     }
 
@@ -235,7 +235,7 @@ impl ShareConsumer {
     }
 
     /// The member epoch, and the number of assigned partitions; `None` while it is not a member.
-    pub fn membership(&self) -> Option<(i32, usize)> {
+    pub fn epoch_and_partition_count(&self) -> Option<(i32, usize)> {
         (self.epoch > 0).then_some((self.epoch, self.assigned.len()))
     }
 
@@ -256,7 +256,7 @@ impl ShareConsumer {
     }
 
     /// Records that it has acquired and not acknowledged.
-    pub fn unacknowledged(&self) -> &[AcquiredOffsetRange] {
+    pub fn unacknowledged_ranges(&self) -> &[AcquiredOffsetRange] {
         &self.unacknowledged
     }
 
@@ -285,7 +285,7 @@ impl ShareConsumer {
     }
 
     /// Ends without leaving the group: returns the results that were not taken yet.
-    pub fn abandon(mut self, now_ms: u64) -> Vec<ShareAckResult> {
+    pub fn close_without_leaving(mut self, now_ms: u64) -> Vec<ShareAckResult> {
         for (_, pending) in std::mem::take(&mut self.calls.pending) {
             if let ShareConsumerRequestKind::Session { acks, .. } = pending {
                 self.complete_acks(now_ms, acks, |_| ShareAckStatus::Unknown);
@@ -308,7 +308,7 @@ impl ShareConsumer {
 
     fn send_request(
         &mut self,
-        output: &mut Output,
+        output: &mut PollOutput,
         to: RequestTarget,
         request: Request,
         pending: ShareConsumerRequestKind,
@@ -321,7 +321,7 @@ impl ShareConsumer {
         self.calls.send(output, to, request, timeout_ms, Some(pending));
     }
 
-    fn find_coordinator(&mut self, now_ms: u64, output: &mut Output) {
+    fn find_coordinator(&mut self, now_ms: u64, output: &mut PollOutput) {
         if self.coordinator.is_some()
             || self.calls.any(|pending| matches!(pending, ShareConsumerRequestKind::Coordinator))
         {
@@ -340,7 +340,7 @@ impl ShareConsumer {
         );
     }
 
-    fn refresh_metadata(&mut self, now_ms: u64, output: &mut Output) {
+    fn refresh_metadata(&mut self, now_ms: u64, output: &mut PollOutput) {
         let Some(at_ms) = self.metadata_at_ms else { return };
         if self.calls.any(|pending| matches!(pending, ShareConsumerRequestKind::Metadata)) {
             return;
@@ -353,7 +353,7 @@ impl ShareConsumer {
         self.send_request(output, RequestTarget::Any, request, ShareConsumerRequestKind::Metadata);
     }
 
-    fn send_heartbeat(&mut self, now_ms: u64, output: &mut Output) {
+    fn send_heartbeat(&mut self, now_ms: u64, output: &mut PollOutput) {
         let Some(coordinator) = self.coordinator else { return };
         if self.calls.any(|pending| matches!(pending, ShareConsumerRequestKind::Heartbeat(_))) {
             return;
@@ -371,7 +371,7 @@ impl ShareConsumer {
         if now_ms < at_ms {
             return output.wake_at(at_ms);
         }
-        let topics = || self.options.topics.iter().map(|name| topic_name(name)).collect();
+        let topics = || self.options.topics.iter().map(|name| to_topic_name(name)).collect();
         let epoch = if is_last { FINAL_EPOCH } else { self.epoch };
         let request = ShareGroupHeartbeatRequest::default()
             .with_group_id(self.group_id())
@@ -405,7 +405,7 @@ impl ShareConsumer {
     }
 
     /// Fetches from each leader, and acknowledges its records.
-    fn poll_sessions(&mut self, now_ms: u64, output: &mut Output) {
+    fn poll_sessions(&mut self, now_ms: u64, output: &mut PollOutput) {
         let mut by_leader = self.partitions_by_leader();
         if by_leader.values().map(BTreeSet::len).sum::<usize>() < self.assigned.len() {
             // Some partitions have no leader, or an unknown one.
@@ -421,7 +421,7 @@ impl ShareConsumer {
                 continue;
             }
             if !self.sessions.contains_key(&broker) {
-                let session = self.next_session();
+                let session = self.new_session();
                 self.sessions.insert(broker, session);
             }
             let session = &self.sessions[&broker];
@@ -450,7 +450,7 @@ impl ShareConsumer {
     fn send_acknowledge(
         &mut self,
         now_ms: u64,
-        output: &mut Output,
+        output: &mut PollOutput,
         broker: BrokerId,
         acks: Vec<PendingShareAck>,
         is_last: bool,
@@ -494,7 +494,7 @@ impl ShareConsumer {
     fn send_fetch(
         &mut self,
         now_ms: u64,
-        output: &mut Output,
+        output: &mut PollOutput,
         broker: BrokerId,
         acks: Vec<PendingShareAck>,
         assigned: BTreeSet<TopicPartition>,
@@ -546,7 +546,7 @@ impl ShareConsumer {
         self.send_request(output, RequestTarget::Broker(broker), Request::ShareFetch(request), pending);
     }
 
-    fn next_session(&mut self) -> ShareSessionState {
+    fn new_session(&mut self) -> ShareSessionState {
         self.last_session += 1;
         ShareSessionState { number: self.last_session, ..ShareSessionState::default() }
     }
@@ -623,8 +623,8 @@ impl ShareConsumer {
 }
 
 impl Client for ShareConsumer {
-    fn poll(&mut self, now_ms: u64) -> Output {
-        let mut output = Output { addresses: std::mem::take(&mut self.addresses), ..Output::default() };
+    fn poll(&mut self, now_ms: u64) -> PollOutput {
+        let mut output = PollOutput { addresses: std::mem::take(&mut self.addresses), ..PollOutput::default() };
         if self.has_left() {
             return output;
         }

@@ -78,7 +78,7 @@ impl ShareConsumer {
         self.end_session(now_ms, broker);
         if !ends {
             self.metadata_at_ms.get_or_insert(now_ms + RETRY_BACKOFF_MS);
-            let redelivered = ShareSessionState { not_before_ms: now_ms + RETRY_BACKOFF_MS, ..self.next_session() };
+            let redelivered = ShareSessionState { not_before_ms: now_ms + RETRY_BACKOFF_MS, ..self.new_session() };
             self.sessions.insert(broker, redelivered);
         }
     }

@@ -5,8 +5,8 @@
 //! transaction).
 
 use super::{TransactionalProducer, TxnRequestKind};
-use crate::metadata::topic_name;
-use crate::{Output, RequestTarget};
+use crate::metadata::to_topic_name;
+use crate::{PollOutput, RequestTarget};
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use kafka_protocol::messages::{AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, GroupId, ProducerId};
 use kafka_protocol::protocol::StrBytes;
@@ -24,7 +24,7 @@ impl TransactionalProducer {
     }
 
     /// Whether a request of this type has to wait, because one is in flight or was postponed.
-    fn must_wait(&self, kind: &TxnRequestKind, now_ms: u64, output: &mut Output) -> bool {
+    fn must_wait(&self, kind: &TxnRequestKind, now_ms: u64, output: &mut PollOutput) -> bool {
         if now_ms < self.not_before_ms {
             output.wake_at(self.not_before_ms);
         }
@@ -37,7 +37,7 @@ impl TransactionalProducer {
         now_ms: u64,
         coordinator: BrokerId,
         producer: (i64, i16),
-        output: &mut Output,
+        output: &mut PollOutput,
     ) {
         if self.must_wait(&TxnRequestKind::AddPartitions, now_ms, output) {
             return;
@@ -46,8 +46,9 @@ impl TransactionalProducer {
         for partition in self.active.iter().flat_map(|active| active.parts.keys()) {
             topics.entry(&partition.topic).or_default().push(partition.partition);
         }
-        let topic =
-            |(name, numbers)| AddPartitionsToTxnTopic::default().with_name(topic_name(name)).with_partitions(numbers);
+        let topic = |(name, numbers)| {
+            AddPartitionsToTxnTopic::default().with_name(to_topic_name(name)).with_partitions(numbers)
+        };
         let request = AddPartitionsToTxnRequest::default()
             .with_v3_and_below_transactional_id(self.transactional_id())
             .with_v3_and_below_producer_id(ProducerId(producer.0))
@@ -63,7 +64,7 @@ impl TransactionalProducer {
         now_ms: u64,
         coordinator: BrokerId,
         producer: (i64, i16),
-        output: &mut Output,
+        output: &mut PollOutput,
     ) {
         if self.must_wait(&TxnRequestKind::AddOffsets, now_ms, output) {
             return;

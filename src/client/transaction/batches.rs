@@ -13,7 +13,7 @@ impl TransactionalProducer {
     ///
     /// # Panics
     /// If another transaction has not ended.
-    pub fn begin_batches(&mut self, batches: BTreeMap<TopicPartition, Vec<Batch>>) {
+    pub fn begin_with_batches(&mut self, batches: BTreeMap<TopicPartition, Vec<Batch>>) {
         assert!(!self.has_transaction(), "one transaction at a time");
         batches.keys().for_each(|partition| self.add_topic(&partition.topic));
         let transaction = TransactionContent { records: Vec::new(), offsets: None, commits: true };
@@ -68,7 +68,7 @@ pub(super) fn stamp_batches(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::metadata::topic_name;
+    use crate::metadata::to_topic_name;
     use crate::transaction::{OffsetAndEpoch, TransactionOutcome, TxnProducerOptions};
     use crate::{Client, OutgoingRequest, RequestResult};
     use kafka_protocol::messages as m;
@@ -120,7 +120,7 @@ mod tests {
             match request {
                 Request::Metadata(_) => {
                     let part = MetadataResponsePartition::default().with_leader_id(m::BrokerId(1));
-                    let topic = MetadataResponseTopic::default().with_name(Some(topic_name("copy")));
+                    let topic = MetadataResponseTopic::default().with_name(Some(to_topic_name("copy")));
                     let topics = vec![topic.with_partitions(vec![part])];
                     Response::Metadata(m::MetadataResponse::default().with_topics(topics))
                 }
@@ -154,11 +154,11 @@ mod tests {
         };
         let mut producer = TransactionalProducer::new(options).with_transactions_v1();
         let batch = |number: i64| {
-            let records = (0..3).fold(BatchBuilder::new(), |batch, _| batch.with_value(number, b"v"));
+            let records = (0..3).fold(BatchBuilder::new(), |batch, _| batch.with_keyless_record(number, b"v"));
             records.build().expect("a batch")
         };
         let at = TopicPartition::new("copy", 0);
-        producer.begin_batches([(at.clone(), (0..9).map(batch).collect())].into());
+        producer.begin_with_batches([(at.clone(), (0..9).map(batch).collect())].into());
         let mut broker = FakeBroker { refuses_after: Some(2), ..FakeBroker::default() };
         let mut most = 0;
         for now_ms in 0..200 {

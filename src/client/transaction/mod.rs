@@ -12,9 +12,9 @@ mod add_to_txn;
 mod batches;
 
 use crate::member::OffsetAndEpoch;
-use crate::metadata::{MetadataCache, TopicPartition, topic_name};
+use crate::metadata::{MetadataCache, TopicPartition, to_topic_name};
 use crate::producer::{ProducerRecord, is_retriable};
-use crate::{Client, InFlightRequests, Output, RequestResult, RequestTarget};
+use crate::{Client, InFlightRequests, PollOutput, RequestResult, RequestTarget};
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::produce_response::PartitionProduceResponse;
 use kafka_protocol::messages::txn_offset_commit_request::{
@@ -202,7 +202,7 @@ impl TransactionalProducer {
             group_coordinator: None,
             producer: None,
             active: None,
-            calls: InFlightRequests::after(0),
+            calls: InFlightRequests::with_last_id(0),
             needs_metadata: true,
             metadata_not_before_ms: 0,
             not_before_ms: 0,
@@ -262,7 +262,7 @@ impl TransactionalProducer {
         self.unexpected_error
     }
 
-    fn send_request(&mut self, output: &mut Output, to: RequestTarget, request: Request, pending: TxnRequestKind) {
+    fn send_request(&mut self, output: &mut PollOutput, to: RequestTarget, request: Request, pending: TxnRequestKind) {
         self.calls.send(output, to, request, self.options.request_timeout_ms, Some(pending));
     }
 
@@ -275,7 +275,7 @@ impl TransactionalProducer {
     }
 
     /// Finds the coordinator and gets a producer id. Returns both when they are known.
-    fn ensure_initialized(&mut self, now_ms: u64, output: &mut Output) -> Option<(BrokerId, (i64, i16))> {
+    fn ensure_initialized(&mut self, now_ms: u64, output: &mut PollOutput) -> Option<(BrokerId, (i64, i16))> {
         if let (Some(coordinator), Some(producer)) = (self.coordinator, self.producer) {
             return Some((coordinator, producer));
         }
@@ -313,11 +313,11 @@ impl TransactionalProducer {
         None
     }
 
-    fn advance_transaction(&mut self, now_ms: u64, output: &mut Output) {
+    fn advance_transaction(&mut self, now_ms: u64, output: &mut PollOutput) {
         let Some((coordinator, producer)) = self.ensure_initialized(now_ms, output) else { return };
         let active = self.active.as_mut().expect("there is something to do");
         if active.parts.is_empty() {
-            active.parts = batch_records(&active.transaction.records, producer);
+            active.parts = build_batches(&active.transaction.records, producer);
             active.parts.extend(batches::stamp_batches(&active.raw_batches, producer));
         }
         let is_written = active.parts.values().all(|part| part.is_written());
@@ -352,7 +352,7 @@ impl TransactionalProducer {
         self.send_request(output, RequestTarget::Broker(coordinator), Request::EndTxn(request), TxnRequestKind::End);
     }
 
-    fn send_batches(&mut self, now_ms: u64, output: &mut Output) {
+    fn send_batches(&mut self, now_ms: u64, output: &mut PollOutput) {
         let active = self.active.as_mut().expect("there is something to do");
         let mut ready = Vec::new();
         for (partition, part) in &mut active.parts {
@@ -375,7 +375,7 @@ impl TransactionalProducer {
         for (leader, partition, bytes) in ready {
             let part = PartitionProduceData::default().with_index(partition.partition).with_records(Some(bytes));
             let topic =
-                TopicProduceData::default().with_name(topic_name(&partition.topic)).with_partition_data(vec![part]);
+                TopicProduceData::default().with_name(to_topic_name(&partition.topic)).with_partition_data(vec![part]);
             let request = ProduceRequest::default()
                 .with_transactional_id(Some(self.transactional_id()))
                 .with_acks(-1)
@@ -391,7 +391,7 @@ impl TransactionalProducer {
     }
 
     /// Finds the group's coordinator, and sends it the offsets.
-    fn send_offsets(&mut self, now_ms: u64, producer: (i64, i16), output: &mut Output) {
+    fn send_offsets(&mut self, now_ms: u64, producer: (i64, i16), output: &mut PollOutput) {
         if self.has_in_flight(&TxnRequestKind::Offsets) || self.has_in_flight(&TxnRequestKind::GroupCoordinator) {
             return;
         }
@@ -423,7 +423,7 @@ impl TransactionalProducer {
             topics.entry(&partition.topic).or_default().push(part);
         }
         let topic = |(name, partitions)| {
-            TxnOffsetCommitRequestTopic::default().with_name(topic_name(name)).with_partitions(partitions)
+            TxnOffsetCommitRequestTopic::default().with_name(to_topic_name(name)).with_partitions(partitions)
         };
         let request = TxnOffsetCommitRequest::default()
             .with_transactional_id(self.transactional_id())
@@ -645,8 +645,8 @@ impl TransactionalProducer {
 }
 
 impl Client for TransactionalProducer {
-    fn poll(&mut self, now_ms: u64) -> Output {
-        let mut output = Output { addresses: std::mem::take(&mut self.addresses), ..Output::default() };
+    fn poll(&mut self, now_ms: u64) -> PollOutput {
+        let mut output = PollOutput { addresses: std::mem::take(&mut self.addresses), ..PollOutput::default() };
         if self.active.is_some() {
             self.advance_transaction(now_ms, &mut output);
         }
@@ -672,12 +672,13 @@ impl Client for TransactionalProducer {
 }
 
 /// One batch for each partition, each the first of the producer epoch there.
-fn batch_records(records: &[ProducerRecord], (id, epoch): (i64, i16)) -> BTreeMap<TopicPartition, TxnPartitionBatches> {
+fn build_batches(records: &[ProducerRecord], (id, epoch): (i64, i16)) -> BTreeMap<TopicPartition, TxnPartitionBatches> {
     let mut builders: BTreeMap<TopicPartition, BatchBuilder> = BTreeMap::new();
     for record in records {
         let partition = TopicPartition::new(&record.topic, record.partition.expect("a partition is named"));
-        let builder =
-            builders.entry(partition).or_insert_with(|| BatchBuilder::new().producer(id, epoch, 0).transactional());
+        let builder = builders
+            .entry(partition)
+            .or_insert_with(|| BatchBuilder::new().with_producer(id, epoch, 0).mark_transactional());
         builder.push(record.timestamp_ms, record.key.as_deref(), record.value.as_deref(), &record.headers);
     }
     let part = |(partition, builder): (TopicPartition, BatchBuilder)| {

@@ -15,8 +15,8 @@ use std::time::Duration;
 
 impl AttachedCluster {
     /// Access for other programs. From now on everything that can be counted is requested, in view or not.
-    pub fn api(&self) -> Arc<dyn ClusterApi> {
-        self.inner.observed().polls_everything = true;
+    pub fn open_api(&self) -> Arc<dyn ClusterApi> {
+        self.inner.lock_state().polls_everything = true;
         Arc::new(self.clone())
     }
 }
@@ -29,17 +29,17 @@ impl ClusterApi for AttachedCluster {
     }
 
     fn recording(&self) -> Result<Vec<u8>, String> {
-        let recording = self.inner.observed().recording();
+        let recording = self.inner.lock_state().recording();
         recording.to_bytes()
     }
 
     fn recent_events(&self) -> Result<Vec<Value>, String> {
-        Ok(self.inner.observed().observer.event_log_json())
+        Ok(self.inner.lock_state().observer.event_log_json())
     }
 
     fn report(&self, scope: &ReportScope) -> ClusterReport {
         let (copy, described, addresses, knows_starts) = {
-            let observed = self.inner.observed();
+            let observed = self.inner.lock_state();
             let coverage = &observed.coverage;
             (
                 observed.observer.clone_for_recording(),
@@ -75,7 +75,7 @@ impl ClusterApi for AttachedCluster {
     }
 
     fn set_http_url(&self, url: &str) {
-        self.inner.observed().observer.set_http_url(url);
+        self.inner.lock_state().observer.set_http_url(url);
     }
 
     fn check_ready(&self) -> Result<(), String> {

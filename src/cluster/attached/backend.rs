@@ -61,7 +61,7 @@ impl AttachedBackend {
     /// The age of the view, in full seconds.
     fn view_age_s(&self) -> Option<u64> {
         let now_ms = self.cluster.inner.now_ms();
-        let last_response_ms = self.cluster.inner.observed().coverage.last_response_ms?;
+        let last_response_ms = self.cluster.inner.lock_state().coverage.last_response_ms?;
         Some(now_ms.saturating_sub(self.paused_at_ms.unwrap_or(last_response_ms)) / 1_000)
     }
 }
@@ -78,7 +78,7 @@ impl ConsoleBackend for AttachedBackend {
         let now_ms = self.cluster.inner.now_ms();
         let is_paused = request.at_ms.is_none() && self.paused_at_ms.is_some();
         let effective = ViewRequest { at_ms: request.at_ms.or(self.paused_at_ms), ..request.clone() };
-        let mut observed = self.cluster.inner.observed();
+        let mut observed = self.cluster.inner.lock_state();
         let mut view = observed.view(&effective, now_ms);
         let last_response_ms = observed.coverage.last_response_ms.unwrap_or(0);
         drop(observed);
@@ -91,7 +91,7 @@ impl ConsoleBackend for AttachedBackend {
     }
 
     fn poll_change(&mut self) -> ViewChange {
-        let change = self.cluster.inner.observed().observer.change_since_last_view();
+        let change = self.cluster.inner.lock_state().observer.change_since_last_view();
         let has_aged = self.shown_age_s != self.view_age_s();
         if has_aged { change.max(ViewChange::Progress) } else { change }
     }
@@ -100,7 +100,7 @@ impl ConsoleBackend for AttachedBackend {
         let done = |summary: &str| CommandOutcome::Done { summary: summary.to_owned(), output: Vec::new() };
         match parse_line(line) {
             Ok(Command::Pause) => {
-                self.paused_at_ms = Some(self.cluster.inner.observed().observer.time().at_ms);
+                self.paused_at_ms = Some(self.cluster.inner.lock_state().observer.time().at_ms);
                 self.requests.reply_now(line, done("The view is paused; the cluster keeps running."))
             }
             Ok(Command::Run { far: RunLimit::Unlimited }) => {
@@ -118,7 +118,7 @@ impl ConsoleBackend for AttachedBackend {
     }
 
     fn take_replies(&mut self) -> Vec<CommandReply> {
-        self.requests.replies()
+        self.requests.take_replies()
     }
 
     fn await_reply(&mut self, limit: Duration) {
@@ -129,12 +129,12 @@ impl ConsoleBackend for AttachedBackend {
         self.cluster.predict_effect(&parse_line(line).ok()?)
     }
 
-    fn undo_command(&self, _line: &str) -> Option<String> {
+    fn inverse_command(&self, _line: &str) -> Option<String> {
         // Only faults can be undone, and there are none here.
         None
     }
 
-    fn preview(&self, line: &str) -> Option<DeletionPreview> {
+    fn preview_deletion(&self, line: &str) -> Option<DeletionPreview> {
         self.cluster.preview(&parse_line(line).ok()?)
     }
 
@@ -143,19 +143,19 @@ impl ConsoleBackend for AttachedBackend {
     }
 
     fn complete(&self, line: &str) -> LineCompletion {
-        complete(line, &self.cluster.inner.observed().observer)
+        complete(line, &self.cluster.inner.lock_state().observer)
     }
 
-    fn recording(&self) -> Result<Vec<u8>, String> {
+    fn export_recording(&self) -> Result<Vec<u8>, String> {
         self.cluster.recording()
     }
 
-    fn commands(&self) -> &[CommandDoc] {
+    fn command_docs(&self) -> &[CommandDoc] {
         &self.commands
     }
 
     fn topics(&self, containing: &str, limit: usize) -> Vec<TopicSummary> {
-        self.cluster.inner.observed().observer.topic_summaries(containing, limit)
+        self.cluster.inner.lock_state().observer.topic_summaries(containing, limit)
     }
 
     fn produce(&mut self, draft: &ProduceFormInput) -> CommandId {
@@ -163,7 +163,7 @@ impl ConsoleBackend for AttachedBackend {
     }
 
     fn open_reader(&mut self, request: &TopicReadRequest) -> TailId {
-        self.requests.open_reader(&self.cluster.inner.workload, request)
+        self.requests.open_tail(&self.cluster.inner.workload, request)
     }
 
     fn poll_tail(&mut self, tail: TailId, limit: usize) -> TailBatch {
@@ -193,12 +193,12 @@ impl ConsoleBackend for AttachedBackend {
 
     fn set_sql_query(&mut self, query: Option<&str>) {
         let cluster = self.cluster.clone();
-        let witness = Arc::new(move |_: Option<&str>| Ok(cluster.inner.observed().observer.event_log_json()));
+        let witness = Arc::new(move |_: Option<&str>| Ok(cluster.inner.lock_state().observer.event_log_json()));
         self.requests.set_sql_query(&self.cluster.inner.workload, query, SQL_MIN_INTERVAL, witness);
     }
 
     fn sql_state(&self) -> Option<SqlQueryState> {
-        self.requests.sql_state()
+        self.requests.sql_query_state()
     }
 }
 

@@ -96,7 +96,7 @@ impl AttachedCluster {
 
     /// The number of known brokers.
     pub fn broker_count(&self) -> usize {
-        self.inner.observed().observer.nodes().filter(|(_, only_votes)| !only_votes).count()
+        self.inner.lock_state().observer.nodes().filter(|(_, only_votes)| !only_votes).count()
     }
 
     /// The brokers that a command means now.
@@ -104,13 +104,13 @@ impl AttachedCluster {
     /// # Errors
     /// If there is none, or it is not known which it is.
     pub fn resolve_brokers(&self, selector: &BrokerSelector) -> Result<Vec<BrokerId>, String> {
-        self.inner.observed().observer.resolve_brokers(selector)
+        self.inner.lock_state().observer.resolve_brokers(selector)
     }
 
     /// Waits until the metadata of each of these brokers has a topic, with leaders for this many partitions (`None`: 1). Brokers learn of a change one after
     /// the other.
     pub fn wait_for_topic(&self, topic: &str, partitions: Option<i32>, brokers: &[BrokerId]) {
-        let Ok(mut transport) = self.transport() else { return };
+        let Ok(mut transport) = self.open_transport() else { return };
         let expected = usize::try_from(partitions.unwrap_or(1)).unwrap_or(1);
         let request = MetadataCache::build_request(Some(&[topic.to_owned()]), false);
         for broker in brokers {
@@ -144,9 +144,9 @@ impl AttachedCluster {
                 self.with_predicate_polled(predicate, || self.wait_for_predicate(predicate, *within))
             }
             Command::Expect { predicate } => self.with_predicate_polled(predicate, || {
-                let PredicateResult { holds, observed } = predicate.check(&self.inner.observed().observer);
+                let PredicateResult { holds, observed } = predicate.check(&self.inner.lock_state().observer);
                 match holds {
-                    true => Reply::with_data(format!("{observed}."), json!({ "seen": observed })),
+                    true => Reply::done_with_data(format!("{observed}."), json!({ "seen": observed })),
                     false => Reply::failed(format!("expected {predicate}, but {observed}")),
                 }
             }),
@@ -165,7 +165,7 @@ impl AttachedCluster {
                 ),
                 (reply, _) => reply,
             },
-            other => match self.transport() {
+            other => match self.open_transport() {
                 Ok(mut transport) => {
                     if other.cancels_all_moves() {
                         clients.stop_reassigners();
@@ -185,7 +185,7 @@ impl AttachedCluster {
 
     /// Sets a user's SCRAM password.
     pub(super) fn set_password(&self, new: &NewPassword) -> Reply {
-        match (self.read_only_reason(), self.transport()) {
+        match (self.read_only_reason(), self.open_transport()) {
             (Some(reason), _) => Reply::unavailable(reason),
             (None, Ok(transport)) => transport.set_password(new, DEFAULT_ITERATIONS),
             (None, Err(error)) => Reply::failed(error.to_string()),
@@ -205,10 +205,10 @@ impl AttachedCluster {
 
     /// Evaluates a predicate while the poller requests its data, after the first responses.
     fn with_predicate_polled(&self, predicate: &ClusterPredicate, evaluate: impl FnOnce() -> Reply) -> Reply {
-        let predicate_id = self.inner.observed().watch_predicate(predicate.clone());
+        let predicate_id = self.inner.lock_state().watch_predicate(predicate.clone());
         self.wait_for_responses();
         let reply = evaluate();
-        self.inner.observed().unwatch_predicate(predicate_id);
+        self.inner.lock_state().unwatch_predicate(predicate_id);
         reply
     }
 
@@ -225,7 +225,7 @@ impl AttachedCluster {
             holds
         });
         match is_satisfied {
-            true => Reply::with_data(format!("{last}."), json!({ "seen": last })),
+            true => Reply::done_with_data(format!("{last}."), json!({ "seen": last })),
             false => Reply::timed_out(format!("{predicate} is still false: {last}")),
         }
     }

@@ -82,7 +82,7 @@ impl PollEventEmitter {
                 is_ongoing: false,
             });
         }
-        observer.selected_range();
+        observer.sync_selected_range();
         let mut updated = std::mem::take(&mut poller.remote.updated_brokers);
         if has_changed {
             // Includes brokers that were not asked yet: a broker without a snapshot counts as starting.
@@ -101,7 +101,7 @@ impl PollEventEmitter {
         observer.apply_snapshots(&snapshots);
         for broker in updated {
             if let Some(disk) = poller.remote.disks.get(&broker) {
-                observer.set_disk(broker, *disk);
+                observer.set_disk_usage(broker, *disk);
             }
         }
         if has_changed {
@@ -164,7 +164,7 @@ impl PollEventEmitter {
                 .unresponsive
                 .get(&id)
                 .map_or_else(|| poller.responding.get(&id).copied(), |one| one.last_response_ms);
-            observer.set_events_since(before.and(last_response_ms.or(self.metadata_ms)));
+            observer.set_earliest_event_time(before.and(last_response_ms.or(self.metadata_ms)));
             let event = observer.set_broker_state(id, state.clone(), None);
             if state.is_dead() {
                 self.unresponsive_events.insert(id, event);
@@ -175,7 +175,7 @@ impl PollEventEmitter {
                 let kind = EventKind::BrokerUnfenced { broker: id };
                 self.emit_event(observer, EventId::HOST, None, kind);
             }
-            observer.set_events_since(None);
+            observer.set_earliest_event_time(None);
             self.states.insert(id, state);
         }
     }
@@ -195,9 +195,9 @@ impl PollEventEmitter {
         }
         // What the first metadata contains happened before it.
         if metadata_ms.is_some() {
-            observer.set_events_since(metadata_ms.filter(|metadata_ms| *metadata_ms < now_ms));
+            observer.set_earliest_event_time(metadata_ms.filter(|metadata_ms| *metadata_ms < now_ms));
             self.report_metadata_changes(&before, poller, observer);
-            observer.set_events_since(None);
+            observer.set_earliest_event_time(None);
         }
         observer.set_image(Arc::clone(&self.image));
         true
@@ -287,11 +287,11 @@ impl PollEventEmitter {
         if let (Some(before), Some((leader, epoch))) = (before, now)
             && before != (leader, epoch)
         {
-            observer.set_events_since(self.metadata_ms.filter(|metadata_ms| *metadata_ms < now_ms));
+            observer.set_earliest_event_time(self.metadata_ms.filter(|metadata_ms| *metadata_ms < now_ms));
             let (from, to) = (QuorumRole::Follower, QuorumRole::Leader);
             let kind = EventKind::QuorumRole { from, to, epoch, leader: Some(leader), reason: "seen from outside" };
             self.emit_event(observer, leader, None, kind);
-            observer.set_events_since(None);
+            observer.set_earliest_event_time(None);
         }
     }
 
@@ -301,7 +301,7 @@ impl PollEventEmitter {
             let reported_ms = self.rebalances.get(name).copied().unwrap_or(0);
             let new = group.snapshot.rebalances.iter().filter(|rebalance| rebalance.at.as_millis() > reported_ms);
             for RebalanceInfo { at, cause, .. } in new {
-                observer.set_events_since(group.before_rebalance_ms);
+                observer.set_earliest_event_time(group.before_rebalance_ms);
                 let event = GroupEvent::Rebalancing {
                     group: name.to_string(),
                     generation: group.snapshot.generation,
@@ -309,7 +309,7 @@ impl PollEventEmitter {
                 };
                 let id = observer.next_event_id(broker);
                 observer.apply_event(&BrokerEvent { id, cause: None, at: *at, kind: EventKind::Group(event) });
-                observer.set_events_since(None);
+                observer.set_earliest_event_time(None);
                 self.rebalances.insert(Arc::clone(name), at.as_millis());
             }
         }

@@ -14,7 +14,7 @@ impl AttachedCluster {
         if let Some(reason) = self.rejection_reason(command) {
             return Some(PredictedEffect { severity: EffectSeverity::Refused, text: format!("{reason}.") });
         }
-        let observed = self.inner.observed();
+        let observed = self.inner.lock_state();
         match observed.unknown_data_warning(command) {
             Some((severity, text)) => Some(PredictedEffect { severity, text }),
             None => observed.observer.predict_effect(command),

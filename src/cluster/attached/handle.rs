@@ -120,13 +120,13 @@ pub(super) struct AttachedShared {
 }
 
 impl AttachedShared {
-    pub(super) fn observed(&self) -> MutexGuard<'_, AttachedState> {
+    pub(super) fn lock_state(&self) -> MutexGuard<'_, AttachedState> {
         self.observed.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Waits until a condition on the view holds, for `limit` at most. Returns whether it does.
     pub(super) fn wait_until(&self, limit: Duration, mut condition: impl FnMut(&mut AttachedState) -> bool) -> bool {
-        let waited = self.updated.wait_timeout_while(self.observed(), limit, |observed| !condition(observed));
+        let waited = self.updated.wait_timeout_while(self.lock_state(), limit, |observed| !condition(observed));
         !waited.unwrap_or_else(PoisonError::into_inner).1.timed_out()
     }
 
@@ -227,7 +227,7 @@ impl AttachedCluster {
 
     /// Requests everything in view at once.
     pub fn refresh(&self) {
-        let mut observed = self.inner.observed();
+        let mut observed = self.inner.lock_state();
         observed.needs_refresh = true;
         observed.coverage.attached.is_loading = true;
     }
@@ -239,11 +239,11 @@ impl AttachedCluster {
             observed.coverage.is_complete
                 || observed.coverage.is_unreachable && started_at.elapsed() >= UNREACHABLE_TIMEOUT
         });
-        self.inner.observed().coverage.last_response_ms.is_some()
+        self.inner.lock_state().coverage.last_response_ms.is_some()
     }
 
     /// A client for any request.
-    pub(super) fn transport(&self) -> io::Result<TcpTransport> {
+    pub(super) fn open_transport(&self) -> io::Result<TcpTransport> {
         let options = &self.inner.options;
         Ok(TcpTransport::open(options.config.clone())?.with_changes_allowed(options.may_change))
     }
@@ -255,7 +255,7 @@ async fn poll_loop(inner: Weak<AttachedShared>, mut driver: TcpDriver<Poller>) {
     loop {
         {
             let Some(inner) = inner.upgrade() else { break };
-            if std::mem::take(&mut inner.observed().needs_refresh) {
+            if std::mem::take(&mut inner.lock_state().needs_refresh) {
                 driver.client.refresh();
                 // Callers that wait learn at once that responses are awaited.
                 updated_at = None;
@@ -263,7 +263,7 @@ async fn poll_loop(inner: Weak<AttachedShared>, mut driver: TcpDriver<Poller>) {
             if updated_at.is_none_or(|at| at.elapsed() >= UPDATE_INTERVAL) {
                 updated_at = Some(Instant::now());
                 inner.workload.set_clock(inner.now_ms());
-                let mut observed = inner.observed();
+                let mut observed = inner.lock_state();
                 observed.update(&mut driver.client, &inner.workload, inner.now_ms());
                 let scope = observed.poll_scope(inner.now_ms());
                 drop(observed);
@@ -293,7 +293,7 @@ impl AttachedState {
         }
         let deleted = self.observer.take_deleted_topics();
         if deleted.is_empty() {
-            self.observer.set_ledger(workload.ledger_report());
+            self.observer.set_ledger_report(workload.ledger_report());
         }
         deleted.iter().for_each(|topic| workload.on_topic_deleted(topic));
         self.recorder.record(&self.observer);
@@ -406,7 +406,7 @@ impl AttachedState {
 
     /// The recording up to now.
     pub(super) fn recording(&self) -> Recording {
-        self.recorder.recording(&self.observer)
+        self.recorder.to_recording(&self.observer)
     }
 
     /// The present, or the moment of the recording that is wanted.
@@ -420,8 +420,8 @@ impl AttachedState {
         if is_present {
             self.update_scope(request, &view);
         }
-        view.groups.iter_mut().for_each(|groups| self.mask_unknown_groups(groups, is_present));
-        view.topics.iter_mut().for_each(|topics| self.mask_unknown_topics(topics));
+        view.groups.iter_mut().for_each(|groups| self.mask_unknown_group_values(groups, is_present));
+        view.topics.iter_mut().for_each(|topics| self.mask_unknown_topic_values(topics));
         if let Some(xray) = &mut view.partition_detail {
             // If the cluster does not return `min.insync.replicas`, it counts as 0.
             let settings = self.coverage.settings.get(&*xray.name.topic);
@@ -471,7 +471,7 @@ impl AttachedState {
     }
 
     /// Removes unknown values of groups, which would show as zeros.
-    fn mask_unknown_groups(&self, groups: &mut GroupsView, is_present: bool) {
+    fn mask_unknown_group_values(&self, groups: &mut GroupsView, is_present: bool) {
         let is_denied = |part| self.coverage.attached.missing.iter().any(|unavailable| unavailable.kind == part);
         let is_available = !is_denied(ClusterDataKind::Groups) && !is_denied(ClusterDataKind::Offsets);
         for row in &mut groups.rows {
@@ -486,7 +486,7 @@ impl AttachedState {
     }
 
     /// Removes unknown values of topics, and adds the settings that the cluster returns.
-    fn mask_unknown_topics(&self, topics: &mut TopicsView) {
+    fn mask_unknown_topic_values(&self, topics: &mut TopicsView) {
         let has_sizes =
             !self.coverage.attached.missing.iter().any(|unavailable| unavailable.kind == ClusterDataKind::Sizes);
         let is_sized = |name: &str| has_sizes && !self.coverage.unsized_topics.contains(name);

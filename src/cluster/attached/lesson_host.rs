@@ -242,7 +242,7 @@ impl AttachedLessonHost {
         let names = brokers.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
         let verb = actions.last().map_or("", |action| action.verb());
         let ids: Vec<i32> = brokers.iter().map(|broker| broker.0).collect();
-        Ok(Reply::with_data(format!("{verb}: {names}"), json!({ "brokers": ids })))
+        Ok(Reply::done_with_data(format!("{verb}: {names}"), json!({ "brokers": ids })))
     }
 
     /// Executes a command, and repeats it as long as members of a group are still leaving.

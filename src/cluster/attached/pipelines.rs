@@ -13,12 +13,12 @@ impl AttachedCluster {
     pub(super) fn execute_pipelines(&self, name: Option<&str>, records_args: &PipelineRecordsArgs) -> Reply {
         let now_ms = self.inner.now_ms();
         {
-            let mut watch = self.inner.observed();
+            let mut watch = self.inner.lock_state();
             watch.all_groups_until_ms = now_ms + POLL_GROUPS_MS;
             watch.coverage.attached.is_loading = true;
         }
         self.wait_for_responses();
-        let observed = self.inner.observed().observer.pipelines(0);
+        let observed = self.inner.lock_state().observer.pipeline_graph(0);
         let read = &mut |request: &TopicReadRequest, max| self.inner.workload.read_existing(request, max);
         pipelines::execute_pipelines(&observed, name, records_args, read).unwrap_or_else(|failed| failed)
     }

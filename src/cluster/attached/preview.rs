@@ -20,25 +20,25 @@ fn join_partitions(partitions: &[PartitionArg]) -> String {
 }
 
 /// Describes the leader of a partition.
-fn describe_leader(partition: &PartitionArg, observer: &Observer) -> String {
-    let leader = kafkarium_command::predicate::ClusterQuery::leader(observer, partition).flatten();
+fn format_leader(partition: &PartitionArg, observer: &Observer) -> String {
+    let leader = kafkarium_command::predicate::ClusterStateSource::leader(observer, partition).flatten();
     leader.map_or_else(|| format!("the leader of {partition}"), |leader| format!("its leader, broker {leader}"))
 }
 
 /// The option that names a file of offsets, and what is in it.
-fn offsets_file_option(partition: &PartitionArg, offset: i64) -> String {
+fn format_offsets_file_flag(partition: &PartitionArg, offset: i64) -> String {
     let PartitionArg { topic, partition } = partition;
     format!(
         r#"--offset-json-file FILE, with {{"partitions":[{{"topic":"{topic}","partition":{partition},"offset":{offset}}}]}}"#
     )
 }
 
-fn describe_coordinator(name: &str) -> String {
+fn format_coordinator(name: &str) -> String {
     format!("the coordinator of {name}")
 }
 
 /// The receiver of requests that only the controller executes.
-fn describe_controller_route(observer: &Observer) -> String {
+fn format_controller_route(observer: &Observer) -> String {
     let controller = observer.controller().map_or(String::new(), |controller| format!(", {controller}"));
     format!("any broker, which passes it on to the controller{controller}")
 }
@@ -69,7 +69,7 @@ fn preview_config_change(command: &Command, observer: &Observer, server: &str) -
     let values = if values.is_empty() { String::new() } else { format!(" {values}") };
     Some(DeletionPreview {
         request: format!("IncrementalAlterConfigs {name}:{values}{without}"),
-        to: describe_controller_route(observer),
+        to: format_controller_route(observer),
         same_as: format!(
             "kafka-configs.sh --bootstrap-server {server} --alter --entity-type {kind} {entity_name} {options}"
         ),
@@ -85,14 +85,14 @@ fn preview_abort(command: &TransactionCommand, observer: &Observer, server: &str
             name: name.clone(),
             users: Vec::new(),
             request: format!("InitProducerId {name}: its open transaction is aborted, its producer fenced"),
-            to: describe_coordinator(name),
+            to: format_coordinator(name),
             same_as: String::new(),
         },
         TransactionCommand::Abort { partition: Some(partition), start_offset, .. } => DeletionPreview {
             name: partition.to_string(),
             users: Vec::new(),
             request: format!("WriteTxnMarkers {partition}: ABORT of what begins at {}", start_offset.unwrap_or(0)),
-            to: describe_leader(partition, observer),
+            to: format_leader(partition, observer),
             same_as: format!(
                 "kafka-transactions.sh --bootstrap-server {server} abort --topic {} --partition {} --start-offset {}",
                 partition.topic,
@@ -107,7 +107,7 @@ fn preview_abort(command: &TransactionCommand, observer: &Observer, server: &str
 /// The preview of a command; `None`: it is not destructive.
 fn preview_command(command: &Command, observer: &Observer, server: &str) -> Option<DeletionPreview> {
     let tool = |name: &str, rest: String| format!("{name}.sh --bootstrap-server {server} {rest}");
-    let controller = || describe_controller_route(observer);
+    let controller = || format_controller_route(observer);
     if command.may_expire_records() {
         return preview_config_change(command, observer, server);
     }
@@ -126,31 +126,34 @@ fn preview_command(command: &Command, observer: &Observer, server: &str) -> Opti
                 "DeleteRecords {partition} before {}",
                 before.map_or("its high watermark".to_owned(), |before| before.to_string())
             ),
-            to: describe_leader(partition, observer),
-            same_as: tool("kafka-delete-records", offsets_file_option(partition, before.unwrap_or(-1))),
+            to: format_leader(partition, observer),
+            same_as: tool("kafka-delete-records", format_offsets_file_flag(partition, before.unwrap_or(-1))),
         },
         Command::Elect(ElectCommand::Unclean { partitions }) => DeletionPreview {
             name: join_partitions(partitions),
             users: Vec::new(),
             request: format!("ElectLeaders, unclean: {}", join_partitions(partitions)),
             to: controller(),
-            same_as: tool("kafka-leader-election", format!("--election-type unclean {}", election_options(partitions))),
+            same_as: tool(
+                "kafka-leader-election",
+                format!("--election-type unclean {}", format_election_flags(partitions)),
+            ),
         },
         Command::Group(GroupCommand::Delete { name }) => DeletionPreview {
             name: name.clone(),
             users: Vec::new(),
             request: format!("DeleteGroups {name}"),
-            to: describe_coordinator(name),
+            to: format_coordinator(name),
             same_as: tool("kafka-consumer-groups", format!("--delete --group {name}")),
         },
         Command::Group(GroupCommand::Reset { name, topic, to, execute: true }) => DeletionPreview {
             name: name.clone(),
             users: Vec::new(),
             request: format!("OffsetCommit {name}: every partition of {topic}"),
-            to: describe_coordinator(name),
+            to: format_coordinator(name),
             same_as: tool(
                 "kafka-consumer-groups",
-                format!("--reset-offsets --group {name} --topic {topic} {} --execute", reset_option(to)),
+                format!("--reset-offsets --group {name} --topic {topic} {} --execute", format_reset_flag(to)),
             ),
         },
         Command::Transaction(transaction) => return preview_abort(transaction, observer, server),
@@ -161,7 +164,7 @@ fn preview_command(command: &Command, observer: &Observer, server: &str) -> Opti
 /// The same for ACLs, users and quotas.
 fn preview_access_change(command: &Command, observer: &Observer, server: &str) -> Option<DeletionPreview> {
     let tool = |name: &str, rest: String| format!("{name}.sh --bootstrap-server {server} {rest}");
-    let controller = || describe_controller_route(observer);
+    let controller = || format_controller_route(observer);
     Some(match command {
         Command::Acl(AclCommand::Remove(change)) => DeletionPreview {
             name: change.principal.clone(),
@@ -195,7 +198,7 @@ fn preview_access_change(command: &Command, observer: &Observer, server: &str) -
 }
 
 /// The options of `kafka-leader-election.sh` for these partitions.
-fn election_options(partitions: &[PartitionArg]) -> String {
+fn format_election_flags(partitions: &[PartitionArg]) -> String {
     if let [PartitionArg { topic, partition }] = partitions {
         return format!("--topic {topic} --partition {partition}");
     }
@@ -206,7 +209,7 @@ fn election_options(partitions: &[PartitionArg]) -> String {
 }
 
 /// The option of `kafka-consumer-groups.sh` for the new offset.
-fn reset_option(to: &StartPosition) -> String {
+fn format_reset_flag(to: &StartPosition) -> String {
     match to {
         StartPosition::Earliest => "--to-earliest".to_owned(),
         StartPosition::Latest => "--to-latest".to_owned(),
@@ -243,7 +246,7 @@ impl AttachedCluster {
     /// The preview of a command, if it is destructive.
     pub(super) fn preview(&self, command: &Command) -> Option<DeletionPreview> {
         let now_ms = self.inner.now_ms();
-        let mut observed = self.inner.observed();
+        let mut observed = self.inner.lock_state();
         let server = self.inner.options.config.kafka_tool_options();
         let mut preview = preview_command(command, &observed.observer, &server)?;
         preview.users.extend(observed.unknown_users_warning(command));
@@ -276,7 +279,7 @@ mod tests {
     impl Transport for RecordingTransport {
         fn send(&mut self, _: RequestTarget, request: Request) -> Result<Response, RequestError> {
             self.0.push(request);
-            Err(RequestError::connection("recorded"))
+            Err(RequestError::connection_failed("recorded"))
         }
         fn wait(&mut self, _: Duration) -> bool {
             false

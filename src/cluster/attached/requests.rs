@@ -11,7 +11,7 @@ use kafka_protocol::messages::describe_topic_partitions_request::TopicRequest;
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use kafka_protocol::protocol::StrBytes;
-use kafkarium_client::metadata::topic_name;
+use kafkarium_client::metadata::to_topic_name;
 use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeMap;
@@ -42,15 +42,15 @@ fn str_bytes(text: &str) -> StrBytes {
     StrBytes::from_string(text.to_owned())
 }
 
-fn group_id(group: &str) -> m::GroupId {
+fn to_group_id(group: &str) -> m::GroupId {
     m::GroupId(str_bytes(group))
 }
 
-pub(super) fn list_offsets(partitions: PartitionsByTopic<'_>, replica: i32, timestamp: i64) -> Request {
+pub(super) fn build_list_offsets(partitions: PartitionsByTopic<'_>, replica: i32, timestamp: i64) -> Request {
     let topic = |(name, numbers): (&str, Vec<i32>)| {
         let partition = |number| ListOffsetsPartition::default().with_partition_index(number).with_timestamp(timestamp);
         let partitions = numbers.into_iter().map(partition).collect();
-        ListOffsetsTopic::default().with_name(topic_name(name)).with_partitions(partitions)
+        ListOffsetsTopic::default().with_name(to_topic_name(name)).with_partitions(partitions)
     };
     let topics = partitions.into_iter().map(topic).collect();
     Request::ListOffsets(m::ListOffsetsRequest::default().with_replica_id(m::BrokerId(replica)).with_topics(topics))
@@ -59,20 +59,20 @@ pub(super) fn list_offsets(partitions: PartitionsByTopic<'_>, replica: i32, time
 /// The sizes of these logs, or of all; with none of them, the disks alone.
 pub(super) fn describe_log_dirs(partitions: Option<PartitionsByTopic<'_>>) -> Request {
     let topic =
-        |(name, numbers)| DescribableLogDirTopic::default().with_topic(topic_name(name)).with_partitions(numbers);
+        |(name, numbers)| DescribableLogDirTopic::default().with_topic(to_topic_name(name)).with_partitions(numbers);
     let topics = partitions.map(|partitions| partitions.into_iter().map(topic).collect());
     Request::DescribeLogDirs(m::DescribeLogDirsRequest::default().with_topics(topics))
 }
 
 pub(super) fn describe_quorum() -> Request {
     let partitions = vec![PartitionData::default().with_partition_index(0)];
-    let topic = TopicData::default().with_topic_name(topic_name(METADATA_TOPIC)).with_partitions(partitions);
+    let topic = TopicData::default().with_topic_name(to_topic_name(METADATA_TOPIC)).with_partitions(partitions);
     Request::DescribeQuorum(m::DescribeQuorumRequest::default().with_topics(vec![topic]))
 }
 
 /// The eligible leader replicas of topics (KIP-966).
 pub(super) fn describe_topic_partitions(topics: &[String]) -> Request {
-    let topics = topics.iter().map(|name| TopicRequest::default().with_name(topic_name(name))).collect();
+    let topics = topics.iter().map(|name| TopicRequest::default().with_name(to_topic_name(name))).collect();
     let request = m::DescribeTopicPartitionsRequest::default();
     Request::DescribeTopicPartitions(request.with_topics(topics).with_response_partition_limit(PARTITIONS_MAX))
 }
@@ -87,25 +87,25 @@ pub(super) fn list_groups() -> Request {
 }
 
 pub(super) fn describe_groups(names: &[Arc<str>]) -> Request {
-    let groups = names.iter().map(|name| group_id(name)).collect();
+    let groups = names.iter().map(|name| to_group_id(name)).collect();
     Request::DescribeGroups(m::DescribeGroupsRequest::default().with_groups(groups))
 }
 
 pub(super) fn describe_consumer_groups(names: &[Arc<str>]) -> Request {
-    let groups = names.iter().map(|name| group_id(name)).collect();
+    let groups = names.iter().map(|name| to_group_id(name)).collect();
     Request::ConsumerGroupDescribe(m::ConsumerGroupDescribeRequest::default().with_group_ids(groups))
 }
 
 pub(super) fn offset_fetch(names: &[Arc<str>]) -> Request {
     let group = |name: &Arc<str>| {
-        OffsetFetchRequestGroup::default().with_group_id(group_id(name)).with_member_epoch(-1).with_topics(None)
+        OffsetFetchRequestGroup::default().with_group_id(to_group_id(name)).with_member_epoch(-1).with_topics(None)
     };
     Request::OffsetFetch(m::OffsetFetchRequest::default().with_groups(names.iter().map(group).collect()))
 }
 
 /// The same of one group, as clusters before 3.0 understand it.
 pub(super) fn offset_fetch_single(name: &str) -> Request {
-    Request::OffsetFetch(m::OffsetFetchRequest::default().with_group_id(group_id(name)).with_topics(None))
+    Request::OffsetFetch(m::OffsetFetchRequest::default().with_group_id(to_group_id(name)).with_topics(None))
 }
 
 pub(super) fn list_transactions() -> Request {
@@ -118,7 +118,7 @@ pub(super) fn describe_transactions(ids: &[Arc<str>]) -> Request {
 }
 
 pub(super) fn describe_producers(topic: &str, partition: i32) -> Request {
-    let topic = ProducersOfTopic::default().with_name(topic_name(topic)).with_partition_indexes(vec![partition]);
+    let topic = ProducersOfTopic::default().with_name(to_topic_name(topic)).with_partition_indexes(vec![partition]);
     Request::DescribeProducers(m::DescribeProducersRequest::default().with_topics(vec![topic]))
 }
 

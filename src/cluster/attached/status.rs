@@ -4,7 +4,7 @@ use super::handle::AttachedCluster;
 use crate::execute::{ClusterStatus, PartitionCounts, with_http_url};
 use kafkarium_command::Reply;
 use kafkarium_command::placement::format_bytes;
-use kafkarium_command::predicate::{ClusterMetric, ClusterQuery};
+use kafkarium_command::predicate::{ClusterMetric, ClusterStateSource};
 use kafkarium_command::values::pluralize;
 use kafkarium_observer::view::{
     AttachedClusterStatus, BrokerState, PartitionTotals, UnavailableClusterData, ViewRequest,
@@ -36,7 +36,7 @@ impl ClusterHealth {
 /// A cluster's health, and a summary.
 pub(super) fn cluster_status(cluster: &AttachedCluster) -> (ClusterHealth, Reply) {
     let now_ms = cluster.inner.now_ms();
-    let view = cluster.inner.observed().view(&ViewRequest::default(), now_ms);
+    let view = cluster.inner.lock_state().view(&ViewRequest::default(), now_ms);
     let attached = view.host.attached.clone().unwrap_or_default();
     let (name, totals) = (&view.host.name, view.totals);
     let up = view.brokers.iter().filter(|card| card.state == BrokerState::Running).count();
@@ -48,7 +48,7 @@ pub(super) fn cluster_status(cluster: &AttachedCluster) -> (ClusterHealth, Reply
         () => ClusterHealth::Healthy,
     };
     let (controller, under_replicated) = {
-        let observed = cluster.inner.observed();
+        let observed = cluster.inner.lock_state();
         (observed.observer.controller(), observed.observer.cluster_metric(ClusterMetric::UnderReplicated).unwrap_or(0))
     };
     let headline = match (health, controller) {
@@ -74,21 +74,21 @@ pub(super) fn cluster_status(cluster: &AttachedCluster) -> (ClusterHealth, Reply
         lines.extend(attached.connection_errors.iter().map(|(address, reason)| format!("{address}: {reason}")));
     }
     if status.partitions.is_some() {
-        lines.extend(reassignment_progress(&totals));
+        lines.extend(format_reassignment_progress(&totals));
         data["partitions"]["moving"] = json!(totals.moving);
     }
-    let (missing, unavailable) = unavailable_parts(cluster, &attached);
+    let (missing, unavailable) = describe_unavailable_data(cluster, &attached);
     lines.extend(missing);
     let errors = attached.connection_errors.iter().map(|(address, cause)| json!({ "address": address, "why": cause }));
     data["cluster"] = json!(name);
     data["health"] = json!(health.name());
     data["silence"] = errors.collect();
     data["not_seen"] = unavailable.into();
-    (health, with_http_url(Reply::with_data(lines.join("\n"), data), view.host.http.as_deref()))
+    (health, with_http_url(Reply::done_with_data(lines.join("\n"), data), view.host.http.as_deref()))
 }
 
 /// The progress of the reassignment; `None`: there is none.
-fn reassignment_progress(totals: &PartitionTotals) -> Option<String> {
+fn format_reassignment_progress(totals: &PartitionTotals) -> Option<String> {
     let (copied, total) = (totals.moving_copied, totals.moving_bytes);
     let verb = if totals.moving == 1 { "moves" } else { "move" };
     // Sizes are known later than moves.
@@ -98,8 +98,8 @@ fn reassignment_progress(totals: &PartitionTotals) -> Option<String> {
 }
 
 /// The parts that are missing, with the right that would show each: in lines, and as data.
-fn unavailable_parts(cluster: &AttachedCluster, attached: &AttachedClusterStatus) -> (Vec<String>, Vec<Value>) {
-    let missing_rights = cluster.inner.observed().coverage.missing_rights.clone();
+fn describe_unavailable_data(cluster: &AttachedCluster, attached: &AttachedClusterStatus) -> (Vec<String>, Vec<Value>) {
+    let missing_rights = cluster.inner.lock_state().coverage.missing_rights.clone();
     let config = &cluster.inner.options.config;
     let line = |unseen: &UnavailableClusterData| match missing_rights.get(&unseen.kind) {
         Some(right) => {

@@ -14,7 +14,7 @@ use kafka_protocol::messages::offset_fetch_response::{
     OffsetFetchResponseGroup, OffsetFetchResponsePartitions, OffsetFetchResponseTopics,
 };
 use kafka_protocol::protocol::StrBytes;
-use kafkarium_client::metadata::topic_name;
+use kafkarium_client::metadata::to_topic_name;
 use kafkarium_client::{Client, OutgoingRequest, RequestError, RequestErrorKind, RequestResult, RequestTarget};
 use kafkarium_command::timeouts::kafka_defaults;
 use kafkarium_observer::observation::{GroupLag, Observer, ObserverConfig};
@@ -84,7 +84,7 @@ impl FakeCluster {
             let (partition, offset) = self.groups[requested.group_id.0.as_str()];
             let partition =
                 OffsetFetchResponsePartitions::default().with_partition_index(partition).with_committed_offset(offset);
-            let topic = OffsetFetchResponseTopics::default().with_name(topic_name("orders"));
+            let topic = OffsetFetchResponseTopics::default().with_name(to_topic_name("orders"));
             OffsetFetchResponseGroup::default()
                 .with_group_id(requested.group_id.clone())
                 .with_topics(vec![topic.with_partitions(vec![partition])])
@@ -129,7 +129,7 @@ impl FakeCluster {
             MetadataResponseBroker::default().with_node_id(m::BrokerId(id)).with_host(host).with_port(9_000 + id)
         };
         let topic = MetadataResponseTopic::default()
-            .with_name(Some(topic_name("orders")))
+            .with_name(Some(to_topic_name("orders")))
             .with_topic_id(uuid::Uuid::from_u128(7))
             .with_partitions((0..self.partitions).map(|partition| self.partition(partition)).collect());
         let brokers = (1..=self.brokers).filter(is_named).map(broker).collect();
@@ -163,7 +163,7 @@ impl FakeCluster {
         };
         self.requests.push((now_ms, call.request.api()));
         if self.down.contains(&broker) {
-            return RequestResult::Failed(RequestError::connection(format!(
+            return RequestResult::Failed(RequestError::connection_failed(format!(
                 "kafka:{}: Connection refused (os error 111)",
                 9_000 + broker
             )));
@@ -383,8 +383,8 @@ fn a_failure_keeps_its_cause_and_loses_the_address() {
     ] {
         let mut poller = Poller::new(20);
         let call = poller.poll(0).requests.remove(0);
-        poller.on_result(10, call.id, RequestResult::Failed(RequestError::connection(error)));
-        assert_eq!(poller.bootstrap_error, Some(RequestError::connection(expected)));
+        poller.on_result(10, call.id, RequestResult::Failed(RequestError::connection_failed(error)));
+        assert_eq!(poller.bootstrap_error, Some(RequestError::connection_failed(expected)));
     }
 }
 

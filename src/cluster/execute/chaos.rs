@@ -67,7 +67,7 @@ fn fault_schedule(seed: u64, brokers: &[BrokerId]) -> impl Iterator<Item = Chaos
         let others = others.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
         let named =
             |line: &str| line.replace("ANOTHER", &another).replace("OTHERS", &others).replace("ONE", &one.to_string());
-        let mut ms = |(low, high)| Duration::from_millis(rng.range(low, high));
+        let mut ms = |(low, high)| Duration::from_millis(rng.next_between(low, high));
         Some(ChaosFault {
             pause: ms(PAUSE_MS),
             inject_command: named(begin),
@@ -88,7 +88,7 @@ pub(super) fn run(host: &mut impl ClusterHost, seed: Option<u64>, total: Duratio
     for ChaosFault { pause, inject_command, duration, heal_command } in fault_schedule(seed, &brokers) {
         let passed = host.cluster_time().since(started_at);
         // It also ends where time is paused.
-        if passed.max(planned) + pause + duration > total || !host.sleep(pause, heals) {
+        if passed.max(planned) + pause + duration > total || !host.sleep_unless_healed(pause, heals) {
             break;
         }
         planned += pause + duration;
@@ -97,7 +97,7 @@ pub(super) fn run(host: &mut impl ClusterHost, seed: Option<u64>, total: Duratio
             // The host has no disks, or another command has ended that broker.
             continue;
         }
-        let continues = host.sleep(duration, heals);
+        let continues = host.sleep_unless_healed(duration, heals);
         let healed = if heal_command.is_empty() { Ok(()) } else { execute_line(host, &heal_command) };
         done.push((at, inject_command));
         if !continues {
@@ -129,7 +129,7 @@ fn wait_for_recovery(host: &mut impl ClusterHost, heals: u64, seed: u64, after: 
         let is_recovered = host.query_cluster(&ReportScope::BROKERS, |cluster| {
             counts.iter().all(|count| cluster.cluster_metric(*count) == Some(0))
         });
-        if is_recovered || !host.sleep(POLL_INTERVAL, heals) {
+        if is_recovered || !host.sleep_unless_healed(POLL_INTERVAL, heals) {
             return Ok(());
         }
     }
@@ -149,7 +149,7 @@ fn chaos_report(seed: u64, total: Duration, done: &[(Duration, String)]) -> Repl
     }
     let ms = |at: &Duration| u64::try_from(at.as_millis()).unwrap_or(u64::MAX);
     let faults: Vec<_> = done.iter().map(|(at, line)| json!({ "at_ms": ms(at), "line": line })).collect();
-    Reply::with_data(text, json!({ "seed": seed, "faults": faults }))
+    Reply::done_with_data(text, json!({ "seed": seed, "faults": faults }))
 }
 
 #[cfg(test)]

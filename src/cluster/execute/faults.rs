@@ -56,7 +56,7 @@ fn execute_corrupt(
     } else {
         damaged.join("\n")
     };
-    Ok(Reply::with_data(text, data))
+    Ok(Reply::done_with_data(text, data))
 }
 
 /// Executes `cert …`.
@@ -71,7 +71,7 @@ pub(super) fn execute_cert(host: &mut impl ClusterHost, command: &CertCommand) -
     };
     let ids = host.resolve_brokers(selector)?;
     host.reissue_certificates(Some(&ids), is_expired)?;
-    Ok(Reply::with_data(format!("Done on {}.", format_ids(&ids)), brokers_json(&ids)))
+    Ok(Reply::done_with_data(format!("Done on {}.", format_ids(&ids)), brokers_json(&ids)))
 }
 
 /// Executes `heal`, and starts brokers that are down.

@@ -49,7 +49,7 @@ pub(super) fn execute_lifecycle(
             _ => host.stop_broker(*id, BrokerStopMode::Stop),
         }
     }
-    Ok(Reply::with_data(format!("{} {state}.", format_brokers_are(&ids)), brokers_json(&ids)))
+    Ok(Reply::done_with_data(format!("{} {state}.", format_brokers_are(&ids)), brokers_json(&ids)))
 }
 
 /// Starts brokers and waits until all of them serve.
@@ -60,7 +60,7 @@ pub(super) fn start_brokers(host: &mut impl ClusterHost, ids: &[BrokerId]) -> Co
     for id in ids {
         host.wait_serving(*id)?;
     }
-    Ok(Reply::with_data(format!("{} up.", format_brokers_are(ids)), brokers_json(ids)))
+    Ok(Reply::done_with_data(format!("{} up.", format_brokers_are(ids)), brokers_json(ids)))
 }
 
 /// Whether a broker is in a state in which the command makes sense.
@@ -101,14 +101,14 @@ pub(super) fn execute_broker(host: &mut impl ClusterHost, command: &BrokerComman
         BrokerCommand::Add => {
             let id = host.add_broker()?;
             host.wait_serving(id)?;
-            Ok(Reply::with_data(format!("{} up.", format_brokers_are(&[id])), brokers_json(&[id])))
+            Ok(Reply::done_with_data(format!("{} up.", format_brokers_are(&[id])), brokers_json(&[id])))
         }
         BrokerCommand::Remove { who } => {
             let ids = host.resolve_brokers(who)?;
             for id in &ids {
                 remove_broker(host, *id)?;
             }
-            Ok(Reply::with_data(
+            Ok(Reply::done_with_data(
                 format!("{} no longer part of the cluster.", format_brokers_are(&ids)),
                 brokers_json(&ids),
             ))
@@ -131,7 +131,7 @@ fn format_broker_list(brokers: &[BrokerListEntry]) -> Reply {
         })
     };
     let text = brokers.iter().map(line).collect::<Vec<_>>().join("\n");
-    Reply::with_data(text, json!(brokers.iter().map(data).collect::<Vec<_>>()))
+    Reply::done_with_data(text, json!(brokers.iter().map(data).collect::<Vec<_>>()))
 }
 
 /// Removes a broker without replicas that is not a voter.

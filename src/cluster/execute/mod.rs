@@ -16,10 +16,10 @@ mod status;
 pub use status::{ClusterStatus, PartitionCounts, with_http_url};
 
 use kafkarium_admin::Transport;
-use kafkarium_command::predicate::{ClusterQuery, PredicateResult};
+use kafkarium_command::predicate::{ClusterStateSource, PredicateResult};
 use kafkarium_command::{
-    BrokerSelector, ClockCommand, ClusterPredicate, Command, DisplayRecord, DropCommand, LinkCommand, PartitionArg,
-    Reply, TopicCommand, UserCommand,
+    BrokerSelector, ClockCommand, ClusterPredicate, Command, DisplayRecord, DropMessageCommand, LinkCommand,
+    PartitionArg, Reply, TopicCommand, UserCommand,
 };
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::time::Instant;
@@ -81,7 +81,7 @@ pub trait ClusterHost {
     fn resolve_brokers(&mut self, selector: &BrokerSelector) -> Result<Vec<BrokerId>, String>;
     /// Queries the present state of the cluster. Offsets and groups outside the scope cost nothing, and may be out of
     /// date.
-    fn query_cluster<T>(&mut self, scope: &ReportScope, query: impl FnOnce(&dyn ClusterQuery) -> T) -> T;
+    fn query_cluster<T>(&mut self, scope: &ReportScope, query: impl FnOnce(&dyn ClusterStateSource) -> T) -> T;
     /// What clients do with topics.
     fn pipelines(&mut self) -> PipelineGraph;
     /// Reads existing records, `max` at most, and waits for none.
@@ -141,7 +141,7 @@ pub trait ClusterHost {
     /// Begins or ends a fault of links between brokers that exist.
     fn apply_link_command(&mut self, command: &LinkCommand);
     /// Drops the next messages of a kind.
-    fn drop_next(&mut self, command: &DropCommand);
+    fn drop_next_messages(&mut self, command: &DropMessageCommand);
     /// Whether the brokers use disks.
     ///
     /// # Errors
@@ -193,7 +193,7 @@ pub trait ClusterHost {
     /// The cluster's time.
     fn cluster_time(&self) -> Instant;
     /// Lets time pass. Returns false, and earlier, if the cluster was healed more than `heal_count` times.
-    fn sleep(&mut self, time: Duration, heals: u64) -> bool;
+    fn sleep_unless_healed(&mut self, time: Duration, heals: u64) -> bool;
 
     /// The command that undoes the last intervention, which is removed; `None` if there is none.
     ///
@@ -249,7 +249,7 @@ fn try_execute(host: &mut impl ClusterHost, command: &Command) -> CommandResult 
         Command::Broker(command) => lifecycle::execute_broker(host, command),
         Command::Link(command) => faults::execute_link(host, command),
         Command::Drop(drop) => {
-            host.drop_next(drop);
+            host.drop_next_messages(drop);
             Ok(Reply::done(format!("`{command}` is set.")))
         }
         Command::Disk(command) => faults::execute_disk(host, command),
@@ -314,13 +314,13 @@ fn undo_reply(undo: &Command, reply: Reply) -> Reply {
 fn execute_wait(host: &mut impl ClusterHost, predicate: &ClusterPredicate, within: Duration) -> Reply {
     let PredicateResult { holds, observed } = host.wait_until(predicate, within);
     if holds {
-        return Reply::with_data(format!("{observed}."), json!({ "seen": observed }));
+        return Reply::done_with_data(format!("{observed}."), json!({ "seen": observed }));
     }
     Reply::timed_out(format!("{predicate} is still false: {observed}"))
 }
 
 /// The offsets and groups that a condition needs. Leaders, replicas and counts come from the metadata.
-pub(super) fn report_scope(predicate: &ClusterPredicate) -> ReportScope {
+pub(super) fn predicate_scope(predicate: &ClusterPredicate) -> ReportScope {
     match predicate {
         // Applications are distinguished by their groups.
         ClusterPredicate::Applications { .. } => ReportScope::default(),
@@ -336,9 +336,9 @@ pub(super) fn report_scope(predicate: &ClusterPredicate) -> ReportScope {
 
 fn execute_expect(host: &mut impl ClusterHost, predicate: &ClusterPredicate) -> Reply {
     let PredicateResult { holds, observed } =
-        host.query_cluster(&report_scope(predicate), |cluster| predicate.check(cluster));
+        host.query_cluster(&predicate_scope(predicate), |cluster| predicate.check(cluster));
     if holds {
-        return Reply::with_data(format!("{observed}."), json!({ "seen": observed }));
+        return Reply::done_with_data(format!("{observed}."), json!({ "seen": observed }));
     }
     Reply::failed(format!("expected {predicate}, but {observed}"))
 }
@@ -353,7 +353,7 @@ fn for_each_broker<H: ClusterHost>(
     for id in &ids {
         act(host, *id)?;
     }
-    Ok(Reply::with_data(format!("Done on {}.", format_ids(&ids)), brokers_json(&ids)))
+    Ok(Reply::done_with_data(format!("Done on {}.", format_ids(&ids)), brokers_json(&ids)))
 }
 
 fn partition_id(host: &mut impl ClusterHost, named: &PartitionArg) -> Result<PartitionId, String> {

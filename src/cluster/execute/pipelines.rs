@@ -31,7 +31,7 @@ pub fn execute_pipelines(
     if records_args.records {
         record_sample::execute_sample(pipelines, one, records_args, read)
     } else {
-        Ok(Reply::with_data(format_application(one), to_json(one)))
+        Ok(Reply::done_with_data(format_application(one), to_json(one)))
     }
 }
 
@@ -41,7 +41,7 @@ fn to_json(value: impl serde::Serialize) -> Value {
 
 fn format_overview(pipelines: &PipelineGraph) -> Reply {
     if pipelines.applications.is_empty() {
-        return Reply::with_data("No client has written or read in the last minute.", to_json(pipelines));
+        return Reply::done_with_data("No client has written or read in the last minute.", to_json(pipelines));
     }
     let mut rows = Vec::new();
     for one in &pipelines.applications {
@@ -57,7 +57,7 @@ fn format_overview(pipelines: &PipelineGraph) -> Reply {
     let throttled = throttled
         .map(|one| format!("{} has used up a quota: it waits up to {}.", one.name, format_duration(one.throttle_ms)));
     let lines: Vec<String> = slow.into_iter().chain(throttled).chain([format_table(&heading, &rows)]).collect();
-    Reply::with_data(lines.join("\n"), to_json(pipelines))
+    Reply::done_with_data(lines.join("\n"), to_json(pipelines))
 }
 
 fn edge_row(name: String, access: &str, edge: &PipelineEdge) -> Vec<String> {

@@ -13,7 +13,7 @@ use kafkarium_admin::format_table;
 use kafkarium_command::predicate::TopicAccessKind;
 use kafkarium_command::{DisplayRecord, PipelineRecordsArgs, Reply};
 use kafkarium_observer::pipelines::record_pairs::{
-    InputOutputPair, InputOutputSample, RecordPairing, SampledRecord, newest, pair_records,
+    InputOutputPair, InputOutputSample, RecordPairing, SampledRecord, newest_pairs, pair_records,
 };
 use kafkarium_observer::view::{PipelineApplication, PipelineEdge, PipelineGraph, TailStart, TopicReadRequest};
 use serde_json::json;
@@ -49,12 +49,15 @@ pub fn execute_sample(
     let writes = select_topics(one, TopicAccessKind::Write, &options.writes, &mut notes)?;
     let mut sampler = PipelineSampler { read, notes, lag_ms: lag_ms(pipelines, one) };
     let pairs = match (reads.is_empty(), writes.is_empty()) {
-        (_, true) => sampler.last_read(&reads, options.max),
+        (_, true) => sampler.sample_inputs(&reads, options.max),
         (true, false) => {
-            let written = sampler.last_written(&writes).into_iter();
-            newest(written.map(|after| InputOutputPair { before: None, after: Some(after) }).collect(), options.max)
+            let written = sampler.sample_outputs(&writes).into_iter();
+            newest_pairs(
+                written.map(|after| InputOutputPair { before: None, after: Some(after) }).collect(),
+                options.max,
+            )
         }
-        (false, false) => sampler.paired_records(&reads, &writes, options.max),
+        (false, false) => sampler.sample_pairs(&reads, &writes, options.max),
     };
     sampler.notes.extend(writes.iter().filter_map(|topic| {
         let others: Vec<String> = pipelines
@@ -67,7 +70,7 @@ pub fn execute_sample(
     let sample =
         InputOutputSample { application: one.name.to_string(), reads, writes, passages: pairs, notes: sampler.notes };
     let data = serde_json::to_value(&sample).unwrap_or_else(|error| json!({ "error": error.to_string() }));
-    Ok(Reply::with_data(format_sample(&sample), data))
+    Ok(Reply::done_with_data(format_sample(&sample), data))
 }
 
 /// The topics to read: those that are named, else the busiest ones that pass data on.
@@ -136,7 +139,7 @@ impl PipelineSampler<'_> {
     }
 
     /// The last written records, the newest first.
-    fn last_written(&mut self, topics: &[String]) -> Vec<SampledRecord> {
+    fn sample_outputs(&mut self, topics: &[String]) -> Vec<SampledRecord> {
         let (mut written, _) = self.read_records(topics, TailStart::Last(NEWEST_RECORDS), READ_MAX);
         written.sort_by_key(|record| Reverse(record.timestamp));
         written.truncate(WRITTEN_MAX);
@@ -144,7 +147,7 @@ impl PipelineSampler<'_> {
     }
 
     /// The last records that an application without output has read, without its lag.
-    fn last_read(&mut self, topics: &[String], max: usize) -> Vec<InputOutputPair> {
+    fn sample_inputs(&mut self, topics: &[String], max: usize) -> Vec<InputOutputPair> {
         let mut all = Vec::new();
         for topic in topics {
             let topics = std::slice::from_ref(topic);
@@ -158,12 +161,12 @@ impl PipelineSampler<'_> {
             read.retain(|record| record.timestamp <= until_ms);
             all.extend(if read.is_empty() { newest } else { read });
         }
-        newest(all.into_iter().map(|before| InputOutputPair { before: Some(before), after: None }).collect(), max)
+        newest_pairs(all.into_iter().map(|before| InputOutputPair { before: Some(before), after: None }).collect(), max)
     }
 
     /// The last written records, each with its input.
-    fn paired_records(&mut self, reads: &[String], writes: &[String], max: usize) -> Vec<InputOutputPair> {
-        let written = self.last_written(writes);
+    fn sample_pairs(&mut self, reads: &[String], writes: &[String], max: usize) -> Vec<InputOutputPair> {
+        let written = self.sample_outputs(writes);
         let with_key = written.iter().filter(|record| record.key.is_some()).count();
         let (mut best, mut is_truncated) = (RecordPairing::default(), false);
         if let Some(first_ms) =
@@ -184,7 +187,7 @@ impl PipelineSampler<'_> {
             }
         }
         if !best.pairs.is_empty() {
-            return best.newest(max);
+            return best.into_newest_pairs(max);
         }
         if !written.is_empty() {
             self.notes.push(match (with_key, is_truncated) {
@@ -196,9 +199,9 @@ impl PipelineSampler<'_> {
             });
         }
         let written = written.into_iter().map(|after| InputOutputPair { before: None, after: Some(after) }).collect();
-        let mut pairs = newest(written, max.div_ceil(2));
+        let mut pairs = newest_pairs(written, max.div_ceil(2));
         let capacity = max - pairs.len();
-        pairs.extend(self.last_read(reads, capacity));
+        pairs.extend(self.sample_inputs(reads, capacity));
         pairs
     }
 }

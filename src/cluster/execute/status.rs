@@ -112,5 +112,5 @@ pub(super) fn execute_status(host: &mut impl ClusterHost) -> Reply {
     data["records"] = json!(ledger.map(|(acked, [lost, duplicated, reordered])| {
         json!({ "acked": acked, "lost": lost, "duplicated": duplicated, "reordered": reordered })
     }));
-    Reply::with_data(lines.join("\n"), data)
+    Reply::done_with_data(lines.join("\n"), data)
 }

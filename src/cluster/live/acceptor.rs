@@ -29,7 +29,7 @@ pub struct BrokerSockets {
 }
 
 /// A port that accepts connections. The order of the fields matters: when `_open` is dropped, the port can be bound again.
-struct AcceptSocket {
+struct ListeningSocket {
     listener: TcpListener,
     _open: Sender<()>,
 }
@@ -44,22 +44,22 @@ pub fn start_accepting(
     endpoint: Option<BrokerListener>,
 ) -> io::Result<()> {
     let (open, closed) = channel();
-    let port = AcceptSocket { listener: TcpListener::from_std(port)?, _open: open };
+    let port = ListeningSocket { listener: TcpListener::from_std(port)?, _open: open };
     let task = tokio::spawn(accept_loop(port, Arc::clone(service), endpoint));
     service.add_acceptor(task.abort_handle(), closed);
     Ok(())
 }
 
-async fn accept_loop(port: AcceptSocket, service: Arc<SocketServer>, endpoint: Option<BrokerListener>) {
+async fn accept_loop(port: ListeningSocket, service: Arc<SocketServer>, endpoint: Option<BrokerListener>) {
     let is_secured = endpoint.as_ref().is_some_and(|endpoint| endpoint.listener.is_secured());
     loop {
         service.read_gate.wait_open().await;
         match port.listener.accept().await {
             Ok((stream, peer)) => {
-                let Some(permit) = service.host.connection_limit.acquire(is_secured) else {
+                let Some(permit) = service.host.connection_limit.try_acquire(is_secured) else {
                     let reason = "too many connections for the files that may be open (ulimit -n)".to_owned();
                     service.host.emit(HostEvent::ClientRefused { peer, reason });
-                    if let Some(text) = service.host.connection_limit.rejection_warning() {
+                    if let Some(text) = service.host.connection_limit.take_rejection_warning() {
                         service.host.emit(HostEvent::Warning { text });
                     }
                     continue;

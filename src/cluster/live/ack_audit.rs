@@ -322,7 +322,7 @@ fn batch_at(broker: &Broker, store: &BrokerStore, id: PartitionId, base_offset: 
         });
         ControlFlow::Break(())
     };
-    store.scan(broker.leader_log(id)?.log, base_offset, visit).ok()?;
+    store.scan_headers(broker.leader_log(id)?.log, base_offset, visit).ok()?;
     found.filter(|fingerprint| fingerprint.base_offset == base_offset)
 }
 
@@ -334,7 +334,8 @@ fn check_partition(
     fingerprints: &[BatchFingerprint],
 ) -> Option<AuditResult> {
     let led = broker.leader_log(id)?;
-    let statuses = find_batches(fingerprints, led.clean_end, |from, visit| store.scan(led.log, from, visit).is_ok())?;
+    let statuses =
+        find_batches(fingerprints, led.clean_end, |from, visit| store.scan_headers(led.log, from, visit).is_ok())?;
     Some(AuditResult { epoch: led.leader_epoch, statuses })
 }
 
@@ -408,7 +409,7 @@ impl Supervisor {
             // The caller may have given up.
             drop(reply.send(compared.collect()));
         };
-        let slots = self.slots();
+        let slots = self.broker_handles();
         slots.get(&leader)?.mailbox.send_control(BrokerControl::Inspect(Box::new(check))).then_some(receiver)
     }
 }

@@ -30,7 +30,7 @@ struct LiveClusterApi {
 }
 
 impl LiveCluster {
-    /// Access for the control socket. Unlike [`LiveCluster::api`], it starts no recording and no audit of acknowledgements.
+    /// Access for the control socket. Unlike [`LiveCluster::open_api`], it starts no recording and no audit of acknowledgements.
     pub fn control_api(&self) -> Arc<dyn ClusterApi> {
         Arc::new(LiveClusterApi {
             cluster: self.clone(),
@@ -41,10 +41,10 @@ impl LiveCluster {
     }
 
     /// Access for other programs.
-    pub fn api(&self) -> Arc<dyn ClusterApi> {
+    pub fn open_api(&self) -> Arc<dyn ClusterApi> {
         let max_connections = self.inner.host.connection_limit.reserve_for_api(CONNECTIONS_MAX);
         self.inner.host.ack_audit.enable();
-        let _observer = self.observer_thread().ok();
+        let _observer = self.ensure_observer_thread().ok();
         Arc::new(LiveClusterApi { cluster: self.clone(), max_connections, encoder: Mutex::default(), _observer })
     }
 }
@@ -55,7 +55,7 @@ impl ClusterApi for LiveClusterApi {
     }
 
     fn recording(&self) -> Result<Vec<u8>, String> {
-        self.cluster.recording()
+        self.cluster.encode_recording()
     }
 
     fn recent_events(&self) -> Result<Vec<Value>, String> {
@@ -65,7 +65,7 @@ impl ClusterApi for LiveClusterApi {
     fn report(&self, scope: &ReportScope) -> ClusterReport {
         let supervisor = &self.cluster.inner;
         supervisor.refresh_scope(scope);
-        let mut report = if scope.is_small() {
+        let mut report = if scope.is_bounded() {
             supervisor.host.live_observer().observer.report(scope)
         } else {
             // On a copy: no other thread waits for it.
@@ -73,7 +73,7 @@ impl ClusterApi for LiveClusterApi {
             copy.report(scope)
         };
         let host = supervisor.options.advertised_host();
-        let slots = supervisor.slots();
+        let slots = supervisor.broker_handles();
         for broker in &mut report.brokers {
             let Some((_, slot)) = slots.iter().find(|(id, _)| id.0 == broker.id) else { continue };
             broker.address = Some(format_host_port(&host, slot.address.port()));

@@ -49,7 +49,7 @@ impl LiveBackend {
     /// If the operating system gives no thread.
     pub fn open(cluster: &LiveCluster) -> std::io::Result<LiveBackend> {
         Ok(LiveBackend {
-            _observer: cluster.observer_thread()?,
+            _observer: cluster.ensure_observer_thread()?,
             cluster: cluster.clone(),
             // Commands that only a simulated cluster has, such as going back in time, are not offered.
             commands: command_docs()
@@ -100,7 +100,7 @@ impl LiveCluster {
     ///
     /// # Errors
     /// If the operating system gives no thread.
-    pub(super) fn observer_thread(&self) -> std::io::Result<Arc<ObserverThread>> {
+    pub(super) fn ensure_observer_thread(&self) -> std::io::Result<Arc<ObserverThread>> {
         let mut observer = self.inner.observer_thread.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(observer) = observer.upgrade() {
             return Ok(observer);
@@ -165,7 +165,7 @@ impl ConsoleBackend for LiveBackend {
     }
 
     fn take_replies(&mut self) -> Vec<CommandReply> {
-        self.requests.replies()
+        self.requests.take_replies()
     }
 
     fn await_reply(&mut self, limit: Duration) {
@@ -177,13 +177,13 @@ impl ConsoleBackend for LiveBackend {
         self.cluster.inner.host.live_observer().observer.predict_effect(&command)
     }
 
-    fn undo_command(&self, line: &str) -> Option<String> {
+    fn inverse_command(&self, line: &str) -> Option<String> {
         let command = parse_line(line).ok()?;
         let pinned = resolve_selector(command, |selector| {
             self.cluster.inner.host.live_observer().observer.resolve_brokers(selector)
         })
         .ok()?;
-        pinned.undo().map(|undo| undo.to_string())
+        pinned.undo_command().map(|undo| undo.to_string())
     }
 
     fn complete(&self, line: &str) -> LineCompletion {
@@ -202,11 +202,11 @@ impl ConsoleBackend for LiveBackend {
         })
     }
 
-    fn recording(&self) -> Result<Vec<u8>, String> {
-        self.cluster.recording()
+    fn export_recording(&self) -> Result<Vec<u8>, String> {
+        self.cluster.encode_recording()
     }
 
-    fn commands(&self) -> &[CommandDoc] {
+    fn command_docs(&self) -> &[CommandDoc] {
         &self.commands
     }
 
@@ -221,7 +221,7 @@ impl ConsoleBackend for LiveBackend {
     }
 
     fn open_reader(&mut self, request: &TopicReadRequest) -> TailId {
-        self.requests.open_reader(&self.cluster.inner.workload, request)
+        self.requests.open_tail(&self.cluster.inner.workload, request)
     }
 
     fn poll_tail(&mut self, tail: TailId, limit: usize) -> TailBatch {
@@ -256,13 +256,13 @@ impl ConsoleBackend for LiveBackend {
     }
 
     fn sql_state(&self) -> Option<SqlQueryState> {
-        self.requests.sql_state()
+        self.requests.sql_query_state()
     }
 
-    fn lesson_action(&mut self, action: LessonAction) {
+    fn apply_lesson_action(&mut self, action: LessonAction) {
         match (&self.lesson, action) {
             (Some(_), LessonAction::Leave) => self.lesson = None,
-            (Some(lesson), action) => lesson.handle_action(action),
+            (Some(lesson), action) => lesson.send_action(action),
             (None, _) => {}
         }
     }

@@ -107,11 +107,11 @@ pub fn run_broker(setup: BrokerThreadSetup, ready: impl FnOnce()) -> BrokerThrea
             return BrokerThreadResult { reason, memory: None, seqs, logs: Vec::new() };
         }
     };
-    let control = store.control();
+    let control = store.fault_control();
     control.set_disk_delay(disk.delay);
     control.set_disk_full(disk.is_full);
     control.set_disk_failing(disk.is_failing);
-    status.set_store(control);
+    status.set_store_control(control);
     let id = config.broker;
     let mut thread = BrokerThread {
         id,
@@ -142,7 +142,7 @@ pub fn run_broker(setup: BrokerThreadSetup, ready: impl FnOnce()) -> BrokerThrea
         ready();
         let exit = thread.run();
         if matches!(exit, LoopExit::Requested(BrokerExitMode::Close)) {
-            thread.checkpoint();
+            thread.close_broker();
         }
         exit
     }));
@@ -264,7 +264,7 @@ impl BrokerThread {
     }
 
     /// Stores what the next start would have to find out.
-    fn checkpoint(&mut self) {
+    fn close_broker(&mut self) {
         let (broker, cx) = self.broker_and_ctx(None);
         broker.as_mut().expect("recovered before anything else").close(cx);
         self.execute_effects();
@@ -530,7 +530,7 @@ impl BrokerThread {
     }
 
     /// Closes the connections. If the end was requested, the caller has reported it.
-    fn disconnect(&self, exit: &LoopExit) {
+    fn close_connections(&self, exit: &LoopExit) {
         let report =
             |reason: BrokerExitReason| Some(self.host.emit(HostEvent::BrokerEnded { broker: self.id, reason }));
         match exit {
@@ -550,7 +550,7 @@ impl BrokerThread {
 
     /// Ends the broker, as requested or after a failure.
     fn exit(mut self, loop_exit: LoopExit) -> BrokerThreadResult {
-        self.disconnect(&loop_exit);
+        self.close_connections(&loop_exit);
         self.mailbox.close();
         let store = self.store.take().expect("open until the end");
         let store_logs = store.logs();

@@ -46,8 +46,8 @@ impl ClientLinkFaults {
             self.host.with_links(|links| (links.faults((CLIENTS, self.broker)), links.faults((self.broker, CLIENTS))));
         let healthy = LinkFaults::default();
         self.is_faulty.store(inbound != healthy || outbound != healthy, Ordering::SeqCst);
-        self.is_outbound_stopped.store(outbound.is_stopped(), Ordering::SeqCst);
-        self.inbound.set_closed(inbound.is_stopped());
+        self.is_outbound_stopped.store(outbound.is_blocked(), Ordering::SeqCst);
+        self.inbound.set_closed(inbound.is_blocked());
     }
 
     /// Whether the link may have a fault.

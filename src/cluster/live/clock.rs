@@ -133,7 +133,7 @@ impl LiveClock {
     }
 
     /// To be called each [`TICK_INTERVAL`]. Returns how long the machine was stalled, if it was.
-    pub fn tick(&self) -> Option<Duration> {
+    pub fn detect_stall(&self) -> Option<Duration> {
         self.update(|state, now| {
             let delay = now.saturating_duration_since(state.last_tick).saturating_sub(TICK_INTERVAL);
             let stalled = (delay > STALL_THRESHOLD).then_some(delay);
@@ -179,9 +179,9 @@ mod tests {
         });
         let before = clock.now();
         assert!(before.as_millis() <= 150, "nobody sees the jump: {before}");
-        let stalled = clock.tick().expect("a stall");
+        let stalled = clock.detect_stall().expect("a stall");
         assert!(stalled >= Duration::from_millis(4_900));
         assert!(clock.now() >= before && clock.now().as_millis() < 1_000);
-        assert_eq!(clock.tick(), None);
+        assert_eq!(clock.detect_stall(), None);
     }
 }

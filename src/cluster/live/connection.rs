@@ -129,7 +129,7 @@ impl ClientConnection {
             peer,
             stream,
             link,
-            tls: endpoint.as_ref().and_then(BrokerListener::tls_session).map(Box::new),
+            tls: endpoint.as_ref().and_then(BrokerListener::new_tls_session).map(Box::new),
             login: SaslLoginState::new(endpoint.as_ref().is_some_and(BrokerListener::uses_sasl)),
             endpoint,
             requests,
@@ -160,7 +160,7 @@ impl ClientConnection {
     }
 
     /// The step that the client has to complete before it is served; `None`: there is none left.
-    pub(super) fn pending_handshake(&self) -> Option<&'static str> {
+    pub(super) fn pending_setup_step(&self) -> Option<&'static str> {
         if self.tls.as_ref().is_some_and(|tls| tls.is_handshaking()) {
             return Some("TLS handshake");
         }
@@ -330,7 +330,7 @@ impl ClientConnection {
     }
 
     /// When a request arrives that is sent now; `None`: at once.
-    pub(super) fn delayed_arrival(&self, bytes: usize) -> Option<Instant> {
+    pub(super) fn schedule_arrival(&self, bytes: usize) -> Option<Instant> {
         let mut state = self.lock();
         if state.delayed_until == Instant::ZERO && !self.link.is_faulty() {
             return None;

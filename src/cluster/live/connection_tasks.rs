@@ -44,7 +44,7 @@ pub async fn serve_connection(service: Arc<SocketServer>, connection: Arc<Client
         outcome = reading => outcome,
         outcome = writing => outcome.map_err(ConnectionError::from),
         () = wait_idle_timeout(&service, &connection) => Ok(()),
-        step = login::wait_login_timeout(login::TIMEOUT, || connection.pending_handshake(), is_delayed) => {
+        step = login::wait_login_timeout(login::TIMEOUT, || connection.pending_setup_step(), is_delayed) => {
             Err(ConnectionError::InvalidInput(format!("it has not completed the {step} within {} s", login::TIMEOUT.as_secs())))
         }
         () = connection.closed.notified() => Ok(()),
@@ -251,7 +251,7 @@ fn handle_frame(
     items: &mut Vec<MailboxItem>,
 ) -> Result<(), ConnectionError> {
     let (token, received_at) = (service.host.next_token(), std::time::Instant::now());
-    let arrival = connection.delayed_arrival(frame.len());
+    let arrival = connection.schedule_arrival(frame.len());
     let frame = if frame.len() <= COPY_BYTES { Bytes::copy_from_slice(&frame) } else { frame };
     let is_raw = connection.login.is_raw();
     match connection.login.decode(frame) {

@@ -10,7 +10,7 @@
 //! Not here: the source of events.
 
 use crate::event_json::name_and_fields;
-use crate::live::{BrokerExitReason, ClusterEvent, ClusterEventSource, FaultCategory, HostEvent, LiveCluster};
+use crate::live::{BrokerExitReason, ClusterEvent, ClusterEventKind, FaultCategory, HostEvent, LiveCluster};
 use kafkarium_engine::observe::EventKind;
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::{BrokerId, TopicId};
@@ -47,16 +47,16 @@ impl JsonEventEncoder {
         // The brokers are asked once for all names that are missing: a topic may be gone.
         let fetched = OnceCell::new();
         for event in events {
-            if let ClusterEventSource::Broker(EventKind::TopicCreated { topic, id, .. }) = &event.kind {
+            if let ClusterEventKind::Broker(EventKind::TopicCreated { topic, id, .. }) = &event.kind {
                 // No broker knows its name yet when its first leaders are reported.
                 self.names.insert(*id, topic.clone());
             }
             let line = match &event.kind {
-                ClusterEventSource::Broker(kind) => to_json((event.id, event.cause, event.at), kind, &|topic| {
+                ClusterEventKind::Broker(kind) => to_json((event.id, event.cause, event.at), kind, &|topic| {
                     let known = self.names.get(&topic);
                     known.or_else(|| fetched.get_or_init(&fetch_names).get(&topic)).map(String::as_str)
                 }),
-                ClusterEventSource::Host(host) => Some(host_to_json(event.id, event.cause, event.at, host)),
+                ClusterEventKind::Host(host) => Some(host_event_json(event.id, event.cause, event.at, host)),
             };
             if !emit(event, line) {
                 break;
@@ -89,8 +89,8 @@ fn to_json<'n>(
 
 /// The line of an event of the host itself. `event` is always `host`, and `fact` is the name. `what` has all in one string, for programs from before there were
 /// fields.
-pub fn host_to_json(id: EventId, cause: Option<EventId>, at: Instant, event: &HostEvent) -> Value {
-    let (name, fields) = host_name_and_fields(event);
+pub fn host_event_json(id: EventId, cause: Option<EventId>, at: Instant, event: &HostEvent) -> Value {
+    let (name, fields) = host_event_parts(event);
     let mut line = json!({
         "at_ms": at.as_millis(), "event": "host", "fact": name, "id": event_id_json(id), "what": legacy_what_field(event),
     });
@@ -104,7 +104,7 @@ pub fn host_to_json(id: EventId, cause: Option<EventId>, at: Instant, event: &Ho
 }
 
 /// A host event's name and fields; `subject` is the broker that it is about, as in the brokers' own events.
-fn host_name_and_fields(event: &HostEvent) -> (&'static str, Value) {
+fn host_event_parts(event: &HostEvent) -> (&'static str, Value) {
     let millis = |time: &Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
     match event {
         HostEvent::BrokerStarting { broker } => ("broker_starting", json!({"subject": broker})),
@@ -263,7 +263,7 @@ mod tests {
         ];
         let event = |(number, kind): (u64, EventKind)| {
             let (id, cause, at) = HEAD;
-            ClusterEvent { number, id, cause, at, kind: ClusterEventSource::Broker(kind) }
+            ClusterEvent { number, id, cause, at, kind: ClusterEventKind::Broker(kind) }
         };
         let events: Vec<ClusterEvent> = (1..).zip(kinds).map(event).collect();
         let (mut lines, mut partitions) = (JsonEventEncoder::default(), Vec::new());
@@ -292,14 +292,14 @@ mod tests {
     #[test]
     fn a_host_event_has_fields_beside_its_legacy_string() {
         let (id, at) = (EventId { broker: EventId::HOST, seq: 3 }, Instant::from_millis(7));
-        let line = host_to_json(id, None, at, &HostEvent::BrokerStarting { broker: BrokerId(1) });
+        let line = host_event_json(id, None, at, &HostEvent::BrokerStarting { broker: BrokerId(1) });
         let expected = json!({
             "at_ms": 7, "event": "host", "fact": "broker_starting", "id": "0:3", "subject": 1,
             "what": "BrokerStarting { broker: BrokerId(1) }",
         });
         assert_eq!(line, expected);
         let reason = BrokerExitReason::Crashed { message: "no space".to_owned() };
-        let line = host_to_json(id, Some(id), at, &HostEvent::BrokerEnded { broker: BrokerId(2), reason });
+        let line = host_event_json(id, Some(id), at, &HostEvent::BrokerEnded { broker: BrokerId(2), reason });
         assert_eq!(
             (&line["how"], &line["reason"], &line["cause"]),
             (&json!("crashed"), &json!("no space"), &json!("0:3"))

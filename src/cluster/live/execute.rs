@@ -6,7 +6,8 @@
 //! Not here: the commands and their replies (`cluster/execute`), and the brokers' processes (`supervisor.rs`).
 
 use crate::execute::{
-    BrokerListEntry, BrokerProcessState, BrokerStopMode, ClusterHost, DiskFault, execute, report_scope, with_http_url,
+    BrokerListEntry, BrokerProcessState, BrokerStopMode, ClusterHost, DiskFault, execute, predicate_scope,
+    with_http_url,
 };
 use crate::live::handle::LiveCluster;
 use crate::live::history::BrokerExitReason;
@@ -14,10 +15,10 @@ use crate::live::status::BrokerThreadPhase;
 use crate::live::supervisor::is_alive;
 use crate::options::Durability;
 use kafkarium_admin::Transport;
-use kafkarium_command::predicate::{ClusterQuery, PredicateResult};
+use kafkarium_command::predicate::{ClusterStateSource, PredicateResult};
 use kafkarium_command::{
-    BrokerSelector, ClusterPredicate, Command, DisplayRecord, DropCommand, LinkCommand, Reply, RunLimit, UserCommand,
-    resolve_selector,
+    BrokerSelector, ClusterPredicate, Command, DisplayRecord, DropMessageCommand, LinkCommand, Reply, RunLimit,
+    UserCommand, resolve_selector,
 };
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_net::scram_users::DEFAULT_ITERATIONS;
@@ -65,7 +66,7 @@ impl LiveCluster {
         }
         supervisor.faults().drop_obsolete_undo(&command);
         let is_undoable = !matches!(command, Command::Undo | Command::Run { .. } | Command::Resume { .. });
-        if let Some(undo) = command.undo().filter(|_| is_undoable) {
+        if let Some(undo) = command.undo_command().filter(|_| is_undoable) {
             supervisor.faults().push_undo(undo);
         }
         if !command.is_query() {
@@ -80,7 +81,7 @@ impl LiveCluster {
         reply
     }
 
-    pub(super) fn recording(&self) -> Result<Vec<u8>, String> {
+    pub(super) fn encode_recording(&self) -> Result<Vec<u8>, String> {
         self.inner.refresh_groups(None);
         let recording = self.inner.host.live_observer().recording();
         recording.ok_or("nothing is recorded: a cluster is with a console, or with --http")?.to_bytes()
@@ -107,7 +108,7 @@ impl LiveCluster {
             self.inner.refresh_scope(&ReportScope::BROKERS);
         }
         let controller = self.inner.host.live_observer().observer.controller();
-        let servers = self.inner.internal_servers_from(controller);
+        let servers = self.inner.internal_servers_preferring(controller);
         TcpTransport::new(&servers, "kafkarium").map_err(|error| error.to_string())
     }
 
@@ -178,7 +179,7 @@ impl ClusterHost for LiveCluster {
         if ids.is_empty() { Err("there is no such broker now".to_owned()) } else { Ok(ids) }
     }
 
-    fn query_cluster<T>(&mut self, scope: &ReportScope, check: impl FnOnce(&dyn ClusterQuery) -> T) -> T {
+    fn query_cluster<T>(&mut self, scope: &ReportScope, check: impl FnOnce(&dyn ClusterStateSource) -> T) -> T {
         self.inner.refresh_scope(scope);
         check(&self.inner.host.live_observer().observer)
     }
@@ -187,7 +188,7 @@ impl ClusterHost for LiveCluster {
         self.poll_until(RATES_TIMEOUT, |cluster| {
             cluster.inner.refresh_groups(None);
             let watch = cluster.inner.host.live_observer();
-            (watch.observer.has_client_rates(), watch.observer.pipelines(0))
+            (watch.observer.has_client_rates(), watch.observer.pipeline_graph(0))
         })
     }
 
@@ -200,7 +201,7 @@ impl ClusterHost for LiveCluster {
 
     fn wait_until(&mut self, predicate: &ClusterPredicate, within: Duration) -> PredicateResult {
         self.poll_until(within, |cluster| {
-            let result = cluster.clone().query_cluster(&report_scope(predicate), |query| predicate.check(query));
+            let result = cluster.clone().query_cluster(&predicate_scope(predicate), |query| predicate.check(query));
             (result.holds, result)
         })
     }
@@ -211,7 +212,7 @@ impl ClusterHost for LiveCluster {
     }
 
     fn process_state(&mut self, id: BrokerId) -> Option<BrokerProcessState> {
-        self.inner.slots().get(&id).map(|slot| match (is_alive(slot), slot.status.is_suspended()) {
+        self.inner.broker_handles().get(&id).map(|slot| match (is_alive(slot), slot.status.is_suspended()) {
             (false, _) => BrokerProcessState::Ended,
             (true, true) => BrokerProcessState::Suspended,
             (true, false) => BrokerProcessState::Running,
@@ -219,8 +220,8 @@ impl ClusterHost for LiveCluster {
     }
 
     fn directory_id(&mut self, id: BrokerId) -> Option<(DirectoryId, bool)> {
-        let directory = self.inner.slots().get(&id)?.member.directory;
-        Some((directory, self.inner.manifest().voters().contains_key(&id)))
+        let directory = self.inner.broker_handles().get(&id)?.member.directory;
+        Some((directory, self.inner.manifest().initial_voters().contains_key(&id)))
     }
 
     fn list_brokers(&mut self) -> Vec<BrokerListEntry> {
@@ -241,7 +242,7 @@ impl ClusterHost for LiveCluster {
         match mode {
             BrokerStopMode::Stop => self.inner.stop_broker(id),
             BrokerStopMode::Kill => self.inner.kill(id),
-            BrokerStopMode::PowerLoss => self.inner.power_loss(id),
+            BrokerStopMode::PowerLoss => self.inner.cut_power(id),
         };
     }
 
@@ -266,7 +267,7 @@ impl ClusterHost for LiveCluster {
         if LiveCluster::wait_serving(self, id, START_TIMEOUT) {
             return Ok(());
         }
-        let phase = self.inner.slots().get(&id).map(|slot| slot.status.phase());
+        let phase = self.inner.broker_handles().get(&id).map(|slot| slot.status.phase());
         Err(match phase {
             Some(BrokerThreadPhase::Ended(BrokerExitReason::Crashed { message })) => {
                 Reply::failed(format!("broker {id} crashed: {message}"))
@@ -295,8 +296,8 @@ impl ClusterHost for LiveCluster {
         self.inner.apply_link_command(command);
     }
 
-    fn drop_next(&mut self, command: &DropCommand) {
-        self.inner.drop_next(command);
+    fn drop_next_messages(&mut self, command: &DropMessageCommand) {
+        self.inner.drop_next_messages(command);
     }
 
     fn check_has_disks(&self) -> Result<(), String> {
@@ -352,7 +353,7 @@ impl ClusterHost for LiveCluster {
         self.inner.host.clock.now()
     }
 
-    fn sleep(&mut self, time: Duration, heals: u64) -> bool {
+    fn sleep_unless_healed(&mut self, time: Duration, heals: u64) -> bool {
         !self.poll_until(time, |cluster| {
             let is_healed = cluster.inner.faults().heal_count > heals;
             (is_healed, is_healed)
@@ -361,7 +362,7 @@ impl ClusterHost for LiveCluster {
 
     fn take_undo(&mut self) -> Result<Option<Command>, String> {
         let mut faults = self.inner.faults();
-        let needs_time = faults.next_undo().is_some_and(Command::needs_running_clock);
+        let needs_time = faults.peek_undo().is_some_and(Command::needs_running_clock);
         if needs_time && self.inner.host.clock.is_paused() {
             return Err(PAUSED_ERROR.to_owned());
         }

@@ -155,7 +155,7 @@ impl ExtraListener {
     }
 
     /// The [`BrokerListener`] of connections to a broker's port.
-    pub fn endpoint(self: &Arc<Self>, broker: BrokerId) -> BrokerListener {
+    pub fn for_broker(self: &Arc<Self>, broker: BrokerId) -> BrokerListener {
         BrokerListener { listener: Arc::clone(self), cert_resolver: self.cert_resolver(broker) }
     }
 
@@ -181,7 +181,7 @@ impl ExtraListener {
 
 impl BrokerListener {
     /// The session of a new connection; `None`: it speaks plain text.
-    pub fn tls_session(&self) -> Option<TlsSession> {
+    pub fn new_tls_session(&self) -> Option<TlsSession> {
         self.cert_resolver.as_ref().map(|cert_resolver| TlsSession::new(cert_resolver.config()))
     }
 

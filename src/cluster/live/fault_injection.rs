@@ -10,8 +10,8 @@ use crate::live::status::BrokerThreadPhase;
 use crate::live::supervisor::{Supervisor, is_alive};
 use kafkarium_command::link_faults::{CLIENTS, LinkFaults, MessageDropRule};
 use kafkarium_command::values::{LinkSelector, SkewMillis, format_duration_arg};
-use kafkarium_command::{Command, DropCommand, LinkCommand, RequestOrResponse, parse_line};
-use kafkarium_engine::observe::SnapshotScope;
+use kafkarium_command::{Command, DropMessageCommand, LinkCommand, RequestOrResponse, parse_line};
+use kafkarium_engine::observe::BrokerSnapshotScope;
 use kafkarium_observer::observation::DisplayedFault;
 use kafkarium_observer::observation::active_faults::{self, FaultDescription};
 use kafkarium_observer::view::FaultKind;
@@ -28,7 +28,9 @@ impl Supervisor {
             self.host.change_link(link, |faults| command.apply_to(faults));
         }
         let touches_clients = command.link().directed_links().iter().any(|(from, to)| [*from, *to].contains(&CLIENTS));
-        for service in self.slots().values().filter_map(|slot| slot.service.as_ref()).filter(|_| touches_clients) {
+        for service in
+            self.broker_handles().values().filter_map(|slot| slot.service.as_ref()).filter(|_| touches_clients)
+        {
             service.reload_link_faults();
         }
         let category = match command {
@@ -53,7 +55,7 @@ impl Supervisor {
             Ok(Command::Link(began)) => {
                 began.link().directed_links().into_iter().all(|link| links.faults(link) == LinkFaults::default())
             }
-            Ok(Command::Drop(DropCommand::Next { traffic, broker, .. })) => {
+            Ok(Command::Drop(DropMessageCommand::Next { traffic, broker, .. })) => {
                 let (of_responses, api) = (traffic.direction == RequestOrResponse::Response, traffic.api.to_string());
                 let acts = |drops: &MessageDropRule| {
                     (drops.drops_responses, &drops.api, drops.sender) == (of_responses, &api, broker)
@@ -65,11 +67,11 @@ impl Supervisor {
     }
 
     /// Drops the next messages of a kind.
-    pub(super) fn drop_next(&self, command: &DropCommand) {
-        let DropCommand::Next { traffic, broker, count } = command;
+    pub(super) fn drop_next_messages(&self, command: &DropMessageCommand) {
+        let DropMessageCommand::Next { traffic, broker, count } = command;
         let drops_responses = traffic.direction == RequestOrResponse::Response;
         let api = traffic.api.to_string();
-        self.host.drop_next(MessageDropRule { drops_responses, api, sender: *broker, remaining: *count });
+        self.host.drop_next_messages(MessageDropRule { drops_responses, api, sender: *broker, remaining: *count });
         let text = Command::Drop(command.clone()).to_string();
         self.emit(HostEvent::FaultBegan {
             category: FaultCategory::LinkLossy,
@@ -117,7 +119,7 @@ impl Supervisor {
         change: impl FnOnce(&mut DiskFaults),
     ) {
         let faults = self.faults().update_disk_faults(id, change);
-        if let Some(store) = self.slots().get(&id).and_then(|slot| slot.status.store()) {
+        if let Some(store) = self.broker_handles().get(&id).and_then(|slot| slot.status.store_control()) {
             store.set_disk_delay(faults.delay);
             store.set_disk_full(faults.is_full);
             store.set_disk_failing(faults.is_failing);
@@ -145,10 +147,10 @@ impl Supervisor {
         if self.options.durability == crate::options::Durability::Memory {
             return Err("there are no files to damage in mode `memory`".to_owned());
         }
-        let store = match self.slots().get(&id) {
+        let store = match self.broker_handles().get(&id) {
             None => return Err(format!("there is no broker {id}")),
             Some(slot) if !is_alive(slot) => None,
-            Some(slot) => Some(slot.status.store().ok_or_else(|| format!("broker {id} is starting"))?),
+            Some(slot) => Some(slot.status.store_control().ok_or_else(|| format!("broker {id} is starting"))?),
         };
         let damaged = match store {
             Some(store) => self.corrupt_running_broker(id, &store, partition, offset)?,
@@ -177,7 +179,7 @@ impl Supervisor {
         let broker_state = self
             .broker_snapshots(&BTreeMap::from([(
                 id,
-                SnapshotScope { groups: Some(Vec::new()), ..SnapshotScope::default() },
+                BrokerSnapshotScope { groups: Some(Vec::new()), ..BrokerSnapshotScope::default() },
             )]))
             .into_iter()
             .find(|snapshot| snapshot.broker == id);
@@ -219,7 +221,7 @@ impl Supervisor {
 
     /// Sets how far a broker's wall clock is wrong; zero corrects it.
     pub(super) fn skew_clock(&self, id: BrokerId, milliseconds: i64) {
-        if let Some(slot) = self.slots().get(&id) {
+        if let Some(slot) = self.broker_handles().get(&id) {
             slot.skew_ms.store(milliseconds, Ordering::Relaxed);
         }
         let text = format!("clock skew {id} {}", SkewMillis { millis: milliseconds });
@@ -239,18 +241,18 @@ impl Supervisor {
         for link in links {
             self.host.change_link(link, |faults| *faults = LinkFaults::default());
         }
-        for service in self.slots().values().filter_map(|slot| slot.service.as_ref()) {
+        for service in self.broker_handles().values().filter_map(|slot| slot.service.as_ref()) {
             service.reload_link_faults();
         }
         self.host.clear_drops();
-        let disks: Vec<BrokerId> = self.faults().disks().map(|(id, _)| id).collect();
+        let disks: Vec<BrokerId> = self.faults().faulty_disks().map(|(id, _)| id).collect();
         for id in disks {
             self.heal_disk(id);
         }
-        let ids: Vec<BrokerId> = self.slots().keys().copied().collect();
+        let ids: Vec<BrokerId> = self.broker_handles().keys().copied().collect();
         for id in &ids {
             self.resume(*id);
-            let skew = self.slots().get(id).map_or(0, |slot| slot.skew_ms.load(Ordering::Relaxed));
+            let skew = self.broker_handles().get(id).map_or(0, |slot| slot.skew_ms.load(Ordering::Relaxed));
             if skew != 0 {
                 self.skew_clock(*id, 0);
             }
@@ -264,23 +266,25 @@ impl Supervisor {
     pub(super) fn active_faults(&self) -> Vec<DisplayedFault> {
         let mut found = self.broker_faults();
         found.extend(self.host.with_links(active_faults::link_faults));
-        for (id, disk) in self.faults().disks() {
+        for (id, disk) in self.faults().faulty_disks() {
             let undo = format!("disk heal {id}");
             if disk.is_full {
                 found.push(
-                    FaultDescription::new(FaultKind::Disk, format!("disk of {id} full"), &undo).with_chip(id, "full"),
+                    FaultDescription::new(FaultKind::Disk, format!("disk of {id} full"), &undo)
+                        .with_broker_label(id, "full"),
                 );
             }
             if disk.is_failing {
                 found.push(
                     FaultDescription::new(FaultKind::Disk, format!("disk of {id} failing"), &undo)
-                        .with_chip(id, "failing"),
+                        .with_broker_label(id, "failing"),
                 );
             }
             if !disk.delay.is_zero() {
                 let by = active_faults::format_delay(disk.delay);
                 found.push(
-                    FaultDescription::new(FaultKind::Slow, format!("disk of {id} {by}"), &undo).with_chip(id, &by),
+                    FaultDescription::new(FaultKind::Slow, format!("disk of {id} {by}"), &undo)
+                        .with_broker_label(id, &by),
                 );
             }
         }
@@ -289,13 +293,13 @@ impl Supervisor {
         let mut faults = self.faults();
         let names: Vec<String> = found.iter().map(|found| found.text.clone()).collect();
         faults.retain_active(&names);
-        let since = |text: &str| faults.started_at(text, now).as_millis();
+        let since = |text: &str| faults.ensure_start_time(text, now).as_millis();
         active_faults::to_displayed_faults(found, since)
     }
 
     fn broker_faults(&self) -> Vec<FaultDescription> {
         let mut found = Vec::new();
-        for (id, slot) in self.slots().iter() {
+        for (id, slot) in self.broker_handles().iter() {
             let down = match slot.status.phase() {
                 BrokerThreadPhase::Ended(BrokerExitReason::Stopped) => Some("stopped"),
                 BrokerThreadPhase::Ended(BrokerExitReason::Killed) => Some("killed"),
@@ -318,7 +322,8 @@ impl Supervisor {
                 let by = active_faults::format_signed_ms(skew);
                 let undo = format!("clock skew {id} +0s");
                 found.push(
-                    FaultDescription::new(FaultKind::Clock, format!("clock of {id} {by}"), &undo).with_chip(*id, &by),
+                    FaultDescription::new(FaultKind::Clock, format!("clock of {id} {by}"), &undo)
+                        .with_broker_label(*id, &by),
                 );
             }
         }

@@ -61,12 +61,12 @@ impl LiveFaultState {
     }
 
     /// Every disk with a fault.
-    pub fn disks(&self) -> impl Iterator<Item = (BrokerId, DiskFaults)> {
+    pub fn faulty_disks(&self) -> impl Iterator<Item = (BrokerId, DiskFaults)> {
         self.disks.iter().map(|(id, faults)| (*id, *faults))
     }
 
     /// When a fault began; `now` if it is new.
-    pub fn started_at(&mut self, name: &str, now: Instant) -> Instant {
+    pub fn ensure_start_time(&mut self, name: &str, now: Instant) -> Instant {
         *self.since.entry(name.to_owned()).or_insert(now)
     }
 
@@ -77,7 +77,7 @@ impl LiveFaultState {
 
     /// Forgets the undo commands whose effect a command already had.
     pub fn drop_obsolete_undo(&mut self, done: &Command) {
-        self.undo.retain(|undo| !done.completes_undo(undo));
+        self.undo.retain(|undo| !done.covers_undo(undo));
     }
 
     /// Adds the command that undoes an intervention.
@@ -106,7 +106,7 @@ impl LiveFaultState {
     }
 
     /// The command that undoes the last intervention.
-    pub fn next_undo(&self) -> Option<&Command> {
+    pub fn peek_undo(&self) -> Option<&Command> {
         self.undo.last()
     }
 

@@ -33,7 +33,7 @@ impl ConnectionLimit {
     }
 
     /// A permit for a client's connection, held until it closes; `None` if there are too many.
-    pub fn acquire(&self, is_secured: bool) -> Option<OwnedSemaphorePermit> {
+    pub fn try_acquire(&self, is_secured: bool) -> Option<OwnedSemaphorePermit> {
         let permit = Arc::clone(&self.permits).try_acquire_owned().ok()?;
         (!is_secured || self.permits.available_permits() >= self.reserved).then_some(permit)
     }
@@ -44,7 +44,7 @@ impl ConnectionLimit {
     }
 
     /// The warning about a refused connection; `None` if there was one recently.
-    pub fn rejection_warning(&self) -> Option<String> {
+    pub fn take_rejection_warning(&self) -> Option<String> {
         let mut last = self.last_warning.lock().unwrap_or_else(PoisonError::into_inner);
         if last.is_some_and(|last| last.elapsed() < WARNING_INTERVAL) {
             return None;
@@ -87,9 +87,9 @@ mod tests {
     #[test]
     fn secured_listeners_leave_connections_to_the_plain_one() {
         let limit = ConnectionLimit::new(80);
-        let acquire_all = |is_secured| std::iter::from_fn(|| limit.acquire(is_secured)).collect::<Vec<_>>();
+        let acquire_all = |is_secured| std::iter::from_fn(|| limit.try_acquire(is_secured)).collect::<Vec<_>>();
         let (secured, plain) = (acquire_all(true), acquire_all(false));
         assert_eq!((secured.len(), plain.len()), (70, 10));
-        assert!(limit.rejection_warning().is_some() && limit.rejection_warning().is_none());
+        assert!(limit.take_rejection_warning().is_some() && limit.take_rejection_warning().is_none());
     }
 }

@@ -6,14 +6,14 @@
 //! Not here: the work (`supervisor.rs`), and commands (`execute.rs`).
 
 use crate::data_dir::DataDir;
-use crate::live::history::{BrokerExitReason, ClusterEvent, ClusterEventSource, HostEvent};
+use crate::live::history::{BrokerExitReason, ClusterEvent, ClusterEventKind, HostEvent};
 use crate::live::jwks;
 use crate::live::start_error::ClusterStartError;
 use crate::live::status::BrokerThreadPhase;
 use crate::live::supervisor::Supervisor;
 use crate::options::ClusterOptions;
 use kafkarium_command::Command;
-use kafkarium_engine::observe::{EventKind, SnapshotScope};
+use kafkarium_engine::observe::{BrokerSnapshotScope, EventKind};
 use kafkarium_net::config::SchemaRegistryConfig;
 use kafkarium_observer::command_history::HistoryEntry;
 use kafkarium_protocol::ids::{BrokerId, TopicId};
@@ -71,7 +71,7 @@ impl LiveCluster {
     pub fn start(options: ClusterOptions, data: DataDir) -> Result<LiveCluster, ClusterStartError> {
         let inner = Supervisor::start(options, data)?;
         jwks::start_refresh(&inner.host.jwks, &inner.config, inner.host.warning_sink())?;
-        if let Some(text) = inner.options.open_plaintext_warning() {
+        if let Some(text) = inner.options.exposed_plaintext_warning() {
             inner.host.emit(HostEvent::Warning { text });
         }
         Ok(LiveCluster { inner })
@@ -87,7 +87,7 @@ impl LiveCluster {
     /// # Errors
     /// If the operating system gives no thread.
     pub fn open_schema_registry(&self) -> io::Result<Arc<SchemaRegistry>> {
-        let replicas = i16::try_from(self.inner.slots().len().min(3)).expect("a small number");
+        let replicas = i16::try_from(self.inner.broker_handles().len().min(3)).expect("a small number");
         SchemaRegistry::open(&self.inner.internal_servers(), replicas).map(Arc::new)
     }
 
@@ -110,7 +110,7 @@ impl LiveCluster {
     /// Which brokers are not ready and why, after `limit`, or as soon as all of those have ended.
     pub fn wait_ready(&self, limit: Duration) -> Result<(), ClusterNotReadyError> {
         let find_unready = || {
-            let slots = self.inner.slots();
+            let slots = self.inner.broker_handles();
             let unready = slots.iter().filter(|(_, slot)| !slot.status.is_serving());
             unready.map(|(id, slot)| (*id, slot.status.phase(), slot.status.is_suspended())).collect::<Vec<_>>()
         };
@@ -119,7 +119,7 @@ impl LiveCluster {
         self.inner.wait_until(limit, || find_unready().iter().all(has_ended));
         let unready = find_unready();
         let is_final = unready.iter().all(has_ended);
-        let any_serving = unready.len() < self.inner.slots().len();
+        let any_serving = unready.len() < self.inner.broker_handles().len();
         let describe = |(id, phase, is_suspended): &(BrokerId, BrokerThreadPhase, bool)| match phase {
             BrokerThreadPhase::Ended(BrokerExitReason::Crashed { message }) => {
                 format!("broker {id} crashed: {message}")
@@ -142,19 +142,23 @@ impl LiveCluster {
     pub fn is_progressing(&self, last_seen: &mut u64) -> bool {
         let (events, _) = self.events_after(*last_seen);
         *last_seen = events.last().map_or(*last_seen, |event| event.number);
-        let recovers = self.inner.slots().values().any(|slot| slot.status.phase() == BrokerThreadPhase::Starting);
+        let recovers =
+            self.inner.broker_handles().values().any(|slot| slot.status.phase() == BrokerThreadPhase::Starting);
         recovers
             || events
                 .iter()
-                .any(|event| matches!(&event.kind, ClusterEventSource::Broker(kind) if is_startup_progress(kind)))
+                .any(|event| matches!(&event.kind, ClusterEventKind::Broker(kind) if is_startup_progress(kind)))
     }
 
     /// Waits until a broker answers on its port and is unfenced. False if that took longer than `limit`, or it has
     /// ended.
     pub fn wait_serving(&self, id: BrokerId, limit: Duration) -> bool {
-        let is_serving = || self.inner.slots().get(&id).is_some_and(|slot| slot.status.is_serving());
+        let is_serving = || self.inner.broker_handles().get(&id).is_some_and(|slot| slot.status.is_serving());
         let has_ended = || {
-            self.inner.slots().get(&id).is_none_or(|slot| matches!(slot.status.phase(), BrokerThreadPhase::Ended(_)))
+            self.inner
+                .broker_handles()
+                .get(&id)
+                .is_none_or(|slot| matches!(slot.status.phase(), BrokerThreadPhase::Ended(_)))
         };
         self.inner.wait_until(limit, || is_serving() || has_ended());
         is_serving()
@@ -188,8 +192,8 @@ impl LiveCluster {
 
     /// The topics' names, from the metadata of all running brokers. Takes as long as the slowest broker's step.
     pub fn topic_names(&self) -> BTreeMap<TopicId, String> {
-        let ids: Vec<BrokerId> = self.inner.slots().keys().copied().collect();
-        let none = SnapshotScope { partitions: Some(Vec::new()), log_range: None, groups: Some(Vec::new()) };
+        let ids: Vec<BrokerId> = self.inner.broker_handles().keys().copied().collect();
+        let none = BrokerSnapshotScope { partitions: Some(Vec::new()), log_range: None, groups: Some(Vec::new()) };
         let snapshots = self.inner.broker_snapshots(&ids.into_iter().map(|id| (id, none.clone())).collect());
         let topics = snapshots.iter().flat_map(|snapshot| snapshot.image.topics.iter());
         topics.map(|(id, topic)| (*id, topic.name.clone())).collect()

@@ -81,7 +81,7 @@ pub enum HostEvent {
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub enum ClusterEventSource {
+pub enum ClusterEventKind {
     /// An event of a broker.
     Broker(EventKind),
     /// An event of the host.
@@ -99,7 +99,7 @@ pub struct ClusterEvent {
     pub cause: Option<EventId>,
     /// When, in cluster time.
     pub at: Instant,
-    pub kind: ClusterEventSource,
+    pub kind: ClusterEventKind,
 }
 
 impl NumberedEvent for ClusterEvent {
@@ -132,7 +132,7 @@ impl EventHistory {
     pub fn add_event(&self, event: BrokerEvent) -> bool {
         let is_stored = event.kind.is_state_change();
         if is_stored {
-            self.add(event.id, event.cause, event.at, ClusterEventSource::Broker(event.kind));
+            self.add(event.id, event.cause, event.at, ClusterEventKind::Broker(event.kind));
         }
         is_stored
     }
@@ -144,11 +144,11 @@ impl EventHistory {
 
     /// Adds an event of the host, with an id that the observer gave.
     pub fn add_host_event(&self, id: EventId, at: Instant, cause: Option<EventId>, event: HostEvent) {
-        self.add(id, cause, at, ClusterEventSource::Host(event));
+        self.add(id, cause, at, ClusterEventKind::Host(event));
         self.notify_waiters();
     }
 
-    fn add(&self, id: EventId, cause: Option<EventId>, at: Instant, kind: ClusterEventSource) {
+    fn add(&self, id: EventId, cause: Option<EventId>, at: Instant, kind: ClusterEventKind) {
         let mut buffer = self.lock();
         let number = buffer.events.last_number() + 1;
         buffer.events.push(ClusterEvent { number, id, cause, at, kind });

@@ -12,7 +12,7 @@ use crate::live::history::{EventHistory, HostEvent};
 use crate::live::jwks::JwksCache;
 use crate::live::mailbox::{BrokerMailbox, MailboxItem};
 use crate::live::observer_feed::LiveObserver;
-use crate::live::wire_capture::{WireRecorder, peer_key};
+use crate::live::wire_capture::{WireRecorder, peer_message_key};
 use kafkarium_command::link_faults::{Link, LinkDelivery, LinkFaultTable, LinkFaults, MessageDropRule};
 use kafkarium_engine::io::RequestToken;
 use kafkarium_engine::prng::Prng;
@@ -155,10 +155,10 @@ impl LiveHostState {
     pub fn send(&self, from: BrokerId, to: BrokerId, message: PeerMessage) {
         let key = self.wire.is_enabled().then(|| {
             self.wire.record_peer_sent(self.clock.now(), from, to, &message);
-            peer_key(from, to, &message)
+            peer_message_key(from, to, &message)
         });
         let Some(mailbox) = self.mailbox(to) else {
-            self.record_loss(key, from, "no listener");
+            self.record_lost_message(key, from, "no listener");
             return self.refuse_connection(from, to);
         };
         if !self.has_faults.load(Ordering::Acquire) {
@@ -177,13 +177,13 @@ impl LiveHostState {
                 mailbox.push_at(at, MailboxItem::Peer { from, message })
             }
             LinkDelivery::Held => key.into_iter().for_each(|key| self.wire.record_peer_held(now, from, key)),
-            LinkDelivery::Lost => self.record_loss(key, from, "lost on the link"),
+            LinkDelivery::Lost => self.record_lost_message(key, from, "lost on the link"),
         }
     }
 
     /// Refuses a connection, because there is no process. The machine does so if it has power and the links let it.
     fn refuse_connection(&self, from: BrokerId, to: BrokerId) {
-        let is_stopped = |link| self.links().0.faults(link).is_stopped();
+        let is_stopped = |link| self.links().0.faults(link).is_blocked();
         let has_faults = self.has_faults.load(Ordering::Acquire);
         if has_faults && (is_stopped((from, to)) || is_stopped((to, from))) {
             return;
@@ -196,7 +196,7 @@ impl LiveHostState {
         }
     }
 
-    fn record_loss(&self, key: Option<InFlightMessageKey>, from: BrokerId, reason: &'static str) {
+    fn record_lost_message(&self, key: Option<InFlightMessageKey>, from: BrokerId, reason: &'static str) {
         if let Some(key) = key {
             self.wire.record_peer_lost(self.clock.now(), from, key, reason);
         }
@@ -224,14 +224,14 @@ impl LiveHostState {
     }
 
     /// Drops the next messages of a kind.
-    pub fn drop_next(&self, drops: MessageDropRule) {
-        self.links().0.drop_next(drops);
+    pub fn drop_next_messages(&self, drops: MessageDropRule) {
+        self.links().0.add_drop_rule(drops);
         self.has_faults.store(true, Ordering::Release);
     }
 
-    /// Ends the effect of [`LiveHostState::drop_next`].
+    /// Ends the effect of [`LiveHostState::drop_next_messages`].
     pub fn clear_drops(&self) {
-        self.links().0.clear_drops();
+        self.links().0.clear_drop_rules();
     }
 
     /// Whether a client's message has to be dropped. `by` is the broker that receives the request or sends the

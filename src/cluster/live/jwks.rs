@@ -49,7 +49,7 @@ impl JwksCache {
 ///
 /// # Errors
 /// If they cannot be read, or none is supported.
-pub fn load(config: &ClusterConfig) -> Result<Option<Arc<JwtValidator>>, ClusterStartError> {
+pub fn load_initial_keys(config: &ClusterConfig) -> Result<Option<Arc<JwtValidator>>, ClusterStartError> {
     let refused = |reason| ClusterStartError::Setting { name: jwks::JWKS_URL_KEY.to_owned(), reason };
     let keys = jwks::load_keys(config).map_err(refused)?;
     if keys.as_ref().is_some_and(JwtValidator::is_empty) {

@@ -7,7 +7,7 @@
 
 use crate::execute::ClusterHost;
 use crate::live::handle::LiveCluster;
-use crate::live::history::{ClusterEventSource, HostEvent};
+use crate::live::history::{ClusterEventKind, HostEvent};
 use crate::live::mailbox::BrokerControl;
 use kafkarium_command::values::PartitionArg;
 use kafkarium_command::{Command, ElectCommand};
@@ -55,7 +55,7 @@ impl LiveCluster {
             drop(reply.send(query(broker.image())));
         };
         let mailbox = {
-            let slots = self.inner.slots();
+            let slots = self.inner.broker_handles();
             Arc::clone(&slots.values().find(|slot| slot.status.is_serving())?.mailbox)
         };
         mailbox
@@ -86,7 +86,7 @@ impl LiveCluster {
     fn has_broker_ended(&self, last_seen: &mut u64) -> bool {
         let (events, _) = self.events_after(*last_seen);
         *last_seen = events.last().map_or(*last_seen, |event| event.number);
-        events.iter().any(|event| matches!(event.kind, ClusterEventSource::Host(HostEvent::BrokerEnded { .. })))
+        events.iter().any(|event| matches!(event.kind, ClusterEventKind::Host(HostEvent::BrokerEnded { .. })))
     }
 
     /// Asks the controller to elect them. Returns whether it was asked.

@@ -82,7 +82,7 @@ impl LiveLesson {
     }
 
     /// Takes an action of the reader. It waits while another one is executed.
-    pub(super) fn handle_action(&self, action: LessonAction) {
+    pub(super) fn send_action(&self, action: LessonAction) {
         // Without the thread the cluster is gone, and the console ends soon.
         let _ = self.actions.send(action);
     }

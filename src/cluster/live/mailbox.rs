@@ -13,7 +13,7 @@ use kafkarium_command::link_faults::estimated_size;
 use kafkarium_engine::access::SecuredConnection;
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::io::RequestToken;
-use kafkarium_engine::observe::{BrokerSnapshot, SnapshotScope};
+use kafkarium_engine::observe::{BrokerSnapshot, BrokerSnapshotScope};
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::codec::{Request, RequestHeader};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
@@ -60,7 +60,7 @@ pub enum MailboxItem {
 pub enum BrokerControl {
     /// Send the broker's state.
     Snapshot {
-        scope: SnapshotScope,
+        scope: BrokerSnapshotScope,
         /// The receiver, which may be gone.
         reply: Sender<BrokerSnapshot>,
     },

@@ -7,15 +7,13 @@
 
 use crate::live::client_processes::ClientProcessResolver;
 use crate::live::clock::LiveClock;
-use crate::live::history::{
-    BrokerExitReason, ClusterEvent, ClusterEventSource, EventHistory, FaultCategory, HostEvent,
-};
+use crate::live::history::{BrokerExitReason, ClusterEvent, ClusterEventKind, EventHistory, FaultCategory, HostEvent};
 use crate::live::status::BrokerThreadPhase;
 use crate::live::supervisor::Supervisor;
 use crate::options::Durability;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::io::StoreLogSummary;
-use kafkarium_engine::observe::{BrokerEvent, EventKind as BrokerEventKind, SnapshotScope};
+use kafkarium_engine::observe::{BrokerEvent, BrokerSnapshotScope, EventKind as BrokerEventKind};
 use kafkarium_observer::client_counters::ConnectionTrafficReport;
 use kafkarium_observer::cluster_api::ReportScope;
 use kafkarium_observer::observation::file::Recording;
@@ -60,7 +58,7 @@ impl LiveObserver {
 
     /// The recording up to now.
     pub fn recording(&self) -> Option<Recording> {
-        self.recorder.as_ref().map(|recorder| recorder.recording(&self.observer))
+        self.recorder.as_ref().map(|recorder| recorder.to_recording(&self.observer))
     }
 
     /// The present, or the moment of the recording that is wanted.
@@ -101,7 +99,7 @@ impl LiveObserver {
         }
         for event in events {
             self.last_event = event.number;
-            if let ClusterEventSource::Broker(kind) = event.kind {
+            if let ClusterEventKind::Broker(kind) = event.kind {
                 self.observer.apply_event(&BrokerEvent { id: event.id, cause: event.cause, at: event.at, kind });
             }
         }
@@ -109,7 +107,7 @@ impl LiveObserver {
 
     /// Whether an event is about a topic that the observer does not know.
     fn has_unknown_topic(&self, event: &ClusterEvent) -> bool {
-        let ClusterEventSource::Broker(
+        let ClusterEventKind::Broker(
             BrokerEventKind::LeaderElected { partition, .. } | BrokerEventKind::IsrChanged { partition, .. },
         ) = &event.kind
         else {
@@ -233,43 +231,46 @@ impl Supervisor {
     /// Passes snapshots of all brokers to the observer: in a large cluster of what is in view, and of the rest in turn. Takes as long as the slowest broker's
     /// step, 200 ms at most.
     pub(super) fn refresh_snapshots(&self) {
-        self.refresh_with(Observer::next_snapshot_scope);
+        self.refresh_with_scopes(Observer::next_snapshot_scope);
     }
 
     /// The same with these groups, or with all.
     pub(super) fn refresh_groups(&self, groups: Option<Vec<Arc<str>>>) {
-        self.refresh_with(|observer, id| SnapshotScope { groups: groups.clone(), ..observer.next_snapshot_scope(id) });
+        self.refresh_with_scopes(|observer, id| BrokerSnapshotScope {
+            groups: groups.clone(),
+            ..observer.next_snapshot_scope(id)
+        });
     }
 
     /// The same with everything that is to be counted.
     pub(super) fn refresh_scope(&self, report_scope: &ReportScope) {
         let scope = self.host.live_observer().observer.snapshot_scope(report_scope);
-        self.refresh_with(|_, _| scope.clone());
+        self.refresh_with_scopes(|_, _| scope.clone());
         // A group may have committed offsets in further partitions, whose ends its lag needs.
         let wider = self.host.live_observer().observer.snapshot_scope(report_scope);
         if scope.partitions.is_some() && wider != scope {
-            self.refresh_with(|_, _| wider.clone());
+            self.refresh_with_scopes(|_, _| wider.clone());
         }
     }
 
-    fn refresh_with(&self, scope: impl Fn(&mut Observer, BrokerId) -> SnapshotScope) {
+    fn refresh_with_scopes(&self, scope: impl Fn(&mut Observer, BrokerId) -> BrokerSnapshotScope) {
         // One refresh at a time.
         let mut owners = self.client_processes.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
-        let ids: Vec<BrokerId> = self.slots().keys().copied().collect();
+        let ids: Vec<BrokerId> = self.broker_handles().keys().copied().collect();
         let scopes = {
             let mut observed = self.host.live_observer();
             ids.into_iter().map(|id| (id, scope(&mut observed.observer, id))).collect()
         };
         let snapshots = self.broker_snapshots(&scopes);
-        let activity = self.client_activity(&mut owners);
+        let activity = self.take_client_activity(&mut owners);
         self.external_clients.store(self.count_external_clients(&owners), Ordering::Relaxed);
         let mut dead = Vec::new();
         let mut disks = Vec::new();
-        for (id, slot) in self.slots().iter() {
+        for (id, slot) in self.broker_handles().iter() {
             if matches!(slot.status.phase(), BrokerThreadPhase::Ended(_)) && !slot.logs.is_empty() {
                 dead.push((*id, Arc::clone(&slot.logs)));
             }
-            disks.extend(slot.status.store().map(|store| (*id, store.size_bytes())));
+            disks.extend(slot.status.store_control().map(|store| (*id, store.size_bytes())));
         }
         let faults = self.active_faults();
         let passed = self.host.link_traffic();
@@ -298,13 +299,13 @@ impl Supervisor {
             reported_dead_logs.push((logs, end_offset));
         }
         for (id, bytes) in disks {
-            observer.set_disk(id, DiskUsage { bytes, limit: limit.map(|limit| limit.0 / count) });
+            observer.set_disk_usage(id, DiskUsage { bytes, limit: limit.map(|limit| limit.0 / count) });
         }
         observer.set_faults(faults);
         observer.set_links(links);
         let deleted = observer.take_deleted_topics();
         if deleted.is_empty() {
-            observer.set_ledger(report);
+            observer.set_ledger_report(report);
         }
         if let LiveObserver { observer, recorder: Some(recorder), .. } = &mut *observed {
             recorder.record(observer);
@@ -316,8 +317,8 @@ impl Supervisor {
 
 impl Supervisor {
     /// What clients did since the last call, once their processes were searched.
-    fn client_activity(&self, client_processes: &mut ClientProcessResolver) -> Vec<ConnectionTrafficReport> {
-        let slots = self.slots();
+    fn take_client_activity(&self, client_processes: &mut ClientProcessResolver) -> Vec<ConnectionTrafficReport> {
+        let slots = self.broker_handles();
         let services: Vec<_> = slots.values().filter_map(|slot| Some((slot.service.clone()?, slot.address))).collect();
         drop(slots);
         let mut activity = Vec::new();
@@ -336,7 +337,7 @@ impl Supervisor {
 
     /// How many other programs are connected to brokers: processes of this machine, and other machines.
     fn count_external_clients(&self, client_processes: &ClientProcessResolver) -> usize {
-        let slots = self.slots();
+        let slots = self.broker_handles();
         let services: Vec<_> = slots.values().filter_map(|slot| Some((slot.service.clone()?, slot.address))).collect();
         drop(slots);
         let (mut processes, mut machines) = (BTreeSet::new(), BTreeSet::new());

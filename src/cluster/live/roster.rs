@@ -23,7 +23,7 @@ const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwx
 
 /// Why `cluster.json` cannot be used.
 #[derive(Debug, thiserror::Error)]
-pub enum ManifestError {
+pub enum ClusterManifestError {
     /// The operating system refuses.
     #[error("{}: {error}", path.display())]
     Io { path: PathBuf, error: io::Error },
@@ -47,7 +47,7 @@ pub struct ManifestBroker {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct ManifestFile {
+struct ClusterManifestData {
     cluster_id: String,
     /// How many log directories each broker has.
     #[serde(default = "default_log_dirs", skip_serializing_if = "is_one")]
@@ -69,7 +69,7 @@ fn is_one(count: &u8) -> bool {
 #[derive(Debug)]
 pub struct ClusterManifest {
     path: Option<PathBuf>,
-    contents: ManifestFile,
+    contents: ClusterManifestData,
     voters: BTreeMap<BrokerId, DirectoryId>,
 }
 
@@ -84,7 +84,7 @@ impl ClusterManifest {
         keeps_files: bool,
         options: &ClusterOptions,
         rng: &mut Prng,
-    ) -> Result<ClusterManifest, ManifestError> {
+    ) -> Result<ClusterManifest, ClusterManifestError> {
         let path = folder.join(MANIFEST_FILE);
         let found = if keeps_files { read_manifest(&path)? } else { None };
         let mut contents = found.clone().unwrap_or_else(|| new_manifest(options, rng));
@@ -106,7 +106,7 @@ impl ClusterManifest {
         }
         let log_dirs = options.log_dirs.unwrap_or(contents.log_dirs);
         if log_dirs < contents.log_dirs {
-            return Err(ManifestError::FewerLogDirs { known: contents.log_dirs });
+            return Err(ClusterManifestError::FewerLogDirs { known: contents.log_dirs });
         }
         contents.log_dirs = log_dirs;
         for (n, member) in (0_u16..).zip(&mut contents.brokers) {
@@ -115,13 +115,13 @@ impl ClusterManifest {
             }
         }
         let voters = contents.voters.iter().map(|(id, directory)| (BrokerId(*id), *directory)).collect();
-        let is_stored = found.as_ref() == Some(&contents) && durable_file::matches_copy(&path);
+        let is_stored = found.as_ref() == Some(&contents) && durable_file::matches_backup(&path);
         let mut manifest = ClusterManifest { path: keeps_files.then_some(path), contents, voters };
         if !is_stored {
             manifest.save()?;
         }
         let members = manifest.contents.brokers.iter().map(|member| member.id);
-        for id in members.filter(|id| keeps_files && wipe_marker(folder, *id).exists()).collect::<Vec<_>>() {
+        for id in members.filter(|id| keeps_files && wipe_marker_path(folder, *id).exists()).collect::<Vec<_>>() {
             manifest.replace_disk(id, DirectoryId(rng.uuid()))?;
         }
         Ok(manifest)
@@ -132,17 +132,17 @@ impl ClusterManifest {
     }
 
     /// How many log directories each broker has.
-    pub fn log_dirs(&self) -> u8 {
+    pub fn log_dir_count(&self) -> u8 {
         self.contents.log_dirs
     }
 
     /// The brokers, by id.
-    pub fn members(&self) -> &[ManifestBroker] {
+    pub fn brokers(&self) -> &[ManifestBroker] {
         &self.contents.brokers
     }
 
     /// The voters of the quorum when the cluster was made.
-    pub fn voters(&self) -> &BTreeMap<BrokerId, DirectoryId> {
+    pub fn initial_voters(&self) -> &BTreeMap<BrokerId, DirectoryId> {
         &self.voters
     }
 
@@ -150,7 +150,7 @@ impl ClusterManifest {
     ///
     /// # Errors
     /// If the file cannot be written.
-    pub fn add(&mut self, member: ManifestBroker) -> Result<(), ManifestError> {
+    pub fn add(&mut self, member: ManifestBroker) -> Result<(), ClusterManifestError> {
         self.contents.brokers.push(member);
         self.save()
     }
@@ -159,7 +159,7 @@ impl ClusterManifest {
     ///
     /// # Errors
     /// If the file cannot be written.
-    pub fn remove(&mut self, id: BrokerId) -> Result<(), ManifestError> {
+    pub fn remove(&mut self, id: BrokerId) -> Result<(), ClusterManifestError> {
         self.contents.brokers.retain(|member| member.id != id);
         self.save()
     }
@@ -169,16 +169,16 @@ impl ClusterManifest {
     ///
     /// # Errors
     /// If the files cannot be removed, or the manifest cannot be written.
-    pub fn replace_disk(&mut self, id: BrokerId, directory: DirectoryId) -> Result<(), ManifestError> {
+    pub fn replace_disk(&mut self, id: BrokerId, directory: DirectoryId) -> Result<(), ClusterManifestError> {
         let Some(path) = self.path.clone() else {
-            return self.update_member(id, |member| member.directory = directory);
+            return self.update_broker(id, |member| member.directory = directory);
         };
         let folder = path.parent().unwrap_or(Path::new("."));
-        let mark = wipe_marker(folder, id);
-        let failed = |error| ManifestError::Io { path: mark.clone(), error };
+        let mark = wipe_marker_path(folder, id);
+        let failed = |error| ClusterManifestError::Io { path: mark.clone(), error };
         DataFile::open_or_create(&mark).and_then(|_| files::sync_folder(folder)).map_err(failed)?;
         files::remove_all(&broker_directory(folder, id)).map_err(failed)?;
-        self.update_member(id, |member| member.directory = directory)?;
+        self.update_broker(id, |member| member.directory = directory)?;
         // If the mark came back after a power loss, newly written data would be deleted.
         files::remove_file(&mark).and_then(|()| files::sync_folder(folder)).map_err(failed)
     }
@@ -186,18 +186,23 @@ impl ClusterManifest {
     /// Stores a broker's port. A failure does no harm: the next start chooses a port again.
     pub fn set_port(&mut self, id: BrokerId, port: u16) {
         if self.contents.brokers.iter().any(|member| member.id == id && member.port != port) {
-            drop(self.update_member(id, |member| member.port = port));
+            drop(self.update_broker(id, |member| member.port = port));
         }
     }
 
-    fn update_member(&mut self, id: BrokerId, change: impl Fn(&mut ManifestBroker)) -> Result<(), ManifestError> {
+    fn update_broker(
+        &mut self,
+        id: BrokerId,
+        change: impl Fn(&mut ManifestBroker),
+    ) -> Result<(), ClusterManifestError> {
         self.contents.brokers.iter_mut().filter(|member| member.id == id).for_each(change);
         self.save()
     }
 
-    fn save(&self) -> Result<(), ManifestError> {
+    fn save(&self) -> Result<(), ClusterManifestError> {
         let Some(path) = &self.path else { return Ok(()) };
-        durable_file::write_json(path, &self.contents).map_err(|error| ManifestError::Io { path: path.clone(), error })
+        durable_file::write_json(path, &self.contents)
+            .map_err(|error| ClusterManifestError::Io { path: path.clone(), error })
     }
 }
 
@@ -207,28 +212,30 @@ pub fn broker_directory(folder: &Path, id: BrokerId) -> PathBuf {
 }
 
 /// A file that exists while a broker's disk is replaced.
-fn wipe_marker(folder: &Path, id: BrokerId) -> PathBuf {
+fn wipe_marker_path(folder: &Path, id: BrokerId) -> PathBuf {
     folder.join(format!("broker-{id}.wiped"))
 }
 
-fn read_manifest(path: &Path) -> Result<Option<ManifestFile>, ManifestError> {
+fn read_manifest(path: &Path) -> Result<Option<ClusterManifestData>, ClusterManifestError> {
     durable_file::read_json(path).map_err(|error| match error.kind() {
-        io::ErrorKind::InvalidData => ManifestError::Damaged { path: path.to_owned(), reason: error.to_string() },
-        _ => ManifestError::Io { path: path.to_owned(), error },
+        io::ErrorKind::InvalidData => {
+            ClusterManifestError::Damaged { path: path.to_owned(), reason: error.to_string() }
+        }
+        _ => ClusterManifestError::Io { path: path.to_owned(), error },
     })
 }
 
-fn new_manifest(options: &ClusterOptions, rng: &mut Prng) -> ManifestFile {
+fn new_manifest(options: &ClusterOptions, rng: &mut Prng) -> ClusterManifestData {
     let member =
         |n: u8| ManifestBroker { id: BrokerId(i32::from(n)), port: 0, directory: DirectoryId(rng.uuid()), rack: None };
     let brokers: Vec<ManifestBroker> = (1..=options.brokers).map(member).collect();
     let voters = brokers.iter().take(usize::from(options.voter_count())).map(|member| (member.id.0, member.directory));
     let voters = voters.collect();
-    ManifestFile { cluster_id: cluster_id(rng.uuid()), log_dirs: default_log_dirs(), brokers, voters }
+    ClusterManifestData { cluster_id: format_cluster_id(rng.uuid()), log_dirs: default_log_dirs(), brokers, voters }
 }
 
 /// An id as Kafka writes it: 22 letters for 16 bytes.
-fn cluster_id(id: uuid::Uuid) -> String {
+fn format_cluster_id(id: uuid::Uuid) -> String {
     let number = id.as_u128();
     let letter = |shift: u32| char::from(ALPHABET[usize::try_from(number >> shift & 63).expect("six bits")]);
     let last = char::from(ALPHABET[usize::try_from((number & 3) << 4).expect("six bits")]);
@@ -247,22 +254,22 @@ mod tests {
         let mut first = ClusterManifest::open(folder.path(), true, &options, &mut rng).expect("made");
         first.set_port(BrokerId(2), 4_711);
         let mut again = ClusterManifest::open(folder.path(), true, &options, &mut rng).expect("read");
-        assert_eq!((again.contents.clone(), again.voters().len()), (first.contents.clone(), 3));
+        assert_eq!((again.contents.clone(), again.initial_voters().len()), (first.contents.clone(), 3));
         let directory = DirectoryId(rng.uuid());
         again.replace_disk(BrokerId(1), directory).expect("written");
         let options = ClusterOptions { brokers: 4, first_port: 9_092, ..options };
         let grown = ClusterManifest::open(folder.path(), true, &options, &mut rng).expect("read");
-        assert_eq!(grown.members().iter().map(|member| member.port).collect::<Vec<_>>(), [9_092, 9_093, 9_094, 9_095]);
-        assert_eq!((grown.members()[0].directory, grown.voters().len()), (directory, 3));
-        assert!(grown.members().iter().all(|member| member.rack.is_none()));
+        assert_eq!(grown.brokers().iter().map(|member| member.port).collect::<Vec<_>>(), [9_092, 9_093, 9_094, 9_095]);
+        assert_eq!((grown.brokers()[0].directory, grown.initial_voters().len()), (directory, 3));
+        assert!(grown.brokers().iter().all(|member| member.rack.is_none()));
         let racks = |options: &ClusterOptions| {
             let manifest = ClusterManifest::open(folder.path(), true, options, &mut Prng::new(2)).expect("read");
-            manifest.members().iter().map(|member| member.rack.clone().unwrap_or_default()).collect::<String>()
+            manifest.brokers().iter().map(|member| member.rack.clone().unwrap_or_default()).collect::<String>()
         };
         assert_eq!(racks(&ClusterOptions { racks: "a,b,c".parse().ok(), ..options.clone() }), "abca");
         assert_eq!(racks(&ClusterOptions { brokers: 5, ..options.clone() }), "abcab", "they are kept");
         assert_eq!(racks(&ClusterOptions { racks: Some(Racks::default()), ..options }), "");
-        assert_ne!(grown.voters()[&BrokerId(1)], directory, "the first voters never change");
+        assert_ne!(grown.initial_voters()[&BrokerId(1)], directory, "the first voters never change");
     }
 
     #[test]
@@ -270,7 +277,8 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let open = |log_dirs| {
             let options = ClusterOptions { log_dirs, ..ClusterOptions::default() };
-            ClusterManifest::open(folder.path(), true, &options, &mut Prng::new(1)).map(|manifest| manifest.log_dirs())
+            ClusterManifest::open(folder.path(), true, &options, &mut Prng::new(1))
+                .map(|manifest| manifest.log_dir_count())
         };
         let text = || std::fs::read_to_string(folder.path().join(MANIFEST_FILE)).expect("there");
         assert_eq!((open(None).expect("made"), text().contains("log_dirs")), (1, false), "the file is as before");
@@ -278,7 +286,7 @@ mod tests {
             (open(Some(3)).expect("more"), open(None).expect("kept"), text().contains("log_dirs")),
             (3, 3, true)
         );
-        assert!(matches!(open(Some(2)), Err(ManifestError::FewerLogDirs { known: 3 })));
+        assert!(matches!(open(Some(2)), Err(ClusterManifestError::FewerLogDirs { known: 3 })));
     }
 
     #[test]
@@ -289,10 +297,10 @@ mod tests {
         let first = ClusterManifest::open(folder.path(), true, &options, &mut rng).expect("made");
         let store = broker_directory(folder.path(), BrokerId(1));
         std::fs::create_dir(&store).expect("made");
-        DataFile::create(&wipe_marker(folder.path(), BrokerId(1))).expect("made");
+        DataFile::create(&wipe_marker_path(folder.path(), BrokerId(1))).expect("made");
         let again = ClusterManifest::open(folder.path(), true, &options, &mut rng).expect("read");
         let directories =
-            |manifest: &ClusterManifest| manifest.members().iter().map(|member| member.directory).collect::<Vec<_>>();
+            |manifest: &ClusterManifest| manifest.brokers().iter().map(|member| member.directory).collect::<Vec<_>>();
         let (old, new) = (directories(&first), directories(&again));
         assert!(old[0] != new[0] && old[1..] == new[1..] && !store.exists());
         let third = ClusterManifest::open(folder.path(), true, &options, &mut rng).expect("read");
@@ -301,7 +309,7 @@ mod tests {
 
     #[test]
     fn an_id_is_written_as_kafka_writes_it() {
-        assert_eq!(cluster_id(uuid::Uuid::from_u128(1)), "AAAAAAAAAAAAAAAAAAAAAQ");
-        assert_eq!(cluster_id(uuid::Uuid::from_u128(u128::MAX)), "_____________________w");
+        assert_eq!(format_cluster_id(uuid::Uuid::from_u128(1)), "AAAAAAAAAAAAAAAAAAAAAQ");
+        assert_eq!(format_cluster_id(uuid::Uuid::from_u128(u128::MAX)), "_____________________w");
     }
 }

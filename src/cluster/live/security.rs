@@ -41,14 +41,14 @@ impl Supervisor {
         let protocol = |listener: &ExtraListener| listener.options().map(|options| options.protocol);
         let required = if has_users { SecurityProtocol::SaslSsl } else { SecurityProtocol::Ssl };
         let listener = self.extra_listeners.iter().find(|listener| protocol(listener) == Some(required))?;
-        let slots = self.slots();
+        let slots = self.broker_handles();
         let addresses: Vec<String> =
             slots.keys().map(|id| format_host_port(&listener.host, listener.port_of(*id))).collect();
         Some(addresses.join(","))
     }
 
     /// A client of the brokers' plain listener.
-    pub(super) fn plaintext_client(&self) -> Result<BlockingConnection, String> {
+    pub(super) fn connect_plaintext(&self) -> Result<BlockingConnection, String> {
         BlockingConnection::open(ConnectionConfig::plaintext(&self.internal_servers(), "kafkarium")?)
     }
 
@@ -99,8 +99,10 @@ impl LiveCluster {
     pub fn create_users(&self) -> Result<(), String> {
         let passwords = self.inner.security.as_ref().map(|security| &security.passwords);
         let Some(passwords) = passwords.filter(|passwords| !passwords.is_empty()) else { return Ok(()) };
-        let admitted =
-            self.inner.plaintext_client().and_then(|mut connection| users::provision_users(passwords, &mut connection));
+        let admitted = self
+            .inner
+            .connect_plaintext()
+            .and_then(|mut connection| users::provision_users(passwords, &mut connection));
         admitted.map_err(|reason| {
             let text = format!("users cannot log in: {reason}");
             self.inner.emit(HostEvent::FaultBegan {
@@ -119,7 +121,7 @@ impl Supervisor {
     /// # Errors
     /// If no listener speaks TLS.
     pub(super) fn reissue_certificates(&self, ids: Option<&[BrokerId]>, is_expired: bool) -> Result<(), String> {
-        let all: Vec<BrokerId> = self.slots().keys().copied().collect();
+        let all: Vec<BrokerId> = self.broker_handles().keys().copied().collect();
         let ids = ids.unwrap_or(&all);
         let shown = if is_expired { CertState::Expired } else { CertState::Valid };
         let mut is_done = false;
@@ -147,7 +149,7 @@ impl Supervisor {
 
     /// The brokers that show a certificate that has expired.
     fn brokers_with_expired_certs(&self) -> Vec<BrokerId> {
-        let ids: Vec<BrokerId> = self.slots().keys().copied().collect();
+        let ids: Vec<BrokerId> = self.broker_handles().keys().copied().collect();
         let shows = |id: &BrokerId| {
             let mut resolvers = self.extra_listeners.iter().filter_map(|listener| listener.cert_resolver(*id));
             resolvers.any(|resolver| resolver.cert_state() == CertState::Expired)
@@ -175,7 +177,7 @@ impl Supervisor {
         let passwords = passwords.ok_or("the cluster has no users: start it with --secure")?;
         let known = || passwords.keys().cloned().collect::<Vec<_>>().join(", ");
         let own = passwords.get(name).ok_or_else(|| format!("there is no user {name}, but {}", known()))?;
-        let connection = &mut self.plaintext_client()?;
+        let connection = &mut self.connect_plaintext()?;
         let fault = match command {
             UserCommand::Lock { .. } => {
                 if self.faults().users.get(name) != Some(&LOCKED) {
@@ -222,7 +224,8 @@ impl Supervisor {
     pub(super) fn access_faults(&self) -> Vec<FaultDescription> {
         let certificate = |id: &BrokerId| {
             let text = format!("certificate of {id} expired");
-            FaultDescription::new(FaultKind::Access, text, &format!("cert renew {id}")).with_chip(*id, "expired")
+            FaultDescription::new(FaultKind::Access, text, &format!("cert renew {id}"))
+                .with_broker_label(*id, "expired")
         };
         let mut found: Vec<FaultDescription> = self.brokers_with_expired_certs().iter().map(certificate).collect();
         found.extend(self.faults().users.iter().map(|(name, fault)| {

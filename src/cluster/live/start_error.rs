@@ -1,7 +1,7 @@
 //! Why a live cluster does not start.
 
 use crate::data_dir::DataDirError;
-use crate::live::roster::ManifestError;
+use crate::live::roster::ClusterManifestError;
 use kafkarium_protocol::ids::BrokerId;
 use std::io;
 use std::net::SocketAddr;
@@ -24,7 +24,7 @@ pub enum ClusterStartError {
     Settings(String),
     /// The manifest of the data folder cannot be used.
     #[error(transparent)]
-    Manifest(#[from] ManifestError),
+    Manifest(#[from] ClusterManifestError),
     /// The data folder cannot be marked.
     #[error(transparent)]
     Folder(#[from] DataDirError),

@@ -25,12 +25,12 @@ use crate::live::status::{BrokerThreadPhase, SharedBrokerStatus};
 use crate::live::{jwks, login, ports};
 use crate::options::{ClusterOptions, DataDirLocation, Durability};
 use crate::racks::Racks;
-use crate::security::state::{ClusterSecrets, SECURE_DEFAULTS, add_plain_super_user};
+use crate::security::state::{ClusterSecrets, SECURE_DEFAULTS, add_anonymous_super_user};
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_engine::config::{BrokerConfig, ClusterConfig};
 use kafkarium_engine::controller::static_config::{set_static, validate_timeouts};
 use kafkarium_engine::io::{BrokerSeqCounters, StoreLogSummary};
-use kafkarium_engine::observe::{BrokerSnapshot, SnapshotScope};
+use kafkarium_engine::observe::{BrokerSnapshot, BrokerSnapshotScope};
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
 use kafkarium_net::address::format_host_port;
@@ -127,7 +127,7 @@ impl Supervisor {
         let security = ClusterSecrets::open(data.folder(), &options).map_err(ClusterStartError::Security)?;
         let token_key = security.as_ref().and_then(ClusterSecrets::token_key);
         config.clients.tokens.key = config.clients.tokens.key.or_else(|| token_key.cloned());
-        config.clients.jwt_validator = jwks::load(&config)?;
+        config.clients.jwt_validator = jwks::load_initial_keys(&config)?;
         config.clients.random_key = login::random_key();
         let extra_listeners = ExtraListener::from_options(&options, security.as_ref().map(ClusterSecrets::authority));
         let (listeners, reserved_ports) = bind_all_ports(&options, &manifest, &extra_listeners)?;
@@ -163,7 +163,7 @@ impl Supervisor {
             security,
         });
         supervisor.start_ticker()?;
-        let members = supervisor.manifest().members().to_vec();
+        let members = supervisor.manifest().brokers().to_vec();
         for (member, ports) in members.into_iter().zip(listeners) {
             supervisor.add_broker_handle(member, ports)?;
         }
@@ -172,7 +172,7 @@ impl Supervisor {
         Ok(supervisor)
     }
 
-    pub(super) fn slots(&self) -> MutexGuard<'_, BTreeMap<BrokerId, BrokerHandle>> {
+    pub(super) fn broker_handles(&self) -> MutexGuard<'_, BTreeMap<BrokerId, BrokerHandle>> {
         self.slots.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -201,7 +201,7 @@ impl Supervisor {
                     return;
                 }
                 drop(waited);
-                if let Some(by) = supervisor.host.clock.tick() {
+                if let Some(by) = supervisor.host.clock.detect_stall() {
                     supervisor.host.emit(HostEvent::MachineStalled { by });
                 }
             }
@@ -231,7 +231,7 @@ impl Supervisor {
         };
         let id = slot.member.id;
         self.host.live_observer().observer.add_broker(id, slot.address.port());
-        let mut slots = self.slots();
+        let mut slots = self.broker_handles();
         slots.insert(id, slot);
         self.spawn_broker(slots.get_mut(&id).expect("just put in"), ports)
     }
@@ -293,21 +293,21 @@ impl Supervisor {
     /// `HOST:PORT,…` as a client wants it.
     pub fn bootstrap_servers(&self) -> String {
         let host = self.options.advertised_host();
-        let slots = self.slots();
+        let slots = self.broker_handles();
         let addresses: Vec<String> = slots.values().map(|slot| format_host_port(&host, slot.address.port())).collect();
         addresses.join(",")
     }
 
     /// The addresses for the cluster's own clients, whatever is advertised.
     pub(super) fn internal_servers(&self) -> String {
-        self.internal_servers_from(None)
+        self.internal_servers_preferring(None)
     }
 
     /// The same, with one broker first: a broker that is cut off could return old metadata.
-    pub(super) fn internal_servers_from(&self, first: Option<BrokerId>) -> String {
+    pub(super) fn internal_servers_preferring(&self, first: Option<BrokerId>) -> String {
         let ip = if self.options.listen.is_unspecified() { Ipv4Addr::LOCALHOST.into() } else { self.options.listen };
         let mut ports: Vec<(BrokerId, u16)> =
-            self.slots().iter().map(|(id, slot)| (*id, slot.address.port())).collect();
+            self.broker_handles().iter().map(|(id, slot)| (*id, slot.address.port())).collect();
         ports.sort_by_key(|(id, _)| Some(*id) != first);
         let addresses = ports.into_iter().map(|(_, port)| SocketAddr::new(ip, port).to_string());
         addresses.collect::<Vec<_>>().join(",")
@@ -328,7 +328,7 @@ impl Supervisor {
             host: self.options.advertised_host(),
             port: member.port,
             rack: member.rack.clone(),
-            initial_voters: manifest.voters().clone(),
+            initial_voters: manifest.initial_voters().clone(),
             cluster: self.config.clone(),
         }
     }
@@ -362,12 +362,12 @@ impl Supervisor {
     }
 
     /// Simulates a power loss. False if the broker is down.
-    pub fn power_loss(&self, id: BrokerId) -> bool {
+    pub fn cut_power(&self, id: BrokerId) -> bool {
         self.terminate(id, BrokerExitMode::PowerLoss, BrokerExitReason::PowerLost)
     }
 
     fn terminate(&self, id: BrokerId, mode: BrokerExitMode, reason: BrokerExitReason) -> bool {
-        let mut slots = self.slots();
+        let mut slots = self.broker_handles();
         let Some(slot) = slots.get_mut(&id).filter(|slot| is_alive(slot)) else { return false };
         let cause = self.host.emit(HostEvent::BrokerEnded { broker: id, reason });
         if let Some(service) = &slot.service {
@@ -387,7 +387,7 @@ impl Supervisor {
     /// Stops a broker by a controlled shutdown, and returns when it has ended. False if it is down.
     pub fn stop_broker(&self, id: BrokerId) -> bool {
         let status = {
-            let slots = self.slots();
+            let slots = self.broker_handles();
             let Some(slot) = slots.get(&id).filter(|slot| is_alive(slot)) else { return false };
             let cause = self.host.emit(HostEvent::BrokerStopping { broker: id });
             slot.mailbox.push(MailboxItem::ControlledShutdown { cause: Some(cause) });
@@ -397,7 +397,7 @@ impl Supervisor {
             return self.terminate(id, BrokerExitMode::Close, BrokerExitReason::Stopped);
         }
         // The broker may have restarted meanwhile. Waiting for its new thread here would block its end.
-        if let Some(slot) = self.slots().get_mut(&id).filter(|slot| Arc::ptr_eq(&slot.status, &status)) {
+        if let Some(slot) = self.broker_handles().get_mut(&id).filter(|slot| Arc::ptr_eq(&slot.status, &status)) {
             self.join_thread(slot);
         }
         true
@@ -405,7 +405,7 @@ impl Supervisor {
 
     /// Suspends a broker. False if it is down or suspended.
     pub fn suspend(&self, id: BrokerId) -> bool {
-        let mut slots = self.slots();
+        let mut slots = self.broker_handles();
         let Some(slot) = slots.get_mut(&id).filter(|slot| is_alive(slot) && !slot.status.is_suspended()) else {
             return false;
         };
@@ -421,7 +421,7 @@ impl Supervisor {
 
     /// Resumes a suspended broker. False if it is not suspended.
     pub fn resume(&self, id: BrokerId) -> bool {
-        let mut slots = self.slots();
+        let mut slots = self.broker_handles();
         let Some(slot) = slots.get_mut(&id).filter(|slot| is_alive(slot) && slot.status.is_suspended()) else {
             return false;
         };
@@ -440,7 +440,7 @@ impl Supervisor {
     /// # Errors
     /// If its port was taken meanwhile.
     pub fn restart(&self, id: BrokerId) -> Result<bool, ClusterStartError> {
-        let mut slots = self.slots();
+        let mut slots = self.broker_handles();
         let port_count = slots.len();
         let Some(slot) = slots.get_mut(&id).filter(|slot| !is_alive(slot)) else { return Ok(false) };
         self.join_thread(slot);
@@ -466,7 +466,7 @@ impl Supervisor {
     /// # Errors
     /// If it is running, or the files cannot be removed.
     pub fn wipe(&self, id: BrokerId) -> io::Result<()> {
-        let mut slots = self.slots();
+        let mut slots = self.broker_handles();
         let Some(slot) = slots.get_mut(&id).filter(|slot| !is_alive(slot)) else {
             return Err(io::Error::other(format!("broker {id} lives")));
         };
@@ -474,7 +474,7 @@ impl Supervisor {
         let directory = self.random_directory_id();
         self.manifest().replace_disk(id, directory).map_err(io::Error::other)?;
         if let Some(memory) = &mut slot.memory {
-            *memory = MemoryStore::new(memory.limit_bytes());
+            *memory = MemoryStore::new(memory.max_bytes());
         }
         slot.member.directory = directory;
         slot.logs = Arc::default();
@@ -488,10 +488,10 @@ impl Supervisor {
     /// If there are as many as there can be, or no port is free.
     pub fn add_broker(&self) -> Result<BrokerId, ClusterStartError> {
         let _one_at_a_time = self.add_broker_lock.lock().unwrap_or_else(PoisonError::into_inner);
-        let last = self.slots().values().map(|slot| (slot.member.id, slot.address.port())).max();
+        let last = self.broker_handles().values().map(|slot| (slot.member.id, slot.address.port())).max();
         let (last_id, last_port) = last.unwrap_or((BrokerId(0), self.options.first_port));
         let id = BrokerId(last_id.0 + 1);
-        if self.slots().len() >= usize::from(ClusterOptions::MAX_BROKERS) {
+        if self.broker_handles().len() >= usize::from(ClusterOptions::MAX_BROKERS) {
             let reason = format!("there are {} brokers, the most there can be", ClusterOptions::MAX_BROKERS);
             return Err(ClusterStartError::Thread(io::Error::other(reason)));
         }
@@ -505,7 +505,7 @@ impl Supervisor {
         let directory = self.random_directory_id();
         let ports =
             BrokerSockets { first, others: bind_extra_listeners(&self.extra_listeners, self.options.listen, id)? };
-        let rack = Racks::least_used(self.manifest().members().iter().map(|member| member.rack.as_ref()));
+        let rack = Racks::least_used(self.manifest().brokers().iter().map(|member| member.rack.as_ref()));
         let member = ManifestBroker { id, port: ports.first.local_addr()?.port(), directory, rack };
         self.manifest().add(member.clone())?;
         self.add_broker_handle(member, ports)?;
@@ -518,7 +518,7 @@ impl Supervisor {
     /// # Errors
     /// If the files cannot be removed.
     pub fn remove_broker(&self, id: BrokerId) -> Result<bool, ClusterStartError> {
-        let mut slots = self.slots();
+        let mut slots = self.broker_handles();
         let Some(slot) = slots.get_mut(&id).filter(|slot| !is_alive(slot)) else { return Ok(false) };
         self.join_thread(slot);
         if let Some(service) = slot.service.take() {
@@ -542,7 +542,7 @@ impl Supervisor {
         if !self.host.clock.set_paused(is_paused) {
             return false;
         }
-        for slot in self.slots().values() {
+        for slot in self.broker_handles().values() {
             let silent = matches!(slot.status.phase(), BrokerThreadPhase::Ended(_)) || slot.status.is_suspended();
             if let Some(service) = slot.service.as_ref().filter(|_| !silent) {
                 service.read_gate.set_closed(is_paused);
@@ -557,7 +557,7 @@ impl Supervisor {
     /// Lets every timer check the clock again, after time was paused, resumed or changed its speed.
     fn wake_all(&self) {
         self.host.wake_all();
-        for service in self.slots().values().filter_map(|slot| slot.service.as_ref()) {
+        for service in self.broker_handles().values().filter_map(|slot| slot.service.as_ref()) {
             service.wake_writers();
         }
     }
@@ -577,9 +577,9 @@ impl Supervisor {
     }
 
     /// The snapshots of all running brokers, requested at once. Brokers that are busy for long are left out.
-    pub(super) fn broker_snapshots(&self, scopes: &BTreeMap<BrokerId, SnapshotScope>) -> Vec<BrokerSnapshot> {
+    pub(super) fn broker_snapshots(&self, scopes: &BTreeMap<BrokerId, BrokerSnapshotScope>) -> Vec<BrokerSnapshot> {
         let receivers: Vec<Receiver<BrokerSnapshot>> = self
-            .slots()
+            .broker_handles()
             .iter()
             .filter(|(_, slot)| slot.status.phase() == BrokerThreadPhase::Running)
             .filter_map(|(id, slot)| {
@@ -620,10 +620,10 @@ impl Supervisor {
         }
         self.workload.shut_down();
         // This works while time is paused, too. All are ended at once, then each is waited for.
-        for slot in self.slots().values() {
+        for slot in self.broker_handles().values() {
             slot.mailbox.send_control(BrokerControl::Exit(BrokerExitMode::Close));
         }
-        for slot in self.slots().values_mut() {
+        for slot in self.broker_handles().values_mut() {
             // It may have started since.
             slot.mailbox.send_control(BrokerControl::Exit(BrokerExitMode::Close));
             self.join_thread(slot);
@@ -662,9 +662,9 @@ fn bind_all_ports(
     manifest: &ClusterManifest,
     extra_listeners: &[Arc<ExtraListener>],
 ) -> Result<(Vec<BrokerSockets>, Vec<ports::ReservedPort>), ClusterStartError> {
-    let port_count = manifest.members().len();
+    let port_count = manifest.brokers().len();
     let (mut listeners, mut reserved_ports) = (Vec::new(), Vec::new());
-    for member in manifest.members() {
+    for member in manifest.brokers() {
         let mut address = SocketAddr::new(options.listen, member.port);
         if options.first_port == 0
             && let Some(port) = ports::reserve_port(address)
@@ -687,17 +687,17 @@ fn bind_all_ports(
 }
 
 fn cluster_config(options: &ClusterOptions, manifest: &ClusterManifest) -> Result<ClusterConfig, ClusterStartError> {
-    let mut config = ClusterConfig::preset(options.timing, manifest.cluster_id(), manifest.members().len());
+    let mut config = ClusterConfig::preset(options.timing, manifest.cluster_id(), manifest.brokers().len());
     let secured = if options.is_secure { &SECURE_DEFAULTS[..] } else { &[] };
     let secured = secured.iter().map(|(key, value)| KeyValueArg { key: (*key).to_owned(), value: (*value).to_owned() });
-    (config.streams.is_on, config.log_dirs) = (true, manifest.log_dirs());
+    (config.streams.is_on, config.log_dirs) = (true, manifest.log_dir_count());
     // With racks, consumers read from the replica in theirs.
-    config.clients.selects_by_rack = manifest.members().iter().any(|member| member.rack.is_some());
+    config.clients.selects_by_rack = manifest.brokers().iter().any(|member| member.rack.is_some());
     for setting in secured.chain(options.settings.iter().cloned()) {
         set_static(&mut config, &setting.key, &setting.value)
             .map_err(|error| ClusterStartError::Setting { name: setting.key.clone(), reason: error.to_string() })?;
     }
-    add_plain_super_user(options, &mut config.access.super_users).map_err(ClusterStartError::Settings)?;
+    add_anonymous_super_user(options, &mut config.access.super_users).map_err(ClusterStartError::Settings)?;
     validate_timeouts(&config).map_err(|error| ClusterStartError::Settings(error.to_string()))?;
     Ok(config)
 }
@@ -745,7 +745,7 @@ fn bind_extra_listeners(
     listen: IpAddr,
     broker: BrokerId,
 ) -> Result<Vec<(TcpListener, BrokerListener)>, ClusterStartError> {
-    extra_listeners.iter().map(|extra| Ok((extra.bind(listen, broker)?, extra.endpoint(broker)))).collect()
+    extra_listeners.iter().map(|extra| Ok((extra.bind(listen, broker)?, extra.for_broker(broker)))).collect()
 }
 
 fn bind_error(broker: BrokerId, address: SocketAddr, port_count: usize, error: io::Error) -> ClusterStartError {

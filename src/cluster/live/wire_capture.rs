@@ -14,7 +14,7 @@ use kafkarium_engine::time::Instant;
 use kafkarium_observer::messages::{
     CapturedBody, InFlightMessageKey, MessageCaptureRing, MessageMetadata, RpcDirection,
 };
-use kafkarium_observer::view::{MessageEndpoint, MessagesView, MessagesViewRequest};
+use kafkarium_observer::view::{NetworkEndpoint, NetworkMessagesRequest, NetworkMessagesView};
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::codec::{Request, RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
@@ -30,7 +30,7 @@ const BODY_BYTES_MAX: usize = 16 * 1024;
 
 /// What happened to a message.
 enum CaptureEventKind {
-    Sent(MessageEndpoint, MessageEndpoint, Box<CapturedBody>),
+    Sent(NetworkEndpoint, NetworkEndpoint, Box<CapturedBody>),
     Held,
     Arrived,
     Lost(&'static str),
@@ -122,8 +122,8 @@ impl WireRecorder {
             0..=BODY_BYTES_MAX_U64 => CapturedBody::Peer(message.clone()),
             size => CapturedBody::Outline(MessageMetadata::from_peer(message, size)),
         };
-        let kind = CaptureEventKind::Sent(MessageEndpoint::Broker(from), MessageEndpoint::Broker(to), Box::new(body));
-        self.push(from, WireCaptureEvent { at, key: peer_key(from, to, message), kind });
+        let kind = CaptureEventKind::Sent(NetworkEndpoint::Broker(from), NetworkEndpoint::Broker(to), Box::new(body));
+        self.push(from, WireCaptureEvent { at, key: peer_message_key(from, to, message), kind });
     }
 
     /// A broker's message is lost.
@@ -138,7 +138,10 @@ impl WireRecorder {
 
     /// A broker receives a message of another one.
     pub fn record_peer_arrived(&self, at: Instant, from: BrokerId, to: BrokerId, message: &PeerMessage) {
-        self.push(to, WireCaptureEvent { at, key: peer_key(from, to, message), kind: CaptureEventKind::Arrived });
+        self.push(
+            to,
+            WireCaptureEvent { at, key: peer_message_key(from, to, message), kind: CaptureEventKind::Arrived },
+        );
     }
 
     /// A broker receives a client's request, or it is lost.
@@ -151,14 +154,17 @@ impl WireRecorder {
         is_lost: bool,
     ) {
         let CapturedRequest { header, request } = captured;
-        let key = client_key(connection, header, RpcDirection::Request);
+        let key = client_message_key(connection, header, RpcDirection::Request);
         let bytes = request_record_bytes(request);
         let body = match bytes {
             0..=BODY_BYTES_MAX => CapturedBody::Request(header.clone(), request.clone()),
             _ => CapturedBody::Outline(MessageMetadata::from_client(header, false, bytes)),
         };
-        let kind =
-            CaptureEventKind::Sent(client_end(connection, header), MessageEndpoint::Broker(broker), Box::new(body));
+        let kind = CaptureEventKind::Sent(
+            client_endpoint(connection, header),
+            NetworkEndpoint::Broker(broker),
+            Box::new(body),
+        );
         self.push(broker, WireCaptureEvent { at, key, kind });
         self.push(broker, WireCaptureEvent { at, key, kind: delivery_kind(is_lost) });
     }
@@ -173,14 +179,17 @@ impl WireRecorder {
         is_lost: bool,
     ) {
         let CapturedResponse { header, response } = captured;
-        let key = client_key(connection, header, RpcDirection::Response);
+        let key = client_message_key(connection, header, RpcDirection::Response);
         let bytes = response_record_bytes(response);
         let body = match bytes {
             0..=BODY_BYTES_MAX => CapturedBody::Response(header.clone(), response.clone()),
             _ => CapturedBody::Outline(MessageMetadata::from_client(header, true, bytes)),
         };
-        let kind =
-            CaptureEventKind::Sent(MessageEndpoint::Broker(broker), client_end(connection, header), Box::new(body));
+        let kind = CaptureEventKind::Sent(
+            NetworkEndpoint::Broker(broker),
+            client_endpoint(connection, header),
+            Box::new(body),
+        );
         self.push(broker, WireCaptureEvent { at, key, kind });
         self.push(broker, WireCaptureEvent { at, key, kind: delivery_kind(is_lost) });
     }
@@ -188,11 +197,11 @@ impl WireRecorder {
     /// The captured messages that a reader requests. `running` are the brokers that can still receive some.
     pub fn view(
         &self,
-        request: &MessagesViewRequest,
+        request: &NetworkMessagesRequest,
         now: Instant,
         is_paused: bool,
         running: &BTreeSet<BrokerId>,
-    ) -> MessagesView {
+    ) -> NetworkMessagesView {
         let queues: Vec<Arc<WireCaptureQueue>> =
             self.queues.read().unwrap_or_else(PoisonError::into_inner).values().cloned().collect();
         let mut captured = self.captured();
@@ -211,7 +220,7 @@ impl WireRecorder {
                 captured.unmatched.push(early);
             }
         }
-        captured.ring.drop_in_flight(now, |to| matches!(to, MessageEndpoint::Broker(id) if !running.contains(id)));
+        captured.ring.drop_in_flight(now, |to| matches!(to, NetworkEndpoint::Broker(id) if !running.contains(id)));
         let mut view = captured.ring.view(request, is_paused);
         (view.at_us, view.lost) = (now.0 / 1_000, captured.lost);
         view
@@ -259,7 +268,7 @@ pub struct CapturedResponse<'a> {
 }
 
 /// Names a message between brokers.
-pub fn peer_key(from: BrokerId, to: BrokerId, message: &PeerMessage) -> InFlightMessageKey {
+pub fn peer_message_key(from: BrokerId, to: BrokerId, message: &PeerMessage) -> InFlightMessageKey {
     let direction = if matches!(message.body, PeerMessageBody::Response(_)) {
         RpcDirection::Response
     } else {
@@ -268,12 +277,12 @@ pub fn peer_key(from: BrokerId, to: BrokerId, message: &PeerMessage) -> InFlight
     InFlightMessageKey::Peer(from, to, message.correlation_id, direction)
 }
 
-fn client_key(connection: ConnectionId, header: &RequestHeader, direction: RpcDirection) -> InFlightMessageKey {
+fn client_message_key(connection: ConnectionId, header: &RequestHeader, direction: RpcDirection) -> InFlightMessageKey {
     InFlightMessageKey::Client(connection, u64::from(header.correlation_id.cast_unsigned()), direction)
 }
 
-fn client_end(connection: ConnectionId, header: &RequestHeader) -> MessageEndpoint {
-    MessageEndpoint::Client(match header.client_id.as_deref().filter(|name| !name.is_empty()) {
+fn client_endpoint(connection: ConnectionId, header: &RequestHeader) -> NetworkEndpoint {
+    NetworkEndpoint::Client(match header.client_id.as_deref().filter(|name| !name.is_empty()) {
         Some(name) => name.into(),
         None => format!("client {}", connection.0).into(),
     })
@@ -305,9 +314,9 @@ mod tests {
         PeerMessage { correlation_id: number, cause: None, body: PeerMessageBody::Request(request) }
     }
 
-    fn wire_view(recorder: &WireRecorder, running: &[i32]) -> MessagesView {
+    fn wire_view(recorder: &WireRecorder, running: &[i32]) -> NetworkMessagesView {
         let running = running.iter().map(|id| BrokerId(*id)).collect();
-        recorder.view(&MessagesViewRequest::default(), Instant::from_millis(5_000), false, &running)
+        recorder.view(&NetworkMessagesRequest::default(), Instant::from_millis(5_000), false, &running)
     }
 
     #[test]

@@ -6,7 +6,7 @@
 use crate::sim::run::SimRun;
 use crate::sim::run::plan_file::FaultPlanFile;
 use crate::sim::run::timeline::SimTimeline;
-use kafkarium_command::predicate::{ClusterQuery, PredicateResult};
+use kafkarium_command::predicate::{ClusterStateSource, PredicateResult};
 use kafkarium_command::{ClusterPredicate, Command, Reply};
 use kafkarium_engine::controller::static_config::set_static;
 use kafkarium_observer::lesson_model::{Lesson, LessonLine};
@@ -84,7 +84,7 @@ impl LessonHost for SimTimeline {
     }
 
     fn check_predicate(&mut self, predicate: &ClusterPredicate) -> PredicateResult {
-        predicate.check(self.world() as &dyn ClusterQuery)
+        predicate.check(self.world() as &dyn ClusterStateSource)
     }
 
     fn is_deterministic(&self) -> bool {

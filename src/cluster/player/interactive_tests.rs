@@ -30,7 +30,7 @@ fn run_until_paused(sim: &mut InteractiveSim) -> Duration {
 }
 
 fn fingerprint(sim: &InteractiveSim) -> (u64, u64) {
-    (sim.timeline().steps(), sim.timeline().world().trace.hash())
+    (sim.timeline().step_count(), sim.timeline().world().trace.hash())
 }
 
 #[test]

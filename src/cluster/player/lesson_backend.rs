@@ -158,12 +158,12 @@ impl<P: ConsoleBackend> ConsoleBackend for LessonBackend<P> {
         self.current().predict_effect(line)
     }
 
-    fn undo_command(&self, line: &str) -> Option<String> {
-        self.current().undo_command(line)
+    fn inverse_command(&self, line: &str) -> Option<String> {
+        self.current().inverse_command(line)
     }
 
-    fn preview(&self, line: &str) -> Option<DeletionPreview> {
-        self.current().preview(line)
+    fn preview_deletion(&self, line: &str) -> Option<DeletionPreview> {
+        self.current().preview_deletion(line)
     }
 
     fn refresh(&mut self) {
@@ -174,16 +174,16 @@ impl<P: ConsoleBackend> ConsoleBackend for LessonBackend<P> {
         self.current().complete(line)
     }
 
-    fn commands(&self) -> &[CommandDoc] {
-        self.current().commands()
+    fn command_docs(&self) -> &[CommandDoc] {
+        self.current().command_docs()
     }
 
     fn command_history(&self) -> Result<CommandHistory, String> {
         self.current().command_history()
     }
 
-    fn recording(&self) -> Result<Vec<u8>, String> {
-        self.current().recording()
+    fn export_recording(&self) -> Result<Vec<u8>, String> {
+        self.current().export_recording()
     }
 
     fn topics(&self, containing: &str, limit: usize) -> Vec<TopicSummary> {
@@ -226,7 +226,7 @@ impl<P: ConsoleBackend> ConsoleBackend for LessonBackend<P> {
         self.current().sql_state()
     }
 
-    fn lesson_action(&mut self, action: LessonAction) {
+    fn apply_lesson_action(&mut self, action: LessonAction) {
         match action {
             LessonAction::Open(name) => match lessons().iter().find(|lesson| *lesson.name == *name) {
                 Some(lesson) => {
@@ -241,7 +241,7 @@ impl<P: ConsoleBackend> ConsoleBackend for LessonBackend<P> {
                 self.switch_api(None);
                 self.has_switched = true;
             }
-            action => self.current_mut().lesson_action(action),
+            action => self.current_mut().apply_lesson_action(action),
         }
     }
 }
@@ -260,13 +260,13 @@ mod tests {
         let request = ViewRequest::default();
         let before = backend.view(&request);
         assert!((before.brokers.len(), before.lesson.is_none()) == (5, true));
-        backend.lesson_action(LessonAction::Open("leader-failover".into()));
+        backend.apply_lesson_action(LessonAction::Open("leader-failover".into()));
         assert_eq!(backend.poll_change(), ViewChange::State);
         let lesson = backend.view(&request);
         assert_eq!((lesson.brokers.len(), lesson.lesson.as_ref().map(|lesson| lesson.scene)), (3, Some(0)));
-        backend.lesson_action(LessonAction::Leave);
+        backend.apply_lesson_action(LessonAction::Leave);
         assert_eq!(backend.view(&request), before);
-        backend.lesson_action(LessonAction::Open("nothing".into()));
+        backend.apply_lesson_action(LessonAction::Open("nothing".into()));
         assert!(matches!(&backend.take_replies()[..], [CommandReply { outcome: CommandOutcome::Failed { .. }, .. }]));
     }
 }

@@ -111,7 +111,7 @@ impl LessonPlayer {
     }
 
     /// A player that records the cluster's outputs for [`LessonPlayer::updated_source`] instead of comparing them.
-    pub fn recording_outputs(lesson: Arc<Lesson>) -> LessonPlayer {
+    pub fn for_recording(lesson: Arc<Lesson>) -> LessonPlayer {
         LessonPlayer { records_outputs: true, ..LessonPlayer::new(lesson) }
     }
 
@@ -158,7 +158,7 @@ impl LessonPlayer {
     ///
     /// # Errors
     /// If a rule was broken meanwhile.
-    pub fn skip_line(&mut self, host: &dyn LessonHost) -> Option<Result<ShownLessonPart, LessonMismatch>> {
+    pub fn mark_line_played(&mut self, host: &dyn LessonHost) -> Option<Result<ShownLessonPart, LessonMismatch>> {
         let LessonStepKind::Line(line) = self.peek_step() else { return None };
         let shown = ShownLessonPart::Command { line: line.clone(), output: String::new() };
         self.play_next += 1;
@@ -431,7 +431,7 @@ mod tests {
         let wrong = LESSON.replace("alive is 2.", "to be\nseen");
         let lesson = Arc::new(kafkarium_lessons::parse_lesson("a.md", &wrong).expect("a demo"));
         let mut host = initial_timeline(&lesson);
-        let mut player = LessonPlayer::recording_outputs(lesson);
+        let mut player = LessonPlayer::for_recording(lesson);
         while let Some(step) = player.play_next(&mut host) {
             step.unwrap_or_else(|mismatch| panic!("{mismatch}"));
         }

@@ -103,8 +103,8 @@ impl LessonProgress {
     }
 
     /// Marks the line that was begun as played: the caller has let its time pass.
-    pub fn skip_line(&mut self, host: &dyn LessonHost) {
-        let step = self.player.skip_line(host);
+    pub fn mark_line_played(&mut self, host: &dyn LessonHost) {
+        let step = self.player.mark_line_played(host);
         self.record_step(step);
     }
 

@@ -226,7 +226,7 @@ impl SimLessonDriver for SimLesson {
             }
             let has_passed = matches!(self.pending.take(), Some(LessonWait::Time(_)));
             if has_passed {
-                self.progress.skip_line(timeline);
+                self.progress.mark_line_played(timeline);
             } else {
                 self.progress.play_line(timeline);
             }
@@ -294,7 +294,7 @@ mod tests {
         let mut player = LessonPlayer::new(Arc::new(definition));
         while player.play_next(&mut host).is_some() {}
         assert_eq!(host.elapsed(), Duration::from_millis(timeline.now().as_millis()));
-        assert_eq!(host.steps(), timeline.steps());
+        assert_eq!(host.step_count(), timeline.step_count());
     }
 
     #[test]

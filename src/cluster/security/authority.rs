@@ -51,7 +51,7 @@ fn generate_key() -> KeyPair {
 }
 
 /// The time from a day ago until this many hours from now.
-fn valid_for(hours: i64) -> CertValidity {
+fn validity_for_hours(hours: i64) -> CertValidity {
     let after = |hours: i64| Timestamp::now().checked_add(Span::new().hours(hours)).expect("this century");
     CertValidity { from: after(-BACKDATE_HOURS), until: after(hours) }
 }
@@ -63,7 +63,7 @@ impl CertAuthority {
         SystemRandom::new().fill(&mut number).expect("the system has randomness");
         let name = format!("kafkarium {:08x}", u32::from_be_bytes(number));
         let (params, key) =
-            (cert_params(&name, &[], CertPurpose::Authority, valid_for(CA_VALIDITY_HOURS)), generate_key());
+            (cert_params(&name, &[], CertPurpose::Authority, validity_for_hours(CA_VALIDITY_HOURS)), generate_key());
         let certificate = params.self_signed(&key).expect("valid parameters").into();
         CertAuthority { certificate, issuer: Issuer::new(params, key) }
     }
@@ -125,7 +125,8 @@ impl CertAuthority {
         validity: Option<CertValidity>,
     ) -> IssuedCert {
         let key = generate_key();
-        let params = cert_params(name, hosts, purpose, validity.unwrap_or_else(|| valid_for(CERT_VALIDITY_HOURS)));
+        let params =
+            cert_params(name, hosts, purpose, validity.unwrap_or_else(|| validity_for_hours(CERT_VALIDITY_HOURS)));
         let certificate = params.signed_by(&key, &self.issuer).expect("valid parameters").into();
         IssuedCert { key, certificate }
     }

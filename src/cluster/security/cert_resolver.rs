@@ -65,7 +65,7 @@ impl CertResolver {
         client_auth: SslClientAuth,
     ) -> CertResolver {
         let certified = authority.issue(&name, &hosts, CertPurpose::Broker, None);
-        let config = config(&authority, &certified, client_auth);
+        let config = build_server_config(&authority, &certified, client_auth);
         CertResolver { authority, name, hosts, client_auth, cert_state: Mutex::new((CertState::Valid, config)) }
     }
 
@@ -89,11 +89,15 @@ impl CertResolver {
             CertState::Valid => self.authority.issue(&self.name, &self.hosts, CertPurpose::Broker, None),
             CertState::Expired => self.authority.issue_expired(&self.name, &self.hosts, CertPurpose::Broker),
         };
-        *self.lock() = (cert_state, config(&self.authority, &certified, self.client_auth));
+        *self.lock() = (cert_state, build_server_config(&self.authority, &certified, self.client_auth));
     }
 }
 
-fn config(authority: &CertAuthority, certified: &IssuedCert, client_auth: SslClientAuth) -> Arc<ServerConfig> {
+fn build_server_config(
+    authority: &CertAuthority,
+    certified: &IssuedCert,
+    client_auth: SslClientAuth,
+) -> Arc<ServerConfig> {
     let provider = Arc::new(crypto_provider());
     let builder = ServerConfig::builder_with_provider(Arc::clone(&provider)).with_safe_default_protocol_versions();
     let builder = builder.expect("the cipher suites are those of both versions");

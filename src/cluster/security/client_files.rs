@@ -43,16 +43,16 @@ fn format_properties(pairs: &[(&str, String)]) -> String {
 }
 
 impl ClientConfigTemplate<'_> {
-    fn root_path(&self, name: &str) -> String {
+    fn shared_file_path(&self, name: &str) -> String {
         self.root.join(name).display().to_string()
     }
 
-    fn user_path(&self, name: &str) -> String {
+    fn user_file_path(&self, name: &str) -> String {
         self.root.join(self.user).join(name).display().to_string()
     }
 
     /// The first line of each file.
-    fn title(&self) -> String {
+    fn header_line(&self) -> String {
         format!("User {}: {}.", self.user, self.permissions)
     }
 
@@ -79,7 +79,7 @@ impl ClientConfigTemplate<'_> {
         ]) + &login;
         let trusted = format_properties(&[
             ("ssl.truststore.type", kind.to_owned()),
-            ("ssl.truststore.location", self.root_path(trusted)),
+            ("ssl.truststore.location", self.shared_file_path(trusted)),
         ]);
         let is_store = kind == "PKCS12";
         let trusted_password = if is_store {
@@ -87,12 +87,12 @@ impl ClientConfigTemplate<'_> {
         } else {
             String::new()
         };
-        let own = [("ssl.keystore.type", kind.to_owned()), ("ssl.keystore.location", self.user_path(own))];
+        let own = [("ssl.keystore.type", kind.to_owned()), ("ssl.keystore.location", self.user_file_path(own))];
         let own_password = [("ssl.keystore.password", STORE_PASSWORD.to_owned())];
         let own = format_properties(&own) + &if is_store { format_properties(&own_password) } else { String::new() };
         format!(
             "# {}\n{common}{trusted}{trusted_password}# Shown to brokers that ask for a certificate:\n{own}",
-            self.title()
+            self.header_line()
         )
     }
 
@@ -100,7 +100,7 @@ impl ClientConfigTemplate<'_> {
         let mut settings = vec![
             ("bootstrap.servers", self.servers.to_owned()),
             ("security.protocol", self.protocol()),
-            ("ssl.ca.location", self.root_path(CA_FILE)),
+            ("ssl.ca.location", self.shared_file_path(CA_FILE)),
         ];
         if self.password.is_some() {
             settings.extend([
@@ -127,7 +127,7 @@ impl ClientConfigTemplate<'_> {
             "sasl_mechanism": MECHANISM,
             "sasl_plain_username": self.user,
             "sasl_plain_password": self.password(),
-            "ssl_cafile": self.root_path(CA_FILE),
+            "ssl_cafile": self.shared_file_path(CA_FILE),
         })
     }
 
@@ -139,7 +139,7 @@ impl ClientConfigTemplate<'_> {
              # aiokafka: AIOKafkaProducer(**aiokafka)\n\
              aiokafka = {{name: value for name, value in kafka_python.items() if name != \"ssl_cafile\"}}\n\
              aiokafka[\"ssl_context\"] = ssl.create_default_context(cafile=kafka_python[\"ssl_cafile\"])\n",
-            self.title(),
+            self.header_line(),
             self.librdkafka_json()
         )
     }
@@ -157,7 +157,7 @@ impl ClientConfigTemplate<'_> {
              const authority = `{}`\n\n// TLS trusts the cluster's own authority.\nfunc TLS() *tls.Config {{\n\
              \troots := x509.NewCertPool()\n\troots.AppendCertsFromPEM([]byte(authority))\n\
              \treturn &tls.Config{{RootCAs: roots}}\n}}\n",
-            self.title(),
+            self.header_line(),
             servers.join(", "),
             self.user,
             self.password(),
@@ -177,8 +177,8 @@ impl ClientConfigTemplate<'_> {
              sasl: {{ mechanism: '{MECHANISM}', username: {user}, password: {password} }},\n}}\n\n\
              // @confluentinc/kafka-javascript and node-rdkafka: new Kafka().producer(librdkafka)\n\
              exports.librdkafka = {:#}\n",
-            self.title(),
-            json!(self.root_path(CA_FILE)),
+            self.header_line(),
+            json!(self.shared_file_path(CA_FILE)),
             self.librdkafka_json()
         )
     }
@@ -190,11 +190,11 @@ impl ClientConfigTemplate<'_> {
             "sasl_mechanism": self.password.map(|_| MECHANISM),
             "user": self.user,
             "password": self.password(),
-            "ca": self.root_path(CA_FILE),
+            "ca": self.shared_file_path(CA_FILE),
             "ca_pem": self.authority,
-            "certificate": self.user_path("certificate.pem"),
-            "key": self.user_path("key.pem"),
-            "java": self.user_path(ClientLibrary::Java.settings_file_name()),
+            "certificate": self.user_file_path("certificate.pem"),
+            "key": self.user_file_path("key.pem"),
+            "java": self.user_file_path(ClientLibrary::Java.settings_file_name()),
             "librdkafka": self.librdkafka_json(),
             "kafka_python": self.kafka_python_json(),
         })
@@ -205,8 +205,8 @@ impl ClientConfigTemplate<'_> {
             ClientLibrary::Java => self.java_properties("PEM", CA_FILE, "identity.pem"),
             ClientLibrary::Librdkafka => {
                 let own = [("ssl.certificate.location", "certificate.pem"), ("ssl.key.location", "key.pem")];
-                let own = own.map(|(name, file)| (name, self.user_path(file)));
-                let title = self.title();
+                let own = own.map(|(name, file)| (name, self.user_file_path(file)));
+                let title = self.header_line();
                 format!(
                     "# {title}\n{}# Shown to brokers that ask for a certificate:\n{}",
                     format_properties(&self.librdkafka_properties()),

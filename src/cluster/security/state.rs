@@ -75,7 +75,7 @@ impl ClusterSecrets {
 ///
 /// # Errors
 /// If that would give all rights to the anonymous clients of another listener too.
-pub fn add_plain_super_user(options: &ClusterOptions, super_users: &mut BTreeSet<String>) -> Result<(), String> {
+pub fn add_anonymous_super_user(options: &ClusterOptions, super_users: &mut BTreeSet<String>) -> Result<(), String> {
     if !options.is_secure || super_users.contains(ANONYMOUS) {
         return Ok(());
     }
@@ -217,7 +217,7 @@ mod tests {
             let options =
                 apply_listener_configs(ClusterOptions { is_secure: true, settings, ..ClusterOptions::default() })?;
             let mut users: BTreeSet<String> = ["User:deploy".to_owned()].into_iter().collect();
-            add_plain_super_user(&options, &mut users).map(|()| users.iter().cloned().collect::<Vec<_>>().join(";"))
+            add_anonymous_super_user(&options, &mut users).map(|()| users.iter().cloned().collect::<Vec<_>>().join(";"))
         };
         let (listeners, both) = ("listeners=PLAINTEXT://:1,SSL://:11", Ok("User:ANONYMOUS;User:deploy".to_owned()));
         assert_eq!(super_users(&[]), both);

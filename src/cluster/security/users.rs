@@ -119,7 +119,7 @@ pub fn provision_users(
 ) -> Result<(), String> {
     let known = scram_users::describe_credentials(connection)?;
     // A locked user cannot log in, and is known by its rights.
-    let described = connection.send(&acls::describe_request(&AclFilter::default(), None))?;
+    let described = connection.send(&acls::build_describe_request(&AclFilter::default(), None))?;
     let acls = || described.resources.iter().flat_map(|resource| &resource.acls);
     let is_new = |user: &str| {
         !known.iter().any(|credential| credential.user == user)

@@ -201,8 +201,8 @@ impl ConsoleBackend for SimBackend {
         self.shared.sim().predict_effect(line)
     }
 
-    fn undo_command(&self, line: &str) -> Option<String> {
-        self.shared.sim().undo_command(line)
+    fn inverse_command(&self, line: &str) -> Option<String> {
+        self.shared.sim().inverse_command(line)
     }
 
     fn complete(&self, line: &str) -> LineCompletion {
@@ -213,11 +213,11 @@ impl ConsoleBackend for SimBackend {
         self.shared.sim().command_history()
     }
 
-    fn recording(&self) -> Result<Vec<u8>, String> {
+    fn export_recording(&self) -> Result<Vec<u8>, String> {
         Err(NO_RECORDING_ERROR.to_owned())
     }
 
-    fn commands(&self) -> &[CommandDoc] {
+    fn command_docs(&self) -> &[CommandDoc] {
         &self.commands
     }
 
@@ -250,9 +250,9 @@ impl ConsoleBackend for SimBackend {
         self.shared.sim().poll_query()
     }
 
-    fn lesson_action(&mut self, action: LessonAction) {
+    fn apply_lesson_action(&mut self, action: LessonAction) {
         // After a panic nothing is left to do.
-        let _ = self.shared.with_sim(|sim| sim.lesson_action(action));
+        let _ = self.shared.with_sim(|sim| sim.apply_lesson_action(action));
         self.shared.woken.notify_all();
     }
 }

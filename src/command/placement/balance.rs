@@ -239,7 +239,7 @@ impl<'a> ReplicaBalancer<'a> {
             for topic in 0..self.topic_partitions.len() {
                 while self.balance_topic(target, topic) {}
             }
-            while self.balance_all(target) {}
+            while self.balance_totals(target) {}
         }
     }
 
@@ -286,7 +286,7 @@ impl<'a> ReplicaBalancer<'a> {
     }
 
     /// Steps between two unequal brokers that keep the balance of every topic. Whether one was possible.
-    fn balance_all(&mut self, target: BalanceKind) -> bool {
+    fn balance_totals(&mut self, target: BalanceKind) -> bool {
         [true, false].into_iter().any(|only_first| {
             let pairs =
                 self.unbalanced_pairs(|broker| (count_on(&self.counts_for(target).total, broker), 0), only_first);

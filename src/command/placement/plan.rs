@@ -101,7 +101,7 @@ impl ReassignmentPlan {
     }
 
     /// The bytes to copy; `None` if a size is unknown.
-    pub fn copied_bytes(&self) -> Option<u64> {
+    pub fn bytes_to_copy(&self) -> Option<u64> {
         let of_one = |planned: &PartitionMove| match planned.added_replicas().count() {
             0 => Some(0),
             copies => planned.current.size_bytes.map(|size| size.saturating_mul(copies as u64)),
@@ -111,7 +111,7 @@ impl ReassignmentPlan {
 
     /// The duration if no broker sends or receives more than `rate` bytes per second, in milliseconds. `None` if a size is unknown.
     pub(crate) fn duration_ms(&self, rate: u64) -> Option<u64> {
-        self.copied_bytes()?;
+        self.bytes_to_copy()?;
         let batch = self.batch_size.clamp(1, self.moves.len().max(1));
         let busiest = |moves: &[PartitionMove]| {
             let (mut sent, mut taken) = (BTreeMap::<BrokerId, u64>::new(), BTreeMap::<BrokerId, u64>::new());
@@ -147,7 +147,7 @@ impl ReassignmentPlan {
         let all = self.moves.len();
         let partitions = pluralize(all, "partition");
         let verb = if all == 1 { "moves" } else { "move" };
-        match (self.new_replica_count(), self.copied_bytes()) {
+        match (self.new_replica_count(), self.bytes_to_copy()) {
             (0, _) => format!("{partitions} {verb} without copying data: only leaders or surplus replicas change."),
             (copies, Some(size)) => {
                 format!("{partitions} {verb}: {}, {} to copy.", pluralize(copies, "new replica"), format_bytes(size))
@@ -237,7 +237,7 @@ impl ReassignmentPlan {
         });
         json!({
             "moves": moves.collect::<Vec<_>>(),
-            "bytes": self.copied_bytes(),
+            "bytes": self.bytes_to_copy(),
             "throttle": self.throttle,
             "takes_ms": self.duration_ms(self.throttle.unwrap_or(DEFAULT_RATE)),
             "short": short.collect::<Vec<_>>(),

@@ -171,7 +171,7 @@ fn a_plan_reports_its_cost() {
         ReassignmentPlan::new(four.plan_moves(&goal).expect("a plan"), moving)
     };
     let plan = plan_for("drain 2 --throttle 1MB/s --batch 2");
-    assert_eq!((plan.new_replica_count(), plan.copied_bytes()), (5, Some(5_000_000)));
+    assert_eq!((plan.new_replica_count(), plan.bytes_to_copy()), (5, Some(5_000_000)));
     // Three batches: two at once, all to broker 3.
     assert_eq!(plan.duration_ms(1_000_000), Some(5_000));
     let sentences = plan.summary();
@@ -184,6 +184,6 @@ fn a_plan_reports_its_cost() {
     assert!(only_orders.summary()[2].contains("stay until the new ones are in sync"), "{:?}", only_orders.summary());
     let mut unknown = plan_for("drain 2");
     unknown.moves[0].current.size_bytes = None;
-    assert_eq!((unknown.copied_bytes(), unknown.duration_ms(1)), (None, None));
+    assert_eq!((unknown.bytes_to_copy(), unknown.duration_ms(1)), (None, None));
     assert_eq!(plan_for("reassign start orders-0 --to 1,2").to_text(), "Nothing has to move.");
 }

@@ -73,7 +73,7 @@ pub(super) struct LoginFailure {
 
 impl LoginError {
     /// The failure of a known user's login.
-    pub(super) fn for_user(self, user: &str) -> LoginFailure {
+    pub(super) fn into_user_failure(self, user: &str) -> LoginFailure {
         LoginFailure { error: self, user: Some(user.to_owned()) }
     }
 }

@@ -33,13 +33,19 @@ impl Jwt<'_> {
     pub(super) fn parse(token: &str) -> Option<Jwt<'_>> {
         let (signed_text, signature) = token.rsplit_once('.')?;
         let (header, claims) = signed_text.split_once('.')?;
-        let object =
-            |decode_jwt_part| serde_json::from_slice(&base64url(decode_jwt_part)?).ok().filter(Value::is_object);
-        Some(Jwt { header: object(header)?, claims: object(claims)?, signed_text, signature: base64url(signature)? })
+        let object = |decode_jwt_part| {
+            serde_json::from_slice(&decode_url_base64(decode_jwt_part)?).ok().filter(Value::is_object)
+        };
+        Some(Jwt {
+            header: object(header)?,
+            claims: object(claims)?,
+            signed_text,
+            signature: decode_url_base64(signature)?,
+        })
     }
 
     /// A claim with a time, in milliseconds of wall time; `None` if the token does not have it.
-    pub fn time_ms(&self, claim: JwtClaimName) -> Result<Option<i64>, LoginError> {
+    pub fn time_claim_ms(&self, claim: JwtClaimName) -> Result<Option<i64>, LoginError> {
         let seconds = &self.claims[claim];
         if seconds.is_null() {
             return Ok(None);
@@ -51,8 +57,8 @@ impl Jwt<'_> {
     }
 
     /// The same for a claim that is required.
-    pub fn required_time_ms(&self, claim: JwtClaimName) -> Result<i64, LoginError> {
-        self.time_ms(claim)?.ok_or(LoginError::InvalidClaim(claim))
+    pub fn required_time_claim_ms(&self, claim: JwtClaimName) -> Result<i64, LoginError> {
+        self.time_claim_ms(claim)?.ok_or(LoginError::InvalidClaim(claim))
     }
 }
 
@@ -66,7 +72,7 @@ pub(super) struct OauthIdentity {
 }
 
 /// Decodes base 64 for URLs, with or without padding.
-pub(super) fn base64url(text: &str) -> Option<Vec<u8>> {
+pub(super) fn decode_url_base64(text: &str) -> Option<Vec<u8>> {
     BASE64_URL_SAFE_NO_PAD.decode(text.trim_end_matches('=')).ok()
 }
 
@@ -144,7 +150,7 @@ impl JwtVerificationKey {
     /// Reads a key of the set; `None` if no supported algorithm uses its type.
     fn from_jwk(jwk: &Value) -> Option<JwtVerificationKey> {
         let text = |name: &str| jwk[name].as_str();
-        let decode_base64url = |name| base64url(text(name)?);
+        let decode_base64url = |name| decode_url_base64(text(name)?);
         // Java's `BigInteger` writes a leading zero, which ring refuses.
         let number =
             |name| Some(decode_base64url(name)?.into_iter().skip_while(|byte| *byte == 0).collect::<Vec<u8>>());
@@ -209,8 +215,8 @@ impl JwtValidator {
         let user = jwt.claims[subject.unwrap_or("sub")].as_str().map(java_trim).filter(|user| !user.is_empty());
         let user =
             user.ok_or(LoginError::InvalidClaim(subject.map_or("sub", |_| "of sasl.oauthbearer.sub.claim.name")))?;
-        let until_ms = self.check_times(jwt, now_ms).map_err(|error| error.for_user(user))?;
-        self.check_claims(&jwt.claims).map_err(|error| error.for_user(user))?;
+        let until_ms = self.check_times(jwt, now_ms).map_err(|error| error.into_user_failure(user))?;
+        self.check_claims(&jwt.claims).map_err(|error| error.into_user_failure(user))?;
         Ok(OauthIdentity { user: user.to_owned(), until_ms })
     }
 
@@ -238,8 +244,8 @@ impl JwtValidator {
 
     /// Returns the expiry, in milliseconds of wall time. As in Kafka, `iat` is required and may be in the future.
     fn check_times(&self, jwt: &Jwt, now_ms: i64) -> Result<i64, LoginError> {
-        let (expires_ms, issued_ms) = (jwt.required_time_ms("exp")?, jwt.required_time_ms("iat")?);
-        let not_before_ms = jwt.time_ms("nbf")?.unwrap_or(0);
+        let (expires_ms, issued_ms) = (jwt.required_time_claim_ms("exp")?, jwt.required_time_claim_ms("iat")?);
+        let not_before_ms = jwt.time_claim_ms("nbf")?.unwrap_or(0);
         let skew_ms = self.expected.clock_skew_ms;
         if expires_ms.saturating_add(skew_ms) <= now_ms {
             Err(LoginError::TokenExpired)
@@ -403,7 +409,7 @@ mod tests {
         let with =
             |audience: Value| log_in(|case| (case.expected.audiences, case.claims["aud"]) = (Vec::new(), audience));
         assert!(with(Value::Null).is_ok());
-        assert_eq!(with(json!("another-service")), Err(LoginError::UnexpectedAudience.for_user("app")));
+        assert_eq!(with(json!("another-service")), Err(LoginError::UnexpectedAudience.into_user_failure("app")));
     }
 
     #[test]

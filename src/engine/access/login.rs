@@ -55,7 +55,7 @@ impl ClientIdentity {
     }
 
     /// The client, as ACLs identify it.
-    pub fn acl_subject(&self) -> AclClient<'_> {
+    pub fn as_acl_client(&self) -> AclClient<'_> {
         AclClient { principal: &self.principal, host: &self.host }
     }
 }
@@ -284,7 +284,7 @@ impl AuthSession {
             };
         let principal = format!("User:{user}");
         if self.mechanism.is_some() && self.client.principal != principal {
-            self.record_failure(Some(mechanism), LoginError::PrincipalChanged.for_user(&user));
+            self.record_failure(Some(mechanism), LoginError::PrincipalChanged.into_user_failure(&user));
             let name = |principal: &str| principal.replacen(':', ".", 1);
             let (was, is) = (name(&self.client.principal), name(&principal));
             return authentication_failed(format!(

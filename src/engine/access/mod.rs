@@ -134,7 +134,7 @@ impl AccessControl {
                 let jwt_validator = config.clients.jwt_validator.as_deref();
                 let credentials = CredentialStore { users: &image.access.users, tokens, jwt_validator };
                 let max_reauth_ms = config.access.connections_max_reauth_ms;
-                let random_nonce = &mut || config.clients.random_key.nonce(cx.rng);
+                let random_nonce = &mut || config.clients.random_key.generate_nonce(cx.rng);
                 let auth_context = session.on_request(
                     &mut AuthContext { now, wall_ms, credentials, max_reauth_ms, nonce: random_nonce },
                     version,
@@ -186,7 +186,7 @@ impl AccessControl {
     /// Checks the responses of a step before they are sent.
     pub fn filter_responses(&mut self, cx: &mut Ctx, image: &MetadataImage, config: &ClusterConfig) {
         let (mut closing, mut reports) = (Vec::new(), Vec::new());
-        for effect in cx.effects().iter_mut() {
+        for effect in cx.effects_mut().iter_mut() {
             match effect {
                 Effect::Respond { token, response } => {
                     if let Some(ResponseFilter { client, version, denied_parts, .. }) =
@@ -204,7 +204,7 @@ impl AccessControl {
                 _ => {}
             }
         }
-        cx.effects().extend(closing.into_iter().map(Effect::CloseConnection));
+        cx.effects_mut().extend(closing.into_iter().map(Effect::CloseConnection));
         for (client, denial) in reports {
             self.denials.report(cx.now, &client, denial).into_iter().for_each(|event| cx.emit(event));
         }

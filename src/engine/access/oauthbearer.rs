@@ -26,7 +26,7 @@ pub(super) fn authenticate(
         None => validate_unsecured(&jwt, now_ms)?,
     };
     if !authorization_id.is_empty() && authorization_id.strip_prefix("a=") != Some(&identity.user) {
-        return Err(LoginError::OtherAuthorizationId.for_user(&identity.user));
+        return Err(LoginError::OtherAuthorizationId.into_user_failure(&identity.user));
     }
     Ok(identity)
 }
@@ -45,11 +45,11 @@ fn validate_unsecured(jwt: &Jwt, now_ms: i64) -> Result<OauthIdentity, LoginErro
     }
     let user = jwt.claims["sub"].as_str().filter(|user| !user.trim().is_empty());
     let user = user.ok_or(LoginError::InvalidClaim("sub"))?.to_owned();
-    let until_ms = jwt.required_time_ms("exp")?;
+    let until_ms = jwt.required_time_claim_ms("exp")?;
     if until_ms <= now_ms {
         return Err(LoginError::TokenExpired);
     }
-    if jwt.time_ms("iat")?.is_some_and(|issued_ms| now_ms < issued_ms) {
+    if jwt.time_claim_ms("iat")?.is_some_and(|issued_ms| now_ms < issued_ms) {
         return Err(LoginError::TokenNotYetValid);
     }
     Ok(OauthIdentity { user, until_ms })
@@ -78,7 +78,7 @@ pub(super) mod tests {
         assert!(authenticate(&client_first_message(header, claims, "a=app"), None, NOW_MS).is_ok());
         assert_eq!(
             authenticate(&client_first_message(header, claims, "a=admin"), None, NOW_MS),
-            Err(LoginError::OtherAuthorizationId.for_user("app"))
+            Err(LoginError::OtherAuthorizationId.into_user_failure("app"))
         );
         assert_eq!(
             authenticate(&client_first_message(header, claims, ""), None, NOW_MS - 1_000),

@@ -23,17 +23,17 @@ impl fmt::Debug for SecureRandomKey {
 
 impl SecureRandomKey {
     /// A nonce for SCRAM: printable, and without commas.
-    pub(crate) fn nonce(&self, rng: &mut Prng) -> String {
-        BASE64_URL_SAFE_NO_PAD.encode(self.sign(rng))
+    pub(crate) fn generate_nonce(&self, rng: &mut Prng) -> String {
+        BASE64_URL_SAFE_NO_PAD.encode(self.random_hmac(rng))
     }
 
     /// A UUID of version 4.
-    pub(crate) fn uuid(&self, rng: &mut Prng) -> Uuid {
-        let bytes = *self.sign(rng).as_ref().first_chunk().expect("SHA-256 has 32 bytes");
+    pub(crate) fn generate_uuid(&self, rng: &mut Prng) -> Uuid {
+        let bytes = *self.random_hmac(rng).as_ref().first_chunk().expect("SHA-256 has 32 bytes");
         uuid::Builder::from_random_bytes(bytes).into_uuid()
     }
 
-    fn sign(&self, rng: &mut Prng) -> Tag {
+    fn random_hmac(&self, rng: &mut Prng) -> Tag {
         ScramHash::Sha256.hmac(&self.0, rng.uuid().as_bytes())
     }
 }

@@ -128,7 +128,7 @@ impl SaslServerState {
                 let unknown = if first.is_token { LoginError::UnknownDelegationToken } else { LoginError::UnknownUser };
                 let (user, credential, until_ms) = found.ok_or(unknown)?;
                 if !first.authorization_id.is_empty() && first.authorization_id != first.user {
-                    return Err(LoginError::OtherAuthorizationId.for_user(&user));
+                    return Err(LoginError::OtherAuthorizationId.into_user_failure(&user));
                 }
                 let nonce = format!("{}{nonce}", first.nonce);
                 let salt = BASE64_STANDARD.encode(&credential.salt.0);
@@ -180,10 +180,10 @@ fn authenticate_plain(message: &[u8], users: &ScramUsers) -> Result<SaslStepResu
     let mut hashes = credentials.filter_map(|(mechanism, credential)| Some((mechanism.scram_hash()?, credential)));
     // One matching credential is enough: their passwords may differ, and each is valid for its own mechanism.
     if !hashes.any(|(hash, credential)| credential.matches_password(hash, password)) {
-        return Err(LoginError::WrongPassword.for_user(user));
+        return Err(LoginError::WrongPassword.into_user_failure(user));
     }
     if !authorization_id.is_empty() && authorization_id != user {
-        return Err(LoginError::OtherAuthorizationId.for_user(user));
+        return Err(LoginError::OtherAuthorizationId.into_user_failure(user));
     }
     Ok(SaslStepResult::Authenticated {
         user: user.to_owned(),
@@ -233,7 +233,7 @@ fn unescape_name(name: &str) -> Option<String> {
 
 impl ScramChallenge {
     fn verify_proof(self, message: &[u8]) -> Result<SaslStepResult, LoginFailure> {
-        let invalid = || LoginError::MalformedMessage.for_user(&self.user);
+        let invalid = || LoginError::MalformedMessage.into_user_failure(&self.user);
         let text = std::str::from_utf8(message).map_err(|_| invalid())?;
         let (without_proof, credential_kind) = text.rsplit_once(",p=").ok_or_else(invalid)?;
         let credential_kind = BASE64_STANDARD.decode(credential_kind).map_err(|_| invalid())?;
@@ -243,7 +243,7 @@ impl ScramChallenge {
         }
         let messages = format!("{},{without_proof}", self.auth_message);
         if !self.credential.verify_proof(self.hash, &messages, &credential_kind) {
-            return Err(LoginError::WrongPassword.for_user(&self.user));
+            return Err(LoginError::WrongPassword.into_user_failure(&self.user));
         }
         let signature = self.credential.server_signature(self.hash, &messages);
         let final_message = format!("v={}", BASE64_STANDARD.encode(signature)).into_bytes();
@@ -377,7 +377,7 @@ pub(super) mod tests {
         }
         assert_eq!(
             send_client_first("n,a=admin,n=user,r=abc").expect_err("another"),
-            LoginError::OtherAuthorizationId.for_user("user")
+            LoginError::OtherAuthorizationId.into_user_failure("user")
         );
         assert!(send_client_first("n,a=user,n=user,r=abc").is_ok());
         assert_eq!(unescape_name("a=2Cb=3D2C").as_deref(), Some("a,b=2C"));
@@ -427,11 +427,11 @@ pub(super) mod tests {
         );
         assert!(evaluate("user\0user\0pencil").is_ok());
         for (said, failure) in [
-            ("\0user\0pen", LoginError::WrongPassword.for_user("user")),
+            ("\0user\0pen", LoginError::WrongPassword.into_user_failure("user")),
             ("\0nobody\0pencil", LoginError::UnknownUser.into()),
             ("\0\0pencil", LoginError::EmptyUser.into()),
             ("\0user\0", LoginError::EmptyPassword.into()),
-            ("admin\0user\0pencil", LoginError::OtherAuthorizationId.for_user("user")),
+            ("admin\0user\0pencil", LoginError::OtherAuthorizationId.into_user_failure("user")),
             ("user", LoginError::MalformedMessage.into()),
             ("a\0b\0c\0d", LoginError::MalformedMessage.into()),
         ] {

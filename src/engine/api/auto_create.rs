@@ -42,13 +42,13 @@ impl Broker {
             .filter(|name| self.should_create_topic(cx, name))
             .filter(|name| kafkarium_protocol::topic_names::is_valid_name(name))
             .collect();
-        self.create_default_topics(cx, header, missing.into_iter().collect());
+        self.create_topics_with_defaults(cx, header, missing.into_iter().collect());
     }
 
     /// Creates a topic for coordinators, unless it exists or its creation was just requested.
     pub(crate) fn create_internal_topic(&mut self, cx: &mut Ctx, header: &RequestHeader, name: &str) {
         if self.should_create_topic(cx, name) {
-            self.create_default_topics(cx, header, vec![name.to_owned()]);
+            self.create_topics_with_defaults(cx, header, vec![name.to_owned()]);
         }
     }
 
@@ -65,7 +65,7 @@ impl Broker {
         !is_in_flight && !self.image.topic_ids.contains_key(name)
     }
 
-    fn create_default_topics(&mut self, cx: &mut Ctx, header: &RequestHeader, names: Vec<String>) {
+    fn create_topics_with_defaults(&mut self, cx: &mut Ctx, header: &RequestHeader, names: Vec<String>) {
         let topics = names.iter().map(|name| creatable_topic(&self.config.cluster, name)).collect();
         self.send_create_topics(cx, header, topics);
     }

@@ -14,7 +14,7 @@ use kafka_protocol::messages::{ConsumerGroupDescribeRequest, ConsumerGroupDescri
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::messages::text;
+use kafkarium_protocol::messages::to_str_bytes;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -66,15 +66,15 @@ fn describe_member(
     member: &ConsumerGroupMember,
     version: i16,
 ) -> Member {
-    let nullable = |value: &Option<Arc<str>>| value.as_deref().map(text);
+    let nullable = |value: &Option<Arc<str>>| value.as_deref().map(to_str_bytes);
     let described = Member::default()
-        .with_member_id(text(id))
+        .with_member_id(to_str_bytes(id))
         .with_instance_id(nullable(&member.instance))
         .with_rack_id(nullable(&member.rack))
         .with_member_epoch(group.member_epoch(id))
-        .with_client_id(text(&member.client_id))
-        .with_client_host(text(&member.client_host))
-        .with_subscribed_topic_names(member.topics.iter().map(|name| TopicName(text(name))).collect())
+        .with_client_id(to_str_bytes(&member.client_id))
+        .with_client_host(to_str_bytes(&member.client_host))
+        .with_subscribed_topic_names(member.topics.iter().map(|name| TopicName(to_str_bytes(name))).collect())
         // Empty and not null if there is none, as in Kafka.
         .with_subscribed_topic_regex(Some(nullable(&member.regex).unwrap_or_default()))
         .with_assignment(describe_assignment(metadata, &group.current_assignment(id).assigned))
@@ -92,7 +92,7 @@ fn describe_assignment(metadata: &MetadataImage, partitions: &PartitionSet) -> A
         Some(
             TopicPartitions::default()
                 .with_topic_id(id.0)
-                .with_topic_name(TopicName(text(&topic.name)))
+                .with_topic_name(TopicName(to_str_bytes(&topic.name)))
                 .with_partitions(numbers.iter().copied().collect()),
         )
     });

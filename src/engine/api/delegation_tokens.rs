@@ -31,7 +31,7 @@ const REQUESTER_FROM: i16 = 3;
 ///
 /// # Errors
 /// The reason for the refusal.
-pub(crate) fn token_requester<'a>(
+pub(crate) fn check_token_requester<'a>(
     view: &MetadataView<'a>,
     caller: &'a RequestContext,
 ) -> Result<(&'a DelegationSecretKey, &'a ClientIdentity), ErrorCode> {
@@ -59,7 +59,7 @@ fn describe_tokens(
     caller: &RequestContext,
     request: &DescribeDelegationTokenRequest,
 ) -> Result<DescribeDelegationTokenResponse, ErrorCode> {
-    let (key, client) = token_requester(view, caller)?;
+    let (key, client) = check_token_requester(view, caller)?;
     let owners = request.owners.as_ref().map(|owners| {
         owners.iter().map(|one| format!("{}:{}", one.principal_type, one.principal_name)).collect::<Vec<_>>()
     });

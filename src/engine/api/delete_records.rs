@@ -62,7 +62,7 @@ impl ReplicaHandler for DeleteRecordsRequest {
         let deadline = cx.now.plus_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
         let waits: Vec<PartitionId> = parked.iter().map(|entry| entry.partition).collect();
         if replicas
-            .park(cx, token, connection, Some(deadline), ParkedResponse::DeleteRecords(response), parked)
+            .park_client_request(cx, token, connection, Some(deadline), ParkedResponse::DeleteRecords(response), parked)
             .is_some()
         {
             for id in waits {

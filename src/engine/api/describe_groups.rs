@@ -12,7 +12,7 @@ use kafka_protocol::messages::{DescribeGroupsRequest, DescribeGroupsResponse, Gr
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::messages::text;
+use kafkarium_protocol::messages::to_str_bytes;
 use std::collections::BTreeSet;
 
 /// The state of a group that does not exist.
@@ -64,15 +64,16 @@ fn dead_group_entry(id: &GroupId, reason: &str, version: i16) -> DescribedGroup 
 }
 
 fn describe_group(group: &ClassicGroup, version: i16) -> DescribedGroup {
-    let text_or_empty = |value: Option<&std::sync::Arc<str>>| value.map(|value| text(value)).unwrap_or_default();
+    let text_or_empty =
+        |value: Option<&std::sync::Arc<str>>| value.map(|value| to_str_bytes(value)).unwrap_or_default();
     let protocol = group.protocol().filter(|_| group.state() == ClassicGroupState::Stable);
     let member = |member: &ClassicGroupMember| {
         let mut described = DescribedGroupMember::default()
-            .with_member_id(text(&member.id))
-            .with_client_id(text(&member.client_id))
-            .with_client_host(text(&member.client_host));
+            .with_member_id(to_str_bytes(&member.id))
+            .with_client_id(to_str_bytes(&member.client_id))
+            .with_client_host(to_str_bytes(&member.client_host));
         if version >= 4 {
-            described.group_instance_id = member.instance.as_deref().map(text);
+            described.group_instance_id = member.instance.as_deref().map(to_str_bytes);
         }
         if let Some(protocol) = protocol {
             described.member_metadata = member.subscription(protocol);

@@ -28,7 +28,7 @@ pub fn log_dir_path(broker: BrokerId, dir: LogDirNumber) -> String {
 
 /// This broker's log directory with a name.
 pub(crate) fn find_log_dir(env: &ReplicaEnv, path: &str) -> Option<LogDirNumber> {
-    LogDirNumber::all(env.config.log_dirs).find(|dir| log_dir_path(env.broker, *dir) == path)
+    LogDirNumber::up_to(env.config.log_dirs).find(|dir| log_dir_path(env.broker, *dir) == path)
 }
 
 /// The logs of a directory, by topic.
@@ -52,7 +52,7 @@ fn describe_logs(
             .with_offset_lag(lag.max(0))
     };
     let current = described(replica.log.size_bytes(), replica.high_watermark - end);
-    let future = replicas.moves.future(id).map(|future| {
+    let future = replicas.moves.future_log(id).map(|future| {
         let described = described(future.size_bytes, end - future.end_offset());
         (future.log.dir(), described.with_is_future_key(true))
     });
@@ -74,7 +74,7 @@ impl ReplicaHandler for DescribeLogDirsRequest {
             requested.as_ref().is_none_or(|requested| requested.contains(&(topic, id.partition)))
         };
         let mut dirs: BTreeMap<LogDirNumber, LogsByTopic> =
-            LogDirNumber::all(env.config.log_dirs).map(|dir| (dir, LogsByTopic::new())).collect();
+            LogDirNumber::up_to(env.config.log_dirs).map(|dir| (dir, LogsByTopic::new())).collect();
         for (id, replica) in replicas.iter().filter(|(id, replica)| is_requested(&replica.topic, *id)) {
             for (dir, log) in describe_logs(replicas, id, replica) {
                 dirs.entry(dir).or_default().entry(replica.topic.to_string()).or_default().push(log);

@@ -64,7 +64,7 @@ fn describe_metadata_partition(
     wall: WallTime,
     version: i16,
 ) -> PartitionData {
-    let snapshot = quorum.snapshot();
+    let snapshot = quorum.status();
     let state = |id: BrokerId| {
         let follower = snapshot.followers.iter().find(|(follower, _, _)| *follower == id);
         let is_self = snapshot.leader == Some(id);

@@ -108,7 +108,7 @@ impl ReplicaManager {
     ) {
         let (session_id, is_full, mut set) = match &mut fetch.source {
             FetchContext::Request(set) => (0, true, std::mem::take(set)),
-            FetchContext::Session { id, is_full } => match self.client_session(*id) {
+            FetchContext::Session { id, is_full } => match self.fetch_session_mut(*id) {
                 Some(session) => (*id, *is_full, std::mem::take(&mut session.set)),
                 None => {
                     let error = ErrorCode::FetchSessionIdNotFound;
@@ -125,7 +125,7 @@ impl ReplicaManager {
         match &mut fetch.source {
             FetchContext::Request(stored) => *stored = set,
             FetchContext::Session { id, .. } => {
-                if let Some(session) = self.client_session(*id) {
+                if let Some(session) = self.fetch_session_mut(*id) {
                     session.set = set;
                 }
             }
@@ -150,7 +150,7 @@ impl ReplicaManager {
     ) -> FetchReadResults {
         let mut results = FetchReadResults::default();
         let mut has_next_start = false;
-        for index in if is_full { set.all_slots() } else { set.dirty_slots() } {
+        for index in if is_full { set.slot_indexes() } else { set.dirty_slot_indexes() } {
             let left = params.max_bytes.saturating_sub(results.bytes);
             let is_over = results.bytes > 0 && left == 0;
             if is_over && !has_next_start {
@@ -169,7 +169,7 @@ impl ReplicaManager {
                 replica.readers.remove(&PartitionWatcher::Session(session_id, index));
             }
             if let (Some(preferred), Some(id)) = (result.preferred_read_replica, watched) {
-                self.record_follower_reader(cx.now, id, preferred);
+                self.mark_read_replica(cx.now, id, preferred);
             }
             if session_id != 0
                 && let Some(replica) = watched.and_then(|id| self.replica_mut(id))
@@ -233,7 +233,7 @@ impl ReplicaManager {
         // (`FetchParams.fetchOnlyLeader`).
         let access = if params.version >= 11 { RequiredReplicaRole::AnyReplica } else { RequiredReplicaRole::Leader };
         let result = match self.find_replica(env, id, slot.current_leader_epoch, access) {
-            Ok(replica) => read_replica(cx, env, replica, params, slot, budget),
+            Ok(replica) => read_from_replica(cx, env, replica, params, slot, budget),
             Err(error) => {
                 let is_moved = matches!(error, ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch);
                 let current_leader = leader_hint(env.image, id).filter(|_| is_moved && params.version >= 12);
@@ -251,7 +251,7 @@ struct FetchByteBudget {
     is_first: bool,
 }
 
-fn read_replica(
+fn read_from_replica(
     cx: &mut Ctx,
     env: &ReplicaEnv,
     replica: &Replica,
@@ -296,7 +296,7 @@ fn read_replica(
     if slot.offset >= limit || (budget.left == 0 && !budget.is_first) {
         return result;
     }
-    match replica.log.read(cx.log(), slot.offset, max_bytes, limit) {
+    match replica.log.read(cx.log_reader(), slot.offset, max_bytes, limit) {
         Ok(records) => result.records = records,
         Err(error) => {
             return FetchReplyPartition::from_error(slot.partition, ReplicaManager::on_read_error(cx, &error));

@@ -4,11 +4,11 @@
 
 use crate::active_controller::RequestOrigin;
 use crate::api::forward_queue::ForwardedRequest;
-use crate::api::{AdminErrorResponse, RequestContext};
+use crate::api::{RequestContext, ToErrorResponse};
 use crate::broker::Broker;
 use crate::controller::admin::AdminRequester;
 use crate::io::{Ctx, RequestToken};
-use crate::rpc::{Rpc, RpcFailure, RpcPurpose};
+use crate::rpc::{RpcFailure, RpcPurpose, RpcTracker};
 use kafkarium_protocol::api::for_each_admin_api;
 use kafkarium_protocol::codec::{AdminRequest, Response};
 use kafkarium_protocol::error::ErrorCode;
@@ -54,7 +54,7 @@ impl Broker {
             self.answer_as_controller(cx, origin, AdminRequester::from_forward(forward), &forward.request);
         } else if let RequestOrigin::PeerForward { broker, correlation_id } = origin {
             let response = ForwardResponse { error: ErrorCode::NotController, response: None };
-            Rpc::respond(cx, broker, correlation_id, PeerResponse::Forward(response));
+            RpcTracker::respond(cx, broker, correlation_id, PeerResponse::Forward(response));
         }
     }
 
@@ -67,7 +67,7 @@ impl Broker {
             }
             RequestOrigin::PeerForward { broker, correlation_id } => {
                 let forwarded = ForwardResponse { error: ErrorCode::None, response: Some(response) };
-                Rpc::respond(cx, broker, correlation_id, PeerResponse::Forward(forwarded));
+                RpcTracker::respond(cx, broker, correlation_id, PeerResponse::Forward(forwarded));
             }
             _ => {}
         }
@@ -88,7 +88,7 @@ impl Broker {
                 }
             }
             // The request may have succeeded without a response: then the retry gets TOPIC_ALREADY_EXISTS or similar, as in Kafka.
-            _ => self.forwards.retry(cx.now, token),
+            _ => self.forwards.schedule_retry(cx.now, token),
         }
     }
 
@@ -152,7 +152,7 @@ macro_rules! define_admin_routes {
             }
         }
 
-        impl AdminErrorResponse for AdminRequest {
+        impl ToErrorResponse for AdminRequest {
             fn error_response(&self, version: i16, error: ErrorCode) -> Response {
                 match self { $(AdminRequest::$name(request) => request.error_response(version, error),)* }
             }

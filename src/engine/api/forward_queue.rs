@@ -45,7 +45,7 @@ impl ForwardingManager {
     }
 
     /// Retries a request after a pause, with the controller of that time.
-    pub fn retry(&mut self, now: Instant, token: RequestToken) {
+    pub fn schedule_retry(&mut self, now: Instant, token: RequestToken) {
         if self.pending.contains_key(&token) {
             self.backing_off.insert((now.plus_millis(RETRY_BACKOFF_MS), token));
         }
@@ -111,13 +111,13 @@ mod tests {
         let forward = ForwardRequest { header, request, principal: None };
         forwards.add(token, ForwardedRequest { request: forward, deadline: at(30_000) });
         forwards.unsent.clear();
-        forwards.retry(at(100), token);
+        forwards.schedule_retry(at(100), token);
         forwards.end_backoffs(at(100 + RETRY_BACKOFF_MS - 1));
         assert!(forwards.unsent.is_empty());
         assert_eq!(forwards.next_wake().map(|wake| wake.at), Some(at(100 + RETRY_BACKOFF_MS)));
         forwards.end_backoffs(at(100 + RETRY_BACKOFF_MS));
         assert!(forwards.unsent.contains(&token));
-        forwards.retry(at(200), token);
+        forwards.schedule_retry(at(200), token);
         forwards.complete(token);
         assert_eq!(forwards.next_wake(), None);
     }

@@ -12,7 +12,7 @@ use kafka_protocol::messages::{GroupId, ListGroupsRequest, ListGroupsResponse};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::messages::text;
+use kafkarium_protocol::messages::to_str_bytes;
 
 /// The type of groups of the classic protocol.
 const CLASSIC: &str = "classic";
@@ -39,8 +39,9 @@ impl GroupHandler for ListGroupsRequest {
             allows(&request.states_filter, group.state().name()) && allows(&request.types_filter, CLASSIC)
         };
         let listed = |group: &ClassicGroup| {
-            let kind = group.protocol_type().map(|kind| text(kind)).unwrap_or_default();
-            let mut listed = ListedGroup::default().with_group_id(GroupId(text(group.id()))).with_protocol_type(kind);
+            let kind = group.protocol_type().map(|kind| to_str_bytes(kind)).unwrap_or_default();
+            let mut listed =
+                ListedGroup::default().with_group_id(GroupId(to_str_bytes(group.id()))).with_protocol_type(kind);
             if header.version >= 4 {
                 listed.group_state = StrBytes::from_static_str(group.state().name());
             }
@@ -51,12 +52,12 @@ impl GroupHandler for ListGroupsRequest {
         };
         response.groups =
             groups.shards().flat_map(GroupShard::classic_groups).filter(matches_filters).map(listed).collect();
-        let consumers = groups.shards().flat_map(GroupShard::consumer_groups).filter(|(_, group)| {
+        let consumers = groups.shards().flat_map(GroupShard::committed_consumer_groups).filter(|(_, group)| {
             allows(&request.states_filter, group.state().name()) && allows(&request.types_filter, CONSUMER)
         });
         let newer = |id: &str, kind: &'static str, state: &'static str| {
             let mut listed = ListedGroup::default()
-                .with_group_id(GroupId(text(id)))
+                .with_group_id(GroupId(to_str_bytes(id)))
                 .with_protocol_type(StrBytes::from_static_str(kind));
             if header.version >= 4 {
                 listed.group_state = StrBytes::from_static_str(state);
@@ -67,11 +68,11 @@ impl GroupHandler for ListGroupsRequest {
             listed
         };
         response.groups.extend(consumers.map(|(id, group)| newer(id, CONSUMER, group.state().name())));
-        let shares = groups.shards().flat_map(GroupShard::share_groups).filter(|(_, group)| {
+        let shares = groups.shards().flat_map(GroupShard::committed_share_groups).filter(|(_, group)| {
             allows(&request.states_filter, group.state_name()) && allows(&request.types_filter, SHARE_GROUP_TYPE)
         });
         response.groups.extend(shares.map(|(id, group)| newer(id, SHARE_GROUP_TYPE, group.state_name())));
-        let streams = groups.shards().flat_map(GroupShard::streams_groups).filter(|(_, group)| {
+        let streams = groups.shards().flat_map(GroupShard::committed_streams_groups).filter(|(_, group)| {
             allows(&request.states_filter, group.state().name()) && allows(&request.types_filter, STREAMS_GROUP_TYPE)
         });
         response.groups.extend(streams.map(|(id, group)| newer(id, STREAMS_GROUP_TYPE, group.state().name())));

@@ -156,9 +156,9 @@ fn offset_for_timestamp(
     limit: i64,
 ) -> Result<Option<ListedOffset>, ErrorCode> {
     let found = if timestamp == MAX_TIMESTAMP {
-        replica.log.max_timestamp(cx.log(), limit)
+        replica.log.offset_of_max_timestamp(cx.log_reader(), limit)
     } else {
-        replica.log.offset_for_time(cx.log(), timestamp, limit)
+        replica.log.offset_for_time(cx.log_reader(), timestamp, limit)
     };
     let found = found.map_err(|error| ReplicaManager::on_read_error(cx, &error))?;
     Ok(found.map(|found| ListedOffset {

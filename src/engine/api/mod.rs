@@ -72,7 +72,7 @@ use crate::group::GroupCoordinators;
 use crate::io::Ctx;
 use crate::quorum::Quorum;
 use crate::replica::{ReplicaEnv, ReplicaManager};
-use crate::rpc::Rpc;
+use crate::rpc::RpcTracker;
 use crate::share::leader::SharePartitionManager;
 use crate::txn::TransactionCoordinators;
 use kafkarium_protocol::api::for_each_api;
@@ -109,7 +109,7 @@ impl ReplicaManager {
     pub(crate) fn handle_request<R: ReplicaHandler>(
         &mut self,
         cx: &mut Ctx,
-        rpc: &mut Rpc,
+        rpc: &mut RpcTracker,
         env: &ReplicaEnv,
         caller: &RequestContext,
         request: &R,
@@ -158,13 +158,13 @@ pub(crate) trait BrokerHandler {
 
 /// Builds the error response of an admin request. The controller's broker handles such a request, whichever broker
 /// gets it.
-pub(crate) trait AdminErrorResponse {
+pub(crate) trait ToErrorResponse {
     /// The response with an error in every part, for a version.
     fn error_response(&self, version: i16, error: ErrorCode) -> Response;
 }
 
 /// An admin request that the active controller decides.
-pub(crate) trait ControllerHandler: AdminErrorResponse {
+pub(crate) trait ControllerHandler: ToErrorResponse {
     /// The checks of the receiving broker before it forwards the request.
     fn validate_on_broker(&self, _view: &MetadataView, _caller: &RequestContext) -> Option<Response> {
         None
@@ -174,7 +174,7 @@ pub(crate) trait ControllerHandler: AdminErrorResponse {
 }
 
 /// An admin request that the leader of the metadata quorum handles at once.
-pub(crate) trait QuorumHandler: AdminErrorResponse {
+pub(crate) trait QuorumHandler: ToErrorResponse {
     fn handle(quorum: &Quorum, image: &MetadataImage, cx: &Ctx, version: i16, request: &Self) -> Response;
 }
 
@@ -195,7 +195,9 @@ mod dispatch {
     }
 
     pub fn replicas<R: ReplicaHandler>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {
-        broker.with_replicas(cx, |replicas, cx, rpc, env| replicas.handle_request(cx, rpc, env, &caller, &request));
+        broker.call_replica_manager(cx, |replicas, cx, rpc, env| {
+            replicas.handle_request(cx, rpc, env, &caller, &request)
+        });
     }
 
     pub fn groups<R: GroupHandler>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {

@@ -87,7 +87,7 @@ fn commit_offsets(
                     group: Arc::clone(group),
                     topic: Arc::clone(&name),
                     partition: partition.partition_index,
-                    value: Some(committed_offset(id, partition, cx.wall.0, request.retention_time_ms)),
+                    value: Some(to_committed_offset(id, partition, cx.wall.0, request.retention_time_ms)),
                 });
             }
             result.partitions.push(
@@ -108,7 +108,7 @@ fn check_metadata(partition: &OffsetCommitRequestPartition, max_bytes: usize) ->
     if size > max_bytes { Err(ErrorCode::OffsetMetadataTooLarge) } else { Ok(()) }
 }
 
-fn committed_offset(
+fn to_committed_offset(
     topic_id: TopicId,
     partition: &OffsetCommitRequestPartition,
     wall_ms: i64,

@@ -23,8 +23,8 @@ use kafka_protocol::messages::{OffsetFetchRequest, OffsetFetchResponse, TopicNam
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::messages::text;
-use kafkarium_protocol::topic_ids::{TOPIC_IDS_FROM, id_to_name};
+use kafkarium_protocol::messages::to_str_bytes;
+use kafkarium_protocol::topic_ids::{TOPIC_IDS_FROM, id_to_placeholder};
 use std::collections::BTreeSet;
 
 const BATCHED_GROUPS_FROM: i16 = 8;
@@ -90,7 +90,7 @@ fn resolve_topic_ids(image: &MetadataImage, requested: &mut OffsetFetchTopics) -
     let mut unknown = Vec::new();
     topics.retain_mut(|(name, numbers)| match resolve_offsets_topic(image, TOPIC_IDS_FROM, name) {
         Ok(topic) => {
-            *name = TopicName(text(&topic.name));
+            *name = TopicName(to_str_bytes(&topic.name));
             true
         }
         Err(_) => {
@@ -104,7 +104,7 @@ fn resolve_topic_ids(image: &MetadataImage, requested: &mut OffsetFetchTopics) -
 /// A topic with its id instead of its name, if it still exists.
 fn with_topic_id(image: &MetadataImage, topic: OffsetFetchResponseTopics) -> Option<OffsetFetchResponseTopics> {
     let id = *image.topic_ids.get(topic.name.as_str())?;
-    Some(topic.with_name(id_to_name(id)))
+    Some(topic.with_name(id_to_placeholder(id)))
 }
 
 fn single_group_response(
@@ -174,7 +174,9 @@ fn committed_offsets(
         let all = image.into_iter().flat_map(|image| &image.offsets).map(|(topic, partitions)| {
             let of_this = partitions.iter().filter(|(_, offset)| !has_mismatched_topic_id(metadata, topic, offset));
             let partitions = of_this.map(|(number, offset)| partition_response(*number, Some(offset)));
-            OffsetFetchResponseTopics::default().with_name(TopicName(text(topic))).with_partitions(partitions.collect())
+            OffsetFetchResponseTopics::default()
+                .with_name(TopicName(to_str_bytes(topic)))
+                .with_partitions(partitions.collect())
         });
         return all.collect();
     };
@@ -204,7 +206,7 @@ fn partition_response(number: i32, offset: Option<&CommittedOffset>) -> OffsetFe
         .with_partition_index(number)
         .with_committed_offset(offset.map_or(INVALID_OFFSET, |offset| offset.offset))
         .with_committed_leader_epoch(offset.map_or(-1, |offset| offset.leader_epoch))
-        .with_metadata(Some(offset.map_or_else(StrBytes::default, |offset| text(&offset.metadata))))
+        .with_metadata(Some(offset.map_or_else(StrBytes::default, |offset| to_str_bytes(&offset.metadata))))
 }
 
 /// The topic in the format of versions before 8.

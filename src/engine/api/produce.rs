@@ -44,7 +44,7 @@ pub(crate) fn append_verified(
     request: ProduceRequest,
     verified: &TxnVerificationResults,
 ) {
-    broker.with_replicas(cx, |replicas, cx, rpc, env| {
+    broker.call_replica_manager(cx, |replicas, cx, rpc, env| {
         replicas.run_step(cx, rpc, env, |replicas, cx| append_records(replicas, cx, env, caller, request, verified));
     });
 }
@@ -92,7 +92,7 @@ pub(crate) fn append_records(
     }
     let deadline = (acks != 1).then(|| cx.now.plus_millis(u64::try_from(request.timeout_ms).unwrap_or(0)));
     let waits: Vec<PartitionId> = parked.iter().map(|waiting: &PartitionWait| waiting.partition).collect();
-    if replicas.park(cx, token, connection, deadline, pending, parked).is_some() {
+    if replicas.park_client_request(cx, token, connection, deadline, pending, parked).is_some() {
         for id in waits {
             // The records may already be persisted, if they are duplicates.
             replicas.complete_persisted_waits(cx, env, id);

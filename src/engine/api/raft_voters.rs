@@ -8,7 +8,7 @@
 //! leads until the change is committed.
 
 use crate::active_controller::{ReadyControllerReply, RequestOrigin};
-use crate::api::AdminErrorResponse;
+use crate::api::ToErrorResponse;
 use crate::broker::Broker;
 use crate::io::Ctx;
 use crate::quorum::{Quorum, VoterChangeError};
@@ -21,7 +21,7 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId};
 
 /// A change of the voters.
-pub(crate) trait VoterChangeHandler: AdminErrorResponse {
+pub(crate) trait VoterChangeHandler: ToErrorResponse {
     /// The cluster id in the request, if there is one.
     fn cluster_id(&self) -> Option<&str>;
     /// Starts the change, and returns the offset of its record.

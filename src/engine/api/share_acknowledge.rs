@@ -43,7 +43,7 @@ fn start_acknowledge(
     if epoch == INITIAL_EPOCH {
         return Err(ErrorCode::InvalidShareSessionEpoch);
     }
-    shares.open_session(cx, context, &member, epoch, caller.connection)?;
+    shares.update_session(cx, context, &member, epoch, caller.connection)?;
     let (mut acks, mut ack_batches) = (Vec::new(), Vec::new());
     for topic in &request.topics {
         for partition in &topic.partitions {

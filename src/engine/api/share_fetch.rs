@@ -74,7 +74,7 @@ fn start_fetch(
     if epoch == INITIAL_EPOCH && !acks.is_empty() {
         return Err(ErrorCode::InvalidRequest);
     }
-    let session = shares.open_session(cx, context, &member, epoch, caller.connection)?;
+    let session = shares.update_session(cx, context, &member, epoch, caller.connection)?;
     if epoch != FINAL_EPOCH {
         read.into_iter().for_each(|id| session.add(id));
         for topic in &request.forgotten_topics_data {

@@ -13,7 +13,7 @@ use kafka_protocol::messages::share_group_describe_response::{Assignment, Descri
 use kafka_protocol::messages::{ShareGroupDescribeRequest, ShareGroupDescribeResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::messages::text;
+use kafkarium_protocol::messages::to_str_bytes;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -53,17 +53,17 @@ fn describe_group(metadata: &MetadataImage, group: &ShareGroupImage) -> Describe
             Some(
                 TopicPartitions::default()
                     .with_topic_id(id.0)
-                    .with_topic_name(TopicName(text(&topic.name)))
+                    .with_topic_name(TopicName(to_str_bytes(&topic.name)))
                     .with_partitions(numbers.iter().copied().collect()),
             )
         });
         Member::default()
-            .with_member_id(text(id))
-            .with_rack_id(member.rack.as_deref().map(text))
+            .with_member_id(to_str_bytes(id))
+            .with_rack_id(member.rack.as_deref().map(to_str_bytes))
             .with_member_epoch(current.epoch)
-            .with_client_id(text(&member.client_id))
-            .with_client_host(text(&member.client_host))
-            .with_subscribed_topic_names(member.topics.iter().map(|name| TopicName(text(name))).collect())
+            .with_client_id(to_str_bytes(&member.client_id))
+            .with_client_host(to_str_bytes(&member.client_host))
+            .with_subscribed_topic_names(member.topics.iter().map(|name| TopicName(to_str_bytes(name))).collect())
             .with_assignment(Assignment::default().with_topic_partitions(topics.collect()))
     };
     DescribedGroup::default()

@@ -19,9 +19,9 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{PartitionId, TopicId};
-use kafkarium_protocol::messages::text;
+use kafkarium_protocol::messages::to_str_bytes;
 use kafkarium_protocol::newer_versions::LAG;
-use kafkarium_protocol::share_state::{NO_START_OFFSET, ShareStateOp, ShareStateRequest, ShareStateResponse};
+use kafkarium_protocol::share_state::{NO_START_OFFSET, ShareStateOperation, ShareStateRequest, ShareStateResponse};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -48,7 +48,7 @@ impl BrokerHandler for m::DescribeShareGroupOffsetsRequest {
             requests.extend(partitions.map(|partition| ShareStateRequest {
                 group: Arc::clone(&id),
                 partition,
-                op: ShareStateOp::Summary,
+                op: ShareStateOperation::Summary,
             }));
         }
         let kind = MultiShareStateOpKind::Describe { token: caller.token, version: caller.header.version, groups };
@@ -100,7 +100,7 @@ fn resolve_partitions(
 }
 
 /// The response to DescribeShareGroupOffsets.
-pub(crate) fn describe_response(
+pub(crate) fn describe_offsets_response(
     broker: &Broker,
     version: i16,
     groups: &[ShareOffsetsQuery],
@@ -114,7 +114,7 @@ pub(crate) fn describe_response(
         for (name, number, partition_id) in &group.partitions {
             if topics.last().is_none_or(|last| last.topic_name.as_str() != &**name) {
                 let topic = described::DescribeShareGroupOffsetsResponseTopic::default()
-                    .with_topic_name(m::TopicName(text(name)))
+                    .with_topic_name(m::TopicName(to_str_bytes(name)))
                     .with_topic_id(partition_id.map_or(uuid::Uuid::nil(), |partition_id| partition_id.topic.0));
                 topics.push(topic);
             }
@@ -129,7 +129,7 @@ pub(crate) fn describe_response(
             let lag =
                 partition_id.ok().zip(state).and_then(|(partition_id, state)| share_lag(broker, partition_id, state));
             if let Some(lag) = lag.filter(|_| version >= LAG_FROM) {
-                LAG.set(&mut partition.unknown_tagged_fields, lag);
+                LAG.set_tagged_value(&mut partition.unknown_tagged_fields, lag);
             }
             topics.last_mut().expect("just made").partitions.push(partition);
         }
@@ -195,7 +195,7 @@ impl BrokerHandler for m::AlterShareGroupOffsetsRequest {
 }
 
 /// The response to AlterShareGroupOffsets, with the coordinators' results.
-pub(crate) fn alter_response(
+pub(crate) fn alter_offsets_response(
     mut response: m::AlterShareGroupOffsetsResponse,
     results: &[ShareStateExchange],
 ) -> m::AlterShareGroupOffsetsResponse {
@@ -244,7 +244,7 @@ impl BrokerHandler for m::DeleteShareGroupOffsetsRequest {
 }
 
 /// The response to DeleteShareGroupOffsets, with the coordinators' results.
-pub(crate) fn delete_response(
+pub(crate) fn delete_offsets_response(
     mut response: m::DeleteShareGroupOffsetsResponse,
     results: &[ShareStateExchange],
 ) -> m::DeleteShareGroupOffsetsResponse {

@@ -14,7 +14,7 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{PartitionId, TopicId};
 use kafkarium_protocol::newer_versions::{READ_COMPLETE_COUNT, WRITE_COMPLETE_COUNT};
 use kafkarium_protocol::share_state::{
-    DeliveryState, ShareStateBatch, ShareStateOp, ShareStateRequest, ShareStateResponse,
+    DeliveryState, ShareStateBatch, ShareStateOperation, ShareStateRequest, ShareStateResponse,
 };
 use std::sync::Arc;
 
@@ -54,26 +54,26 @@ macro_rules! define_state_apis {
     };
 }
 define_state_apis! {
-    InitializeShareGroupState, InitializeShareGroupStateRequest, partition => ShareStateOp::Initialize {
+    InitializeShareGroupState, InitializeShareGroupStateRequest, partition => ShareStateOperation::Initialize {
         state_epoch: partition.state_epoch,
         start_offset: partition.start_offset,
     };
-    ReadShareGroupState, ReadShareGroupStateRequest, partition => ShareStateOp::Read {
+    ReadShareGroupState, ReadShareGroupStateRequest, partition => ShareStateOperation::Read {
         leader_epoch: partition.leader_epoch,
     };
     WriteShareGroupState, WriteShareGroupStateRequest, partition => parse_write_op(partition);
-    DeleteShareGroupState, DeleteShareGroupStateRequest, partition => ShareStateOp::Delete;
-    ReadShareGroupStateSummary, ReadShareGroupStateSummaryRequest, partition => ShareStateOp::Summary;
+    DeleteShareGroupState, DeleteShareGroupStateRequest, partition => ShareStateOperation::Delete;
+    ReadShareGroupStateSummary, ReadShareGroupStateSummaryRequest, partition => ShareStateOperation::Summary;
 }
 
-fn parse_write_op(partition: &m::write_share_group_state_request::PartitionData) -> ShareStateOp {
+fn parse_write_op(partition: &m::write_share_group_state_request::PartitionData) -> ShareStateOperation {
     let batches = partition.state_batches.iter().map(|batch| ShareStateBatch {
         first: batch.first_offset,
         last: batch.last_offset,
         state: DeliveryState::from_code(batch.delivery_state),
         count: batch.delivery_count,
     });
-    ShareStateOp::Write {
+    ShareStateOperation::Write {
         number: None,
         state_epoch: partition.state_epoch,
         leader_epoch: partition.leader_epoch,
@@ -152,7 +152,8 @@ pub(crate) fn build_response(api: ApiKey, responses: &[ShareStateExchange]) -> R
                         .with_leader_epoch(state.leader_epoch)
                         .with_start_offset(state.start_offset);
                     if state.complete_count >= 0 {
-                        READ_COMPLETE_COUNT.set(&mut result.unknown_tagged_fields, i64::from(state.complete_count));
+                        READ_COMPLETE_COUNT
+                            .set_tagged_value(&mut result.unknown_tagged_fields, i64::from(state.complete_count));
                     }
                     result
                 }

@@ -13,7 +13,7 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::messages::streams::{
     Assignment, DescribedGroup, DescribedMember, DescribedSubtopology, DescribedTopology, Endpoint, KeyValue, TopicInfo,
 };
-use kafkarium_protocol::messages::{StreamsGroupDescribeRequest, StreamsGroupDescribeResponse, text};
+use kafkarium_protocol::messages::{StreamsGroupDescribeRequest, StreamsGroupDescribeResponse, to_str_bytes};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -44,14 +44,14 @@ impl GroupHandler for StreamsGroupDescribeRequest {
 fn group_error_entry(error: ErrorCode, message: Option<String>) -> DescribedGroup {
     DescribedGroup {
         error_code: error.code(),
-        error_message: message.as_deref().map(text),
+        error_message: message.as_deref().map(to_str_bytes),
         ..DescribedGroup::default()
     }
 }
 
 fn describe_group(context: &CoordinatorContext, group: &StreamsGroupImage) -> DescribedGroup {
     DescribedGroup {
-        group_state: text(group.state().name()),
+        group_state: to_str_bytes(group.state().name()),
         group_epoch: group.epoch(),
         assignment_epoch: group.target_epoch(),
         topology: describe_topology(context, group),
@@ -92,16 +92,20 @@ fn describe_member(group: &StreamsGroupImage, id: &Arc<str>, member: &StreamsMem
         warmup_tasks: tasks_to_wire(&tasks.warmup),
     };
     DescribedMember {
-        member_id: text(id),
+        member_id: to_str_bytes(id),
         member_epoch: current.epoch,
-        instance_id: member.instance.as_deref().map(text),
-        rack_id: member.rack.as_deref().map(text),
-        client_id: text(&member.client_id),
-        client_host: text(&member.client_host),
+        instance_id: member.instance.as_deref().map(to_str_bytes),
+        rack_id: member.rack.as_deref().map(to_str_bytes),
+        client_id: to_str_bytes(&member.client_id),
+        client_host: to_str_bytes(&member.client_host),
         topology_epoch: member.topology_epoch,
-        process_id: text(&member.process),
-        user_endpoint: member.endpoint.as_ref().map(|(host, port)| Endpoint { host: text(host), port: *port }),
-        client_tags: member.tags.iter().map(|(key, value)| KeyValue { key: text(key), value: text(value) }).collect(),
+        process_id: to_str_bytes(&member.process),
+        user_endpoint: member.endpoint.as_ref().map(|(host, port)| Endpoint { host: to_str_bytes(host), port: *port }),
+        client_tags: member
+            .tags
+            .iter()
+            .map(|(key, value)| KeyValue { key: to_str_bytes(key), value: to_str_bytes(value) })
+            .collect(),
         task_offsets: Vec::new(),
         task_end_offsets: Vec::new(),
         assignment: assignment(&current.assigned),

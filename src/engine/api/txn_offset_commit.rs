@@ -54,7 +54,7 @@ pub(crate) fn verification_request(
     let producer = (request.producer_id.0, request.producer_epoch);
     let adds = version >= ADDS_PARTITION_FROM;
     let id = group::partition_of(&broker.image, &request.group_id)?;
-    broker.with_replicas(cx, |replicas, _, _, env| {
+    broker.call_replica_manager(cx, |replicas, _, _, env| {
         replicas.verification_for_offsets(env, id, &request.transactional_id, producer, adds)
     })
 }
@@ -142,7 +142,11 @@ fn commit_offsets(
                     group: Arc::clone(group),
                     topic: Arc::clone(&name),
                     partition: partition.partition_index,
-                    value: Some(committed_offset(found.map_or(TopicId::NONE, |found| found.id), partition, cx.wall.0)),
+                    value: Some(to_committed_offset(
+                        found.map_or(TopicId::NONE, |found| found.id),
+                        partition,
+                        cx.wall.0,
+                    )),
                 });
             }
             result.partitions.push(
@@ -171,7 +175,11 @@ fn validate_partition(partition: &TxnOffsetCommitRequestPartition, is_known: boo
     }
 }
 
-fn committed_offset(topic_id: TopicId, partition: &TxnOffsetCommitRequestPartition, wall_ms: i64) -> CommittedOffset {
+fn to_committed_offset(
+    topic_id: TopicId,
+    partition: &TxnOffsetCommitRequestPartition,
+    wall_ms: i64,
+) -> CommittedOffset {
     CommittedOffset {
         offset: partition.committed_offset,
         leader_epoch: partition.committed_leader_epoch,

@@ -29,9 +29,9 @@ impl Broker {
         }
         let version = deferred.caller.header.version;
         let verification = match &deferred.request {
-            TransactionalRequest::Produce(request) => {
-                self.with_replicas(cx, |replicas, _, _, env| replicas.verification_for_produce(env, version, request))
-            }
+            TransactionalRequest::Produce(request) => self.call_replica_manager(cx, |replicas, _, _, env| {
+                replicas.verification_for_produce(env, version, request)
+            }),
             TransactionalRequest::TxnOffsetCommit(request) => {
                 txn_offset_commit::verification_request(self, cx, version, request)
             }
@@ -80,7 +80,7 @@ impl Broker {
         match coordinator_of(&self.image, &verification.id) {
             None => {
                 let results = vec![ErrorCode::CoordinatorNotAvailable; request.partitions.len()];
-                self.on_verified(cx, number, Some(results));
+                self.on_verification_result(cx, number, Some(results));
             }
             Some(coordinator) if coordinator == self.config.broker => {
                 self.add_partitions(cx, AddPartitionsRequester::Local(number), request);
@@ -108,7 +108,7 @@ impl Broker {
     }
 
     /// Handles the coordinator's response, with a result for each partition; `None` if there was none.
-    pub(crate) fn on_verified(&mut self, cx: &mut Ctx, number: u64, results: Option<Vec<ErrorCode>>) {
+    pub(crate) fn on_verification_result(&mut self, cx: &mut Ctx, number: u64, results: Option<Vec<ErrorCode>>) {
         let Some(pending) = self.verifications.pending.get(&number) else { return };
         let is_busy = results.as_ref().is_some_and(|results| results.contains(&ErrorCode::ConcurrentTransactions));
         if is_busy && pending.verification.adds_partitions && cx.now < pending.retry_until {

@@ -8,7 +8,7 @@ use crate::controller::record::PartitionState;
 use kafka_protocol::messages::BrokerId as WireBrokerId;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_protocol::topic_ids::{TOPIC_IDS_FROM, name_to_id};
+use kafkarium_protocol::topic_ids::{TOPIC_IDS_FROM, placeholder_to_id};
 
 /// The value if the operations were not requested.
 pub const OPERATIONS_OMITTED: i32 = i32::MIN;
@@ -37,7 +37,7 @@ pub fn resolve_offsets_topic<'a>(
     name: &str,
 ) -> Result<&'a TopicImage, ErrorCode> {
     let (found, error) = if version >= TOPIC_IDS_FROM {
-        (name_to_id(name).and_then(|id| image.topics.get(&id)), ErrorCode::UnknownTopicId)
+        (placeholder_to_id(name).and_then(|id| image.topics.get(&id)), ErrorCode::UnknownTopicId)
     } else {
         (image.topic_by_name(name), ErrorCode::UnknownTopicOrPartition)
     };

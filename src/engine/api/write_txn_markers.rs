@@ -7,7 +7,7 @@ use crate::broker::Broker;
 use crate::group::OFFSETS_TOPIC;
 use crate::io::Ctx;
 use crate::replica::resolve_topic;
-use crate::rpc::Rpc;
+use crate::rpc::RpcTracker;
 use crate::txn::markers::{PendingMarkerWrite, TxnMarkerId, TxnMarkerRequester};
 use indexmap::IndexMap;
 use kafka_protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
@@ -80,7 +80,9 @@ impl Broker {
         if topic == OFFSETS_TOPIC {
             return self.with_groups(cx, |groups, cx, context| groups.write_marker(cx, context, id, marker, marker_id));
         }
-        self.with_replicas(cx, |replicas, cx, rpc, env| replicas.write_marker(cx, rpc, env, id, marker, marker_id))
+        self.call_replica_manager(cx, |replicas, cx, rpc, env| {
+            replicas.write_marker(cx, rpc, env, id, marker, marker_id)
+        })
     }
 
     /// Stores the result of a marker.
@@ -102,7 +104,7 @@ impl Broker {
             }
             TxnMarkerRequester::Peer(broker, correlation_id) => {
                 let response = PeerResponse::WriteTxnMarkers(WriteTxnMarkersResponse { results: done.results });
-                Rpc::respond(cx, broker, correlation_id, response);
+                RpcTracker::respond(cx, broker, correlation_id, response);
             }
             TxnMarkerRequester::Local(number) => {
                 self.with_txns(cx, |txns, cx, context| {

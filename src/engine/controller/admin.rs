@@ -2,7 +2,7 @@
 //! the same error (Kafka's `getErrorResponse`), for requests that found no controller in time.
 
 use crate::access::login::ANONYMOUS;
-use crate::api::{AdminErrorResponse, ControllerHandler};
+use crate::api::{ControllerHandler, ToErrorResponse};
 use crate::controller::admin_context::AdminContext;
 use crate::controller::{alter_configs, brokers, elections, features, reassign, topics};
 use kafka_protocol::messages as m;
@@ -45,7 +45,7 @@ impl ControllerHandler for m::CreateTopicsRequest {
     }
 }
 
-impl AdminErrorResponse for m::CreateTopicsRequest {
+impl ToErrorResponse for m::CreateTopicsRequest {
     fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
         let topic = |topic: &m::create_topics_request::CreatableTopic| {
             m::create_topics_response::CreatableTopicResult::default()
@@ -64,7 +64,7 @@ impl ControllerHandler for m::DeleteTopicsRequest {
     }
 }
 
-impl AdminErrorResponse for m::DeleteTopicsRequest {
+impl ToErrorResponse for m::DeleteTopicsRequest {
     fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
         let result = m::delete_topics_response::DeletableTopicResult::default().with_error_code(error.code());
         let by_name = self.topic_names.iter().map(|name| result.clone().with_name(Some(name.clone())));
@@ -82,7 +82,7 @@ impl ControllerHandler for m::CreatePartitionsRequest {
     }
 }
 
-impl AdminErrorResponse for m::CreatePartitionsRequest {
+impl ToErrorResponse for m::CreatePartitionsRequest {
     fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
         let result = |topic: &m::create_partitions_request::CreatePartitionsTopic| {
             m::create_partitions_response::CreatePartitionsTopicResult::default()
@@ -101,7 +101,7 @@ impl ControllerHandler for m::AlterConfigsRequest {
     }
 }
 
-impl AdminErrorResponse for m::AlterConfigsRequest {
+impl ToErrorResponse for m::AlterConfigsRequest {
     fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
         let result = |resource: &m::alter_configs_request::AlterConfigsResource| {
             m::alter_configs_response::AlterConfigsResourceResponse::default()
@@ -121,7 +121,7 @@ impl ControllerHandler for m::IncrementalAlterConfigsRequest {
     }
 }
 
-impl AdminErrorResponse for m::IncrementalAlterConfigsRequest {
+impl ToErrorResponse for m::IncrementalAlterConfigsRequest {
     fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
         let result = |resource: &m::incremental_alter_configs_request::AlterConfigsResource| {
             m::incremental_alter_configs_response::AlterConfigsResourceResponse::default()
@@ -141,7 +141,7 @@ impl ControllerHandler for m::ElectLeadersRequest {
     }
 }
 
-impl AdminErrorResponse for m::ElectLeadersRequest {
+impl ToErrorResponse for m::ElectLeadersRequest {
     /// Version 0 has no top-level error, only one per partition (`ElectLeadersRequest.getErrorResponse`).
     fn error_response(&self, version: i16, error: ErrorCode) -> Response {
         let topic = |topic: &m::elect_leaders_request::TopicPartitions| {
@@ -165,7 +165,7 @@ impl AdminErrorResponse for m::ElectLeadersRequest {
 /// The error response of an API with one top-level error.
 macro_rules! impl_top_level_error {
     ($($request:ident => $name:ident, $response:ident;)*) => {
-        $(impl AdminErrorResponse for m::$request {
+        $(impl ToErrorResponse for m::$request {
             fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
                 let response = m::$response::default().with_error_code(error.code());
                 Response::$name(response.with_error_message(error_message(error)))

@@ -107,7 +107,7 @@ pub fn client_metrics_entries(image: &MetadataImage, name: &str) -> Vec<ConfigEn
 
 /// A broker's configurations, including its id, address and rack.
 pub fn broker_entries(image: &MetadataImage, cluster: &ClusterConfig, broker: BrokerId) -> Vec<ConfigEntry> {
-    let assigned = assigned_values(image, cluster, broker);
+    let assigned = broker_identity_configs(image, cluster, broker);
     let mut entries: Vec<ConfigEntry> = Vec::with_capacity(BROKER_CONFIGS.len() + IGNORED_CONFIGS.len());
     for def in BROKER_CONFIGS.iter().chain(IGNORED_CONFIGS) {
         let mut found = resolve_layers(&image.configs, cluster, Some(broker), None, def);
@@ -140,8 +140,12 @@ pub fn cluster_entries(image: &MetadataImage) -> Vec<ConfigEntry> {
     .collect()
 }
 
-fn assigned_values(image: &MetadataImage, config: &ClusterConfig, broker: BrokerId) -> BTreeMap<&'static str, String> {
-    let log_dirs = LogDirNumber::all(config.log_dirs).map(|dir| log_dir_path(broker, dir));
+fn broker_identity_configs(
+    image: &MetadataImage,
+    config: &ClusterConfig,
+    broker: BrokerId,
+) -> BTreeMap<&'static str, String> {
+    let log_dirs = LogDirNumber::up_to(config.log_dirs).map(|dir| log_dir_path(broker, dir));
     let mut assigned = BTreeMap::from([("broker.id", broker.to_string()), ("node.id", broker.to_string())]);
     if let Some(registration) = image.brokers.get(&broker) {
         // As Kafka writes it: an IPv6 address in brackets.

@@ -143,7 +143,7 @@ impl<'a> DecisionBuilder<'a> {
     }
 
     /// The rules for the partitions of a topic.
-    pub fn topic_rules(&self, topic: &str) -> ElectionRules {
+    pub fn election_rules(&self, topic: &str) -> ElectionRules {
         ElectionRules {
             min_insync_replicas: configs::min_insync_replicas(self.image, self.config, topic),
             unclean_election: configs::allows_unclean_election(self.image, self.config, topic),
@@ -247,7 +247,7 @@ impl<'a> DecisionBuilder<'a> {
                         return Some(id);
                     }
                     left -= 1;
-                    let rules = *rules.get_or_insert_with(|| self.topic_rules(&topic.name));
+                    let rules = *rules.get_or_insert_with(|| self.election_rules(&topic.name));
                     apply(self, id, rules);
                 }
             }

@@ -25,7 +25,7 @@ pub fn broker_image(id: i32) -> BrokerImage {
     BrokerImage {
         broker_epoch: i64::from(id),
         incarnation: Uuid::from_u128(1),
-        directory: directory(id),
+        directory: directory_id(id),
         host: "localhost".to_owned(),
         port: u16::try_from(9_090 + id).expect("a small id"),
         rack: None,
@@ -35,11 +35,11 @@ pub fn broker_image(id: i32) -> BrokerImage {
     }
 }
 
-pub fn directory(id: i32) -> DirectoryId {
+pub fn directory_id(id: i32) -> DirectoryId {
     DirectoryId(Uuid::from_u128(1_000 + u128::try_from(id).expect("a positive id")))
 }
 
-pub fn ids(numbers: &[i32]) -> Vec<BrokerId> {
+pub fn broker_ids(numbers: &[i32]) -> Vec<BrokerId> {
     numbers.iter().copied().map(BrokerId).collect()
 }
 
@@ -146,10 +146,10 @@ impl ControllerHarness {
     pub fn admin_request(&mut self, api: ApiKey, request: &dyn ControllerHandler) -> Response {
         let header =
             RequestHeader { api, version: api.max_version(), correlation_id: 1, client_id: None, client_host: None };
-        self.admin_request_with(&header, request)
+        self.admin_request_with_header(&header, request)
     }
 
-    pub fn admin_request_with(&mut self, header: &RequestHeader, request: &dyn ControllerHandler) -> Response {
+    pub fn admin_request_with_header(&mut self, header: &RequestHeader, request: &dyn ControllerHandler) -> Response {
         let principal = self.principal.clone();
         let user = principal.trim_start_matches("User:");
         let client_id = header.client_id.as_deref().unwrap_or_default();
@@ -181,11 +181,16 @@ impl ControllerHarness {
         self.tick();
     }
 
-    pub fn register_as(&mut self, id: i32, disk: DirectoryId, previous_broker_epoch: i64) -> RegisterBrokerResponse {
-        self.register_with(id, disk, previous_broker_epoch, DamagedReplicas::default())
+    pub fn register_with_directory(
+        &mut self,
+        id: i32,
+        disk: DirectoryId,
+        previous_broker_epoch: i64,
+    ) -> RegisterBrokerResponse {
+        self.register_with_damage(id, disk, previous_broker_epoch, DamagedReplicas::default())
     }
 
-    pub fn register_with(
+    pub fn register_with_damage(
         &mut self,
         id: i32,
         disk: DirectoryId,
@@ -211,7 +216,7 @@ impl ControllerHarness {
     }
 
     pub fn register(&mut self, id: i32, previous_broker_epoch: i64) -> RegisterBrokerResponse {
-        self.register_as(id, directory(id), previous_broker_epoch)
+        self.register_with_directory(id, directory_id(id), previous_broker_epoch)
     }
 
     pub fn broker_epoch_of(&self, id: i32) -> i64 {
@@ -225,16 +230,16 @@ impl ControllerHarness {
         want_fence: bool,
         want_shut_down: bool,
     ) -> BrokerHeartbeatResponse {
-        self.heartbeat_with(id, applied, (want_fence, want_shut_down), BTreeMap::new())
+        self.heartbeat_with_damage(id, applied, (want_fence, want_shut_down), BTreeMap::new())
     }
 
     /// A healthy broker reports damaged replicas.
     pub fn report_damage(&mut self, id: i32, damaged: BTreeMap<PartitionId, i64>) {
         let applied = self.end_offset() - 1;
-        self.heartbeat_with(id, applied, (false, false), damaged);
+        self.heartbeat_with_damage(id, applied, (false, false), damaged);
     }
 
-    fn heartbeat_with(
+    fn heartbeat_with_damage(
         &mut self,
         id: i32,
         applied: i64,

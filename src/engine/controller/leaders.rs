@@ -49,7 +49,7 @@ impl LeaderAndIsrSweep {
     }
 
     /// Changes the next batch of partitions. Returns whether that was the last one; if not, a later step continues.
-    pub fn run(mut self, draft: &mut DecisionBuilder) -> bool {
+    pub fn run_batch(mut self, draft: &mut DecisionBuilder) -> bool {
         let is_done = self.advance(draft);
         if self.fences_brokers && (is_done || draft.config.has_mutant(Mutant::FencedBeforeItHasLeft)) {
             self.brokers().iter().for_each(|broker| record_fencing(draft, *broker));

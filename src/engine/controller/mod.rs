@@ -182,7 +182,7 @@ impl Controller {
             ControllerRequest::Register(request) => {
                 PeerResponse::RegisterBroker(brokers::register(&mut self.broker_sessions, &mut draft, env.now, request))
             }
-            ControllerRequest::Heartbeat(request) => PeerResponse::BrokerHeartbeat(brokers::heartbeat(
+            ControllerRequest::Heartbeat(request) => PeerResponse::BrokerHeartbeat(brokers::handle_heartbeat(
                 &mut self.broker_sessions,
                 &mut draft,
                 env.now,
@@ -262,7 +262,7 @@ impl Controller {
         let sweep = if is_sweep_due { self.sweeps.pop_front() } else { None };
         let mut draft = DecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
         if let Some(sweep) = sweep {
-            sweep.run(&mut draft);
+            sweep.run_batch(&mut draft);
         }
         brokers::fence_expired(&mut self.broker_sessions, &mut draft, env.now);
         if self.next_balance.is_some_and(|at| at <= env.now) {
@@ -270,7 +270,7 @@ impl Controller {
             self.next_balance = if is_done { next_balance_at(env) } else { Some(env.now) };
         }
         if self.next_unclean_election <= env.now {
-            LeaderAndIsrSweep::new(IsrSweepCause::UncleanElection).run(&mut draft);
+            LeaderAndIsrSweep::new(IsrSweepCause::UncleanElection).run_batch(&mut draft);
             self.next_unclean_election = env.now.plus_millis(elections::unclean_interval_ms(env.config));
         }
         if self.has_tokens() && self.next_token_check <= env.now {

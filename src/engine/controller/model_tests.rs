@@ -3,7 +3,7 @@
 
 use crate::api::ControllerHandler;
 use crate::controller::configs;
-use crate::controller::harness::{ControllerHarness, directory};
+use crate::controller::harness::{ControllerHarness, directory_id};
 use crate::controller::image::{MetadataDelta, MetadataImage};
 use crate::controller::record::{MetadataRecord, PartitionState};
 use crate::testing::proptest_config;
@@ -18,7 +18,7 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
-use kafkarium_protocol::messages::text;
+use kafkarium_protocol::messages::to_str_bytes;
 use kafkarium_protocol::peer::AlterPartitionItem;
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -94,7 +94,7 @@ fn topic_name(number: u8) -> TopicName {
 }
 
 fn set_config_request(kind: i8, name: StrBytes, key: &str, value: &str) -> IncrementalAlterConfigsRequest {
-    let config = AlterableConfig::default().with_name(text(key)).with_value(Some(text(value)));
+    let config = AlterableConfig::default().with_name(to_str_bytes(key)).with_value(Some(to_str_bytes(value)));
     let resource =
         AlterConfigsResource::default().with_resource_type(kind).with_resource_name(name).with_configs(vec![config]);
     IncrementalAlterConfigsRequest::default().with_resources(vec![resource])
@@ -111,7 +111,7 @@ struct ControllerModel {
 impl ControllerModel {
     fn new() -> ControllerModel {
         let cluster = ControllerHarness::new(3);
-        let disks = (0..=BROKERS).map(directory).collect();
+        let disks = (0..=BROKERS).map(directory_id).collect();
         ControllerModel { cluster, disks, checked: MetadataImage::default(), checked_records: 0 }
     }
 
@@ -152,7 +152,7 @@ impl ControllerModel {
                 -1
             }
         };
-        self.cluster.register_as(broker, self.disks[index], previous);
+        self.cluster.register_with_directory(broker, self.disks[index], previous);
     }
 
     fn alter_partition(&mut self, pick: usize, members: u8, leader_epoch: i32, partition_epoch: i32) {
@@ -178,7 +178,8 @@ impl ControllerModel {
     fn reassign(&mut self, pick: usize, to: Option<Vec<WireBrokerId>>) {
         let Some((partition, name, _)) = self.partition(pick) else { return };
         let requested = ReassignablePartition::default().with_partition_index(partition.partition).with_replicas(to);
-        let topic = ReassignableTopic::default().with_name(TopicName(text(&name))).with_partitions(vec![requested]);
+        let topic =
+            ReassignableTopic::default().with_name(TopicName(to_str_bytes(&name))).with_partitions(vec![requested]);
         let request = AlterPartitionReassignmentsRequest::default().with_topics(vec![topic]);
         self.cluster.admin_request(ApiKey::AlterPartitionReassignments, &request);
     }
@@ -216,7 +217,7 @@ impl ControllerModel {
             }
             ModelStep::SetMinIsr(value) => (
                 ApiKey::IncrementalAlterConfigs,
-                Box::new(set_config_request(4, text(""), "min.insync.replicas", value)),
+                Box::new(set_config_request(4, to_str_bytes(""), "min.insync.replicas", value)),
             ),
             ModelStep::Unregister(broker) => {
                 let request = UnregisterBrokerRequest::default().with_broker_id(WireBrokerId(*broker));

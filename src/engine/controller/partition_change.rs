@@ -158,7 +158,7 @@ impl<'a> PartitionChangeBuilder<'a> {
         let last_known_elr = self.last_known_elr(leader);
         let lost_replica = self.before.replicas.iter().any(|replica| !self.replicas.contains(replica));
         let raise = i32::from(has_new_leader || lost_replica || self.bumps_leader_epoch);
-        let damaged = self.remaining_damage(leader);
+        let damaged = self.still_damaged_replicas(leader);
         let mut last_in_sync = self.last_in_sync;
         last_in_sync.retain(|replica| !self.isr.contains(replica) && !self.elr.contains(replica));
         let state = PartitionState {
@@ -240,10 +240,11 @@ impl<'a> PartitionChangeBuilder<'a> {
             return (Some(first), clean);
         }
         if self.needs_last_resort() {
-            if let Some(last_known) = self.last_known_leader() {
+            if let Some(last_known) = self.last_resort_leader() {
                 return (Some(last_known), ElectionReason::LastKnownLeader);
             }
-            let lost = leader_after_total_loss(self.complete_replicas(), &self.replicas, &self.damaged, self.may_lead);
+            let lost =
+                leader_after_total_loss(self.last_complete_replicas(), &self.replicas, &self.damaged, self.may_lead);
             if lost.is_some() {
                 return (lost, ElectionReason::Unclean);
             }
@@ -260,13 +261,14 @@ impl<'a> PartitionChangeBuilder<'a> {
     }
 
     /// The replicas that count as damaged in an election.
-    fn effective_damage(&self) -> &[DamagedReplica] {
+    fn effective_damaged_replicas(&self) -> &[DamagedReplica] {
         if self.rules.mutant == Some(Mutant::DamagedLeaderFirst) { &[] } else { &self.damaged }
     }
 
     /// Whether no replica is in sync or eligible, and the last leader is absent or damaged.
     fn needs_last_resort(&self) -> bool {
-        let is_lost = |broker: BrokerId| self.effective_damage().iter().any(|damaged| damaged.broker == broker);
+        let is_lost =
+            |broker: BrokerId| self.effective_damaged_replicas().iter().any(|damaged| damaged.broker == broker);
         self.allows_last_resort()
             && self.isr.is_empty()
             && self.elr.is_empty()
@@ -274,14 +276,14 @@ impl<'a> PartitionChangeBuilder<'a> {
     }
 
     /// The replicas last known to be complete: the last leader, then those that left last.
-    fn complete_replicas(&self) -> impl Iterator<Item = BrokerId> {
+    fn last_complete_replicas(&self) -> impl Iterator<Item = BrokerId> {
         let led_last = self.before.last_known_elr.first().filter(|last| !self.wiped.contains(last));
         led_last.into_iter().chain(self.last_in_sync.iter().rev()).copied()
     }
 
     /// The leader of last resort, if it may lead now.
-    fn last_known_leader(&self) -> Option<BrokerId> {
-        leader_of_last_resort(self.complete_replicas(), &self.replicas, self.effective_damage())
+    fn last_resort_leader(&self) -> Option<BrokerId> {
+        leader_of_last_resort(self.last_complete_replicas(), &self.replicas, self.effective_damaged_replicas())
             .filter(|last| (self.may_lead)(*last))
     }
 
@@ -323,7 +325,7 @@ impl<'a> PartitionChangeBuilder<'a> {
     }
 
     /// The replicas that stay damaged: those not in sync, and a leader that is alone in its ISR, until it requests an ISR.
-    fn remaining_damage(&self, leader: Option<BrokerId>) -> Vec<DamagedReplica> {
+    fn still_damaged_replicas(&self, leader: Option<BrokerId>) -> Vec<DamagedReplica> {
         let is_sole_leader =
             |replica: BrokerId| leader == Some(replica) && self.isr == [replica] && !self.is_leader_request;
         let mut damaged = self.damaged.clone();

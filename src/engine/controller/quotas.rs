@@ -4,7 +4,7 @@
 //!
 //! Deviation: an address has to be literal. Kafka resolves host names.
 
-use crate::api::{AdminErrorResponse, ControllerHandler};
+use crate::api::{ControllerHandler, ToErrorResponse};
 use crate::controller::admin_context::AdminContext;
 use crate::controller::alter_configs::ApiError;
 use crate::controller::record::MetadataRecord;
@@ -21,7 +21,7 @@ use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
 
-impl AdminErrorResponse for AlterClientQuotasRequest {
+impl ToErrorResponse for AlterClientQuotasRequest {
     fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
         build_response(self.entries.iter().map(|entry| (entry, Err((error, error.name().to_owned())))))
     }
@@ -141,16 +141,18 @@ mod tests {
     use crate::controller::harness::ControllerHarness;
     use crate::controller::image::MetadataImage;
     use kafkarium_protocol::api::ApiKey;
-    use kafkarium_protocol::messages::text;
+    use kafkarium_protocol::messages::to_str_bytes;
 
     /// An entry for an entity, as `user=app,client-id=*`, with quotas; one without a value is removed.
     fn entry(entity: &str, ops: &[(&str, Option<f64>)]) -> RequestedEntry {
         let part = |part: &str| {
             let (kind, name) = part.split_once('=').expect("a kind and a name");
-            RequestedEntity::default().with_entity_type(text(kind)).with_entity_name((name != "*").then(|| text(name)))
+            RequestedEntity::default()
+                .with_entity_type(to_str_bytes(kind))
+                .with_entity_name((name != "*").then(|| to_str_bytes(name)))
         };
         let op = |(key, value): &(&str, Option<f64>)| {
-            OpData::default().with_key(text(key)).with_value(value.unwrap_or(0.0)).with_remove(value.is_none())
+            OpData::default().with_key(to_str_bytes(key)).with_value(value.unwrap_or(0.0)).with_remove(value.is_none())
         };
         let parts = entity.split(',').filter(|part| !part.is_empty()).map(part).collect();
         RequestedEntry::default().with_entity(parts).with_ops(ops.iter().map(op).collect())

@@ -18,7 +18,7 @@ use crate::group::consumer::assignor::Assignor;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum StaticConfigError {
     /// The name is unknown.
-    #[error("no broker configuration is named {name:?}{}", suggestion(.nearest))]
+    #[error("no broker configuration is named {name:?}{}", format_suggestion(.nearest))]
     UnknownName {
         /// The requested name.
         name: String,
@@ -39,7 +39,7 @@ pub enum StaticConfigError {
     Contradiction(String),
 }
 
-fn suggestion(nearest: &Option<&'static str>) -> String {
+fn format_suggestion(nearest: &Option<&'static str>) -> String {
     nearest.map_or_else(String::new, |name| format!("; did you mean {name}?"))
 }
 
@@ -268,7 +268,7 @@ pub fn set_static(config: &mut ClusterConfig, name: &str, value: &str) -> Result
     let Some(def) = config_table::find(ConfigScope::Broker, name) else {
         // A topic's name instead of the brokers': retention.ms for log.retention.ms.
         let synonym = config_table::find(ConfigScope::Topic, name).and_then(|def| def.synonyms.first());
-        let nearest = synonym.map(|synonym| synonym.name).or_else(|| nearest(name));
+        let nearest = synonym.map(|synonym| synonym.name).or_else(|| nearest_config_name(name));
         return Err(StaticConfigError::UnknownName { name: name.to_owned(), nearest });
     };
     if RESERVED_NAMES.contains(&def.name) {
@@ -328,7 +328,7 @@ pub fn validate_timeouts(config: &ClusterConfig) -> Result<(), StaticConfigError
 }
 
 /// The most similar name in the table, if it is similar enough.
-fn nearest(name: &str) -> Option<&'static str> {
+fn nearest_config_name(name: &str) -> Option<&'static str> {
     let best = BROKER_CONFIGS.iter().map(|def| (edit_distance(name, def.name), def.name)).min()?;
     (best.0 <= name.len() / 3 + 1).then_some(best.1)
 }

@@ -49,7 +49,7 @@ impl Broker {
         action: impl FnOnce(&mut Ctx, &mut CoordinatorContext) -> R,
     ) -> R {
         let mut producer_ids = std::mem::take(&mut self.producer_ids);
-        let result = self.with_replicas(cx, |replicas, cx, rpc, env| {
+        let result = self.call_replica_manager(cx, |replicas, cx, rpc, env| {
             let result = action(cx, &mut CoordinatorContext { replicas, env, producer_ids: &mut producer_ids });
             replicas.flush_coordinator_writes(cx, rpc, env);
             result

@@ -10,7 +10,7 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::messages::StreamsGroupHeartbeatResponse;
 
 /// A successful response that can become an error response.
-pub trait SetResponseError {
+pub trait FallibleResponse {
     /// Sets the error, and clears fields that are only valid on success.
     fn set_error(&mut self, error: ErrorCode);
 }

@@ -54,7 +54,7 @@ impl<'a> RecordFieldReader<'a> {
     }
 
     /// The bytes of a tagged field.
-    pub fn flexible(bytes: &'a [u8]) -> RecordFieldReader<'a> {
+    pub fn for_tagged_field(bytes: &'a [u8]) -> RecordFieldReader<'a> {
         RecordFieldReader { bytes, is_flexible: true }
     }
 
@@ -101,14 +101,14 @@ impl<'a> RecordFieldReader<'a> {
     }
 
     /// The next `length` bytes.
-    pub fn read_bytes(&mut self, length: usize) -> Result<&'a [u8], MalformedRecordError> {
+    pub fn take_slice(&mut self, length: usize) -> Result<&'a [u8], MalformedRecordError> {
         self.bytes.split_off(..length).ok_or(MalformedRecordError)
     }
 
     /// A text, or null.
     pub fn nullable_string(&mut self) -> Result<Option<Arc<str>>, MalformedRecordError> {
         let Some(length) = self.length(true)? else { return Ok(None) };
-        std::str::from_utf8(self.read_bytes(length)?)
+        std::str::from_utf8(self.take_slice(length)?)
             .map(|text| Some(Arc::from(text)))
             .map_err(|_| MalformedRecordError)
     }
@@ -121,7 +121,7 @@ impl<'a> RecordFieldReader<'a> {
     /// Bytes with their length.
     pub fn bytes(&mut self) -> Result<Bytes, MalformedRecordError> {
         let length = self.array_length()?.ok_or(MalformedRecordError)?;
-        Ok(Bytes::copy_from_slice(self.read_bytes(length)?))
+        Ok(Bytes::copy_from_slice(self.take_slice(length)?))
     }
 
     /// Skips the tagged fields.
@@ -136,7 +136,7 @@ impl<'a> RecordFieldReader<'a> {
             for _ in 0..self.varint()? {
                 let tag = self.varint()?;
                 let size = usize::try_from(self.varint()?).map_err(|_| MalformedRecordError)?;
-                fields.push((tag, self.read_bytes(size)?));
+                fields.push((tag, self.take_slice(size)?));
             }
         }
         Ok(fields)

@@ -50,7 +50,7 @@ impl ReplicaManager {
         max_bytes: usize,
     ) -> Result<Vec<Batch>, ErrorCode> {
         let log = self.log(id).ok_or(ErrorCode::NotLeaderOrFollower)?;
-        let read = log.read(cx.log(), from, max_bytes, log.end_offset());
+        let read = log.read(cx.log_reader(), from, max_bytes, log.end_offset());
         read.map_err(|error| ReplicaManager::on_read_error(cx, &error))
     }
 }

@@ -13,7 +13,7 @@ pub mod partition;
 mod timers;
 
 pub use context::CoordinatorContext;
-pub use deferred_response::{DeferredResponse, SetResponseError};
+pub use deferred_response::{DeferredResponse, FallibleResponse};
 pub use host::CoordinatorShards;
 pub use partition::CoordinatorPartition;
 pub use timers::TimerQueue;
@@ -54,7 +54,7 @@ pub trait CoordinatorShard: Debug + Clone {
     fn activate(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext);
 
     /// Everything below the high watermark is committed.
-    fn commit(&mut self, cx: &mut Ctx, high_watermark: i64);
+    fn commit_up_to(&mut self, cx: &mut Ctx, high_watermark: i64);
 
     /// A write is committed, has timed out or has failed.
     fn on_write_complete(

@@ -76,7 +76,7 @@ impl<A> CoordinatorPartition<A> {
     }
 
     /// Whether a record with this end offset was in the log before the coordinator became active.
-    pub fn was_loaded(&self, end: i64) -> bool {
+    pub fn is_in_loaded_range(&self, end: i64) -> bool {
         matches!(self.load_state, ShardLoadState::Loaded { end: loaded } if end <= loaded)
     }
 
@@ -100,10 +100,10 @@ impl<A> CoordinatorPartition<A> {
 
     /// The follow-ups of all waiting writes, for a coordinator that is unloaded.
     pub fn take_follow_ups(&mut self) -> Vec<A> {
-        self.take_while(|_| true)
+        self.take_follow_ups_while(|_| true)
     }
 
-    fn take_while(&mut self, is_done: impl Fn(&UncommittedWrite<A>) -> bool) -> Vec<A> {
+    fn take_follow_ups_while(&mut self, is_done: impl Fn(&UncommittedWrite<A>) -> bool) -> Vec<A> {
         let mut done = Vec::new();
         while self.writes.front().is_some_and(&is_done) {
             done.extend(self.writes.pop_front().map(|write| write.follow_up));
@@ -154,7 +154,7 @@ pub(super) fn load_next_chunk<C: CoordinatorShard>(
         Err(_) => resume_at = cx.now.plus_millis(LOAD_RETRY_MS),
     }
     coordinator.partition_mut().load_state = ShardLoadState::Loading { from: next, at: resume_at };
-    coordinator.commit(cx, log.high_watermark);
+    coordinator.commit_up_to(cx, log.high_watermark);
     if next >= log.log_end {
         coordinator.partition_mut().load_state = ShardLoadState::Loaded { end: log.log_end };
         coordinator.activate(cx, context);
@@ -168,8 +168,8 @@ pub(super) fn advance_high_watermark<C: CoordinatorShard>(
     context: &mut CoordinatorContext,
     high_watermark: i64,
 ) {
-    coordinator.commit(cx, high_watermark);
-    for follow_up in coordinator.partition_mut().take_while(|write| write.end <= high_watermark) {
+    coordinator.commit_up_to(cx, high_watermark);
+    for follow_up in coordinator.partition_mut().take_follow_ups_while(|write| write.end <= high_watermark) {
         coordinator.on_write_complete(cx, context, follow_up, Ok(()));
     }
 }
@@ -181,7 +181,7 @@ pub(super) fn on_due<C: CoordinatorShard>(coordinator: &mut C, cx: &mut Ctx, con
         ShardLoadState::Loading { at, .. } if at > now => return,
         ShardLoadState::Loading { .. } => load_next_chunk(coordinator, cx, context),
         ShardLoadState::Loaded { .. } => {
-            for follow_up in coordinator.partition_mut().take_while(|write| write.deadline <= now) {
+            for follow_up in coordinator.partition_mut().take_follow_ups_while(|write| write.deadline <= now) {
                 coordinator.on_write_complete(cx, context, follow_up, Err(ErrorCode::RequestTimedOut));
             }
             coordinator.on_due(cx, context);

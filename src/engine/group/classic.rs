@@ -11,12 +11,12 @@
 
 use crate::group::member::{ClassicGroupMember, JoinGroupParams};
 use crate::group::outcome::ClassicGroupEnv;
-use crate::group::record::{ClassicGroupMetadata, GroupRecord, MemberMetadata};
+use crate::group::record::{ClassicGroupMetadata, GenerationMember, GroupRecord};
 use crate::time::Instant;
 use bytes::{Buf, Bytes};
 use kafka_protocol::messages::join_group_response::JoinGroupResponseMember;
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::messages::text;
+use kafkarium_protocol::messages::to_str_bytes;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -185,7 +185,7 @@ impl ClassicGroup {
     }
 
     /// The last rebalances, the latest last.
-    pub fn rebalances(&self) -> impl Iterator<Item = &RebalanceInfo> {
+    pub fn recent_rebalances(&self) -> impl Iterator<Item = &RebalanceInfo> {
         self.rebalances.iter()
     }
 
@@ -231,7 +231,7 @@ impl ClassicGroup {
     pub fn to_record(&self, assignment: &BTreeMap<Arc<str>, Bytes>) -> GroupRecord {
         let protocol = self.protocol.as_deref().unwrap_or_default();
         let clamp = |milliseconds: u64| i32::try_from(milliseconds).unwrap_or(i32::MAX);
-        let member = |member: &ClassicGroupMember| MemberMetadata {
+        let member = |member: &ClassicGroupMember| GenerationMember {
             member: Arc::clone(&member.id),
             instance: member.instance.clone(),
             client_id: Arc::clone(&member.client_id),
@@ -449,10 +449,10 @@ impl ClassicGroup {
         let protocol = self.protocol.as_deref().unwrap_or_default();
         let one = |member: &ClassicGroupMember| {
             let entry = JoinGroupResponseMember::default()
-                .with_member_id(text(&member.id))
+                .with_member_id(to_str_bytes(&member.id))
                 .with_metadata(member.subscription(protocol));
             match &member.instance {
-                Some(instance) if version >= 5 => entry.with_group_instance_id(Some(text(instance))),
+                Some(instance) if version >= 5 => entry.with_group_instance_id(Some(to_str_bytes(instance))),
                 _ => entry,
             }
         };
@@ -485,7 +485,7 @@ fn read_topics(mut subscription: &[u8]) -> Option<Vec<String>> {
     Some(topics)
 }
 
-fn member_from_metadata(member: &MemberMetadata, protocol: &Arc<str>) -> ClassicGroupMember {
+fn member_from_metadata(member: &GenerationMember, protocol: &Arc<str>) -> ClassicGroupMember {
     ClassicGroupMember {
         id: Arc::clone(&member.member),
         instance: member.instance.clone(),

@@ -15,17 +15,17 @@ const RETRY_MS: u64 = 500;
 
 /// The part of a group's state whose changes are events.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct GroupProgress {
+pub(super) struct RebalanceProgress {
     pub epoch: i32,
     /// It has members, and all have their target assignment.
     pub is_stable: bool,
     pub members: usize,
 }
 
-impl GroupProgress {
+impl RebalanceProgress {
     /// The events for a change of epoch and state.
-    pub fn events_since(self, before: GroupProgress, id: &str, cause: &str) -> Vec<GroupEvent> {
-        let GroupProgress { epoch, is_stable, members } = self;
+    pub fn events_since(self, before: RebalanceProgress, id: &str, cause: &str) -> Vec<GroupEvent> {
+        let RebalanceProgress { epoch, is_stable, members } = self;
         let (mut events, group) = (Vec::new(), || id.to_owned());
         if epoch > before.epoch {
             events.push(GroupEvent::Rebalancing { group: group(), generation: before.epoch, cause: cause.to_owned() });
@@ -52,7 +52,7 @@ impl GroupOutcome {
 }
 
 impl GroupShard {
-    fn timers_mut(&mut self, kind: GroupKind, id: &str) -> Option<&mut GroupRuntimeState> {
+    fn runtime_mut(&mut self, kind: GroupKind, id: &str) -> Option<&mut GroupRuntimeState> {
         match kind {
             GroupKind::Consumer => self.consumers.get_mut(id),
             GroupKind::Share => self.shares.get_mut(id).map(|group| &mut group.timers),
@@ -73,7 +73,7 @@ impl GroupShard {
     pub(super) fn clear_member_timers(&mut self, kind: GroupKind, id: &Arc<str>, members: &[Arc<str>]) {
         for member in members {
             if !self.has_member(kind, id, member)
-                && let Some(timers) = self.timers_mut(kind, id)
+                && let Some(timers) = self.runtime_mut(kind, id)
             {
                 timers.remove_member(member);
             }
@@ -89,7 +89,7 @@ impl GroupShard {
         kind: GroupKind,
         id: &Arc<str>,
     ) {
-        while let Some((member, timer)) = self.timers_mut(kind, id).and_then(|timers| timers.take_due(cx.now)) {
+        while let Some((member, timer)) = self.runtime_mut(kind, id).and_then(|timers| timers.take_due(cx.now)) {
             if !self.has_member(kind, id, &member) {
                 continue;
             }
@@ -98,9 +98,17 @@ impl GroupShard {
                 GroupKind::Share => GroupShard::remove_share_members,
                 GroupKind::Streams => GroupShard::remove_streams_members,
             };
-            remove(self, cx, context, id, &[Arc::clone(&member)], &format!("{member} {}", timer.cause()), Vec::new());
+            remove(
+                self,
+                cx,
+                context,
+                id,
+                &[Arc::clone(&member)],
+                &format!("{member} {}", timer.expiry_reason()),
+                Vec::new(),
+            );
             if self.has_member(kind, id, &member)
-                && let Some(timers) = self.timers_mut(kind, id)
+                && let Some(timers) = self.runtime_mut(kind, id)
             {
                 timers.set_timer(&member, timer, cx.now.plus_millis(RETRY_MS));
             }

@@ -118,7 +118,7 @@ pub fn offset_tombstone(group: &Arc<str>, topic: &Arc<str>, partition: i32) -> G
 }
 
 /// The tombstones of all state of a group.
-pub fn tombstones(group: &Arc<str>, image: Option<&GroupImage>) -> Vec<GroupRecord> {
+pub fn group_tombstones(group: &Arc<str>, image: Option<&GroupImage>) -> Vec<GroupRecord> {
     let offsets = image.into_iter().flat_map(|image| &image.offsets);
     let mut records: Vec<GroupRecord> = offsets
         .flat_map(|(topic, partitions)| partitions.keys().map(|partition| offset_tombstone(group, topic, *partition)))

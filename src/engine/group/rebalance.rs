@@ -347,15 +347,15 @@ impl ClassicGroup {
     fn join_response(&self, request: WaitingGroupRequest, member: &str, skip_assignment: bool) -> JoinGroupResponse {
         let leader = self.leader.as_deref().unwrap_or_default();
         let members = if self.is_leader(member) { self.members_for_leader(request.version) } else { Vec::new() };
-        let result = JoinGroupResult { member, leader, members, skip_assignment, ..self.generation_result() };
+        let result = JoinGroupResult { member, leader, members, skip_assignment, ..self.base_join_result() };
         responses::join_response(request, result)
     }
 
     fn join_response_with_leader(&self, request: WaitingGroupRequest, member: &str, leader: &str) -> JoinGroupResponse {
-        responses::join_response(request, JoinGroupResult { member, leader, ..self.generation_result() })
+        responses::join_response(request, JoinGroupResult { member, leader, ..self.base_join_result() })
     }
 
-    fn generation_result(&self) -> JoinGroupResult<'_> {
+    fn base_join_result(&self) -> JoinGroupResult<'_> {
         JoinGroupResult {
             generation: self.generation,
             protocol_type: self.protocol_type.as_deref(),

@@ -83,12 +83,12 @@ pub struct ClassicGroupMetadata {
     pub leader: Option<Arc<str>>,
     /// Since when the group has been in its state, in milliseconds of wall time.
     pub state_since_ms: Option<i64>,
-    pub members: Vec<MemberMetadata>,
+    pub members: Vec<GenerationMember>,
 }
 
 /// A member of a generation.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct MemberMetadata {
+pub struct GenerationMember {
     pub member: Arc<str>,
     /// Its `group.instance.id`, if it is a static member (KIP-345).
     pub instance: Option<Arc<str>>,
@@ -264,7 +264,7 @@ fn read_group(bytes: &[u8]) -> Result<ClassicGroupMetadata, MalformedRecordError
     Ok(ClassicGroupMetadata { protocol_type, generation, protocol, leader, state_since_ms, members })
 }
 
-fn read_member(version: i16, from: &mut RecordFieldReader) -> Result<MemberMetadata, MalformedRecordError> {
+fn read_member(version: i16, from: &mut RecordFieldReader) -> Result<GenerationMember, MalformedRecordError> {
     let member = from.string()?;
     let instance = if version >= 3 { from.nullable_string()? } else { None };
     let (client_id, client_host) = (from.string()?, from.string()?);
@@ -272,7 +272,7 @@ fn read_member(version: i16, from: &mut RecordFieldReader) -> Result<MemberMetad
     let session_timeout_ms = from.int32()?;
     let (subscription, assignment) = (from.bytes()?, from.bytes()?);
     from.skip_tagged_fields()?;
-    Ok(MemberMetadata {
+    Ok(GenerationMember {
         member,
         instance,
         client_id,
@@ -314,7 +314,7 @@ mod tests {
     }
 
     fn group() -> GroupRecord {
-        let member = MemberMetadata {
+        let member = GenerationMember {
             member: Arc::from("m-1"),
             instance: Some(Arc::from("i")),
             client_id: Arc::from("c"),

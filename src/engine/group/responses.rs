@@ -1,6 +1,6 @@
 //! The responses to requests that may have to wait, for each version, and their errors.
 
-use crate::coordinator::SetResponseError;
+use crate::coordinator::FallibleResponse;
 use crate::group::member::WaitingGroupRequest;
 use bytes::Bytes;
 use kafka_protocol::messages::join_group_response::JoinGroupResponseMember;
@@ -11,7 +11,7 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::{RequestHeader, Response};
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::messages::{StreamsGroupHeartbeatResponse, text};
+use kafkarium_protocol::messages::{StreamsGroupHeartbeatResponse, to_str_bytes};
 use std::sync::Arc;
 
 /// The first version of JoinGroup whose protocol may be null.
@@ -46,14 +46,14 @@ pub struct JoinGroupResult<'a> {
 pub fn join_response(request: WaitingGroupRequest, result: JoinGroupResult) -> JoinGroupResponse {
     let mut response = JoinGroupResponse::default()
         .with_generation_id(result.generation)
-        .with_protocol_name(result.protocol.map(text))
-        .with_leader(text(result.leader))
-        .with_member_id(text(result.member))
+        .with_protocol_name(result.protocol.map(to_str_bytes))
+        .with_leader(to_str_bytes(result.leader))
+        .with_member_id(to_str_bytes(result.member))
         .with_members(result.members);
     if request.version < NULL_PROTOCOL_FROM {
         response.protocol_name.get_or_insert_default();
     } else {
-        response.protocol_type = result.protocol_type.map(text);
+        response.protocol_type = result.protocol_type.map(to_str_bytes);
     }
     if request.version >= 9 {
         response.skip_assignment = result.skip_assignment;
@@ -63,7 +63,7 @@ pub fn join_response(request: WaitingGroupRequest, result: JoinGroupResult) -> J
 
 /// The response to a JoinGroup that fails.
 pub fn join_error_response(request: WaitingGroupRequest, member: &str, error: ErrorCode) -> Response {
-    let mut response = JoinGroupResponse::default().with_error_code(error.code()).with_member_id(text(member));
+    let mut response = JoinGroupResponse::default().with_error_code(error.code()).with_member_id(to_str_bytes(member));
     response.protocol_name = (request.version < NULL_PROTOCOL_FROM).then(StrBytes::default);
     Response::JoinGroup(response)
 }
@@ -78,13 +78,13 @@ pub fn sync_response(
 ) -> SyncGroupResponse {
     let mut response = SyncGroupResponse::default().with_error_code(error.code()).with_assignment(assignment);
     if version >= 5 && error.is_none() {
-        response.protocol_type = protocol_type.map(text);
-        response.protocol_name = protocol.map(text);
+        response.protocol_type = protocol_type.map(to_str_bytes);
+        response.protocol_name = protocol.map(to_str_bytes);
     }
     response
 }
 
-impl SetResponseError for OffsetCommitResponse {
+impl FallibleResponse for OffsetCommitResponse {
     fn set_error(&mut self, error: ErrorCode) {
         let partitions = self.topics.iter_mut().flat_map(|topic| &mut topic.partitions);
         for partition in partitions.filter(|partition| partition.error_code == 0) {
@@ -93,7 +93,7 @@ impl SetResponseError for OffsetCommitResponse {
     }
 }
 
-impl SetResponseError for TxnOffsetCommitResponse {
+impl FallibleResponse for TxnOffsetCommitResponse {
     fn set_error(&mut self, error: ErrorCode) {
         let partitions = self.topics.iter_mut().flat_map(|topic| &mut topic.partitions);
         for partition in partitions.filter(|partition| partition.error_code == 0) {
@@ -102,7 +102,7 @@ impl SetResponseError for TxnOffsetCommitResponse {
     }
 }
 
-impl SetResponseError for JoinGroupResponse {
+impl FallibleResponse for JoinGroupResponse {
     fn set_error(&mut self, error: ErrorCode) {
         self.error_code = error.code();
         self.member_id = StrBytes::default();
@@ -110,38 +110,38 @@ impl SetResponseError for JoinGroupResponse {
     }
 }
 
-impl SetResponseError for LeaveGroupResponse {
+impl FallibleResponse for LeaveGroupResponse {
     fn set_error(&mut self, error: ErrorCode) {
         self.error_code = error.code();
     }
 }
 
-impl SetResponseError for SyncGroupResponse {
+impl FallibleResponse for SyncGroupResponse {
     fn set_error(&mut self, error: ErrorCode) {
         self.error_code = error.code();
         self.assignment = Bytes::new();
     }
 }
 
-impl SetResponseError for ConsumerGroupHeartbeatResponse {
+impl FallibleResponse for ConsumerGroupHeartbeatResponse {
     fn set_error(&mut self, error: ErrorCode) {
         *self = ConsumerGroupHeartbeatResponse::default().with_error_code(error.code());
     }
 }
 
-impl SetResponseError for ShareGroupHeartbeatResponse {
+impl FallibleResponse for ShareGroupHeartbeatResponse {
     fn set_error(&mut self, error: ErrorCode) {
         *self = ShareGroupHeartbeatResponse::default().with_error_code(error.code());
     }
 }
 
-impl SetResponseError for StreamsGroupHeartbeatResponse {
+impl FallibleResponse for StreamsGroupHeartbeatResponse {
     fn set_error(&mut self, error: ErrorCode) {
         *self = StreamsGroupHeartbeatResponse { error_code: error.code(), ..Default::default() };
     }
 }
 
-impl SetResponseError for OffsetDeleteResponse {
+impl FallibleResponse for OffsetDeleteResponse {
     fn set_error(&mut self, error: ErrorCode) {
         self.error_code = error.code();
         self.topics.clear();

@@ -82,7 +82,7 @@ impl GroupShard {
     /// Whether `committed` has everything that an earlier coordinator may have returned. A new leader's high watermark may be behind the one that
     /// clients have seen, after a fetch or after a start from a checkpoint (KIP-207 has the same rule for ListOffsets).
     pub fn has_caught_up(&self) -> bool {
-        self.is_active() && self.uncommitted.front().is_none_or(|(end, _)| !self.partition.was_loaded(*end))
+        self.is_active() && self.uncommitted.front().is_none_or(|(end, _)| !self.partition.is_in_loaded_range(*end))
     }
 
     /// The committed state, for responses.
@@ -105,17 +105,17 @@ impl GroupShard {
     }
 
     /// All committed consumer groups, by name.
-    pub fn consumer_groups(&self) -> impl Iterator<Item = (&Arc<str>, &ConsumerGroupImage)> {
+    pub fn committed_consumer_groups(&self) -> impl Iterator<Item = (&Arc<str>, &ConsumerGroupImage)> {
         self.committed.groups().map(|(id, group)| (id, &group.consumer)).filter(|(_, group)| group.exists())
     }
 
     /// All committed share groups, by name.
-    pub fn share_groups(&self) -> impl Iterator<Item = (&Arc<str>, &ShareGroupImage)> {
+    pub fn committed_share_groups(&self) -> impl Iterator<Item = (&Arc<str>, &ShareGroupImage)> {
         self.committed.groups().map(|(id, group)| (id, &group.share)).filter(|(_, group)| group.exists())
     }
 
     /// All committed Streams groups, by name.
-    pub fn streams_groups(&self) -> impl Iterator<Item = (&Arc<str>, &StreamsGroupImage)> {
+    pub fn committed_streams_groups(&self) -> impl Iterator<Item = (&Arc<str>, &StreamsGroupImage)> {
         self.committed.groups().map(|(id, group)| (id, &group.streams)).filter(|(_, group)| group.exists())
     }
 
@@ -124,7 +124,7 @@ impl GroupShard {
         self.consumer_group(id).is_some() || self.share_group(id).is_some() || self.streams_group(id).is_some()
     }
 
-    fn apply(&mut self, end: i64, change: GroupImageChange) {
+    fn apply_uncommitted(&mut self, end: i64, change: GroupImageChange) {
         self.appended.apply_change(&change);
         self.uncommitted.push_back((end, change));
     }
@@ -204,20 +204,23 @@ impl GroupShard {
         let in_transaction =
             |producer_id, end| GroupImageChange::InTransaction { producer_id, end, records: records.clone() };
         match producer {
-            Some((producer_id, _)) => self.apply(end, in_transaction(producer_id, end)),
+            Some((producer_id, _)) => self.apply_uncommitted(end, in_transaction(producer_id, end)),
             None if cx.has_mutant(Mutant::StagedOffsetWins) && records.iter().all(is_offset_commit) => {
                 // Treats it as committed in a transaction of its own that is no later than any other.
-                self.apply(end, in_transaction(NO_PRODUCER, i64::MIN));
-                self.apply(end, GroupImageChange::TransactionEnded { producer_id: NO_PRODUCER, commits: true });
+                self.apply_uncommitted(end, in_transaction(NO_PRODUCER, i64::MIN));
+                self.apply_uncommitted(
+                    end,
+                    GroupImageChange::TransactionEnded { producer_id: NO_PRODUCER, commits: true },
+                );
             }
-            None => self.apply(end, GroupImageChange::Plain(records.clone())),
+            None => self.apply_uncommitted(end, GroupImageChange::Plain(records.clone())),
         }
-        records.iter().for_each(|record| self.sync_group_maps(cx, context, record));
+        records.iter().for_each(|record| self.create_or_remove_group(cx, context, record));
         Ok(end)
     }
 
     /// Creates or removes a group for an appended record.
-    fn sync_group_maps(&mut self, cx: &Ctx, context: &CoordinatorContext, record: &GroupRecord) {
+    fn create_or_remove_group(&mut self, cx: &Ctx, context: &CoordinatorContext, record: &GroupRecord) {
         let id = record.group();
         match record {
             GroupRecord::Group { value: None, .. } => {
@@ -284,7 +287,7 @@ impl GroupShard {
         let appended = context.replicas.append_marker(cx, context.env, self.id(), marker);
         if cx.has_mutant(Mutant::OffsetsMarkerAnsweredAtOnce) {
             if let Ok(end) = appended {
-                self.apply(
+                self.apply_uncommitted(
                     end,
                     GroupImageChange::TransactionEnded { producer_id: marker.producer_id, commits: marker.commits },
                 );
@@ -294,7 +297,7 @@ impl GroupShard {
         }
         let end = appended?;
         let commits = marker.commits || cx.has_mutant(Mutant::AbortedOffsetsCount);
-        self.apply(end, GroupImageChange::TransactionEnded { producer_id: marker.producer_id, commits });
+        self.apply_uncommitted(end, GroupImageChange::TransactionEnded { producer_id: marker.producer_id, commits });
         let deadline = cx.now.plus_millis(context.env.config.offsets_commit_timeout_ms);
         self.partition.await_commit(end, deadline, vec![GroupPostCommit::MarkerWritten(slot)]);
         Ok(())
@@ -417,7 +420,7 @@ impl GroupShard {
         }
         let image = self.appended.group(id);
         let outcome = GroupOutcome {
-            records: self.pending_tombstones(id).chain(offsets::tombstones(id, image)).collect(),
+            records: self.txn_offset_tombstones(id).chain(offsets::group_tombstones(id, image)).collect(),
             follow_ups: vec![GroupPostCommit::GroupDeleted { request, index }],
             events: vec![GroupEvent::Deleted { group: id.to_string() }],
             ..GroupOutcome::default()
@@ -426,14 +429,14 @@ impl GroupShard {
     }
 
     /// The tombstones of a group's offsets in open transactions.
-    fn pending_tombstones(&self, id: &str) -> impl Iterator<Item = GroupRecord> {
+    fn txn_offset_tombstones(&self, id: &str) -> impl Iterator<Item = GroupRecord> {
         let pending = self.appended.txn_offsets().map(|(key, _)| key).filter(move |(group, _, _)| **group == *id);
         pending.map(|(group, topic, partition)| offsets::offset_tombstone(group, topic, *partition))
     }
 
     /// Removes the offsets of deleted topics, even if new topics have their names. `removed` has the names of topics
     /// that were just deleted: offsets without a topic id belong to those.
-    pub(crate) fn remove_deleted_topics(
+    pub(crate) fn remove_deleted_topic_offsets(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -521,7 +524,7 @@ impl CoordinatorShard for GroupShard {
         let (producer_id, end) = (batch.header.producer_id, batch.header.next_offset());
         if batch.header.is_control() {
             if let Some(commits) = is_commit_marker(batch) {
-                self.apply(end, GroupImageChange::TransactionEnded { producer_id, commits });
+                self.apply_uncommitted(end, GroupImageChange::TransactionEnded { producer_id, commits });
             }
             return;
         }
@@ -537,7 +540,7 @@ impl CoordinatorShard for GroupShard {
             true => GroupImageChange::InTransaction { producer_id, end, records },
             false => GroupImageChange::Plain(records),
         };
-        self.apply(end, change);
+        self.apply_uncommitted(end, change);
     }
 
     fn activate(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) {
@@ -583,11 +586,11 @@ impl CoordinatorShard for GroupShard {
         let groups = all.len();
         cx.emit(EventKind::Group(GroupEvent::CoordinatorLoaded { partition: self.id(), groups }));
         // Topics may have been deleted while no coordinator was active.
-        self.remove_deleted_topics(cx, context, &BTreeSet::new());
+        self.remove_deleted_topic_offsets(cx, context, &BTreeSet::new());
     }
 
     /// Applies the changes up to the high watermark to the committed state.
-    fn commit(&mut self, _cx: &mut Ctx, high_watermark: i64) {
+    fn commit_up_to(&mut self, _cx: &mut Ctx, high_watermark: i64) {
         while self.uncommitted.front().is_some_and(|(end, _)| *end <= high_watermark) {
             let (_, change) = self.uncommitted.pop_front().expect("just seen");
             self.committed.apply_change(&change);
@@ -706,7 +709,7 @@ fn build_batches(
 ) -> Result<Vec<Batch>, ErrorCode> {
     let mut batches = Vec::new();
     let empty = match producer {
-        Some((id, epoch)) => BatchBuilder::new().producer(id, epoch, -1).transactional(),
+        Some((id, epoch)) => BatchBuilder::new().with_producer(id, epoch, -1).mark_transactional(),
         None => BatchBuilder::new(),
     };
     let mut builder = empty.clone();

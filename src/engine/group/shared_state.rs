@@ -40,7 +40,7 @@ pub struct CrossShardGroupState {
 impl CrossShardGroupState {
     /// Records a step of the broker. After a pause as long as a broker session (SIGSTOP, a suspended machine), its groups may have another
     /// coordinator. Until it had time to receive that change, it returns no committed state from before the pause.
-    pub(crate) fn on_step(&mut self, now: Instant, config: &ClusterConfig) {
+    pub(crate) fn detect_pause(&mut self, now: Instant, config: &ClusterConfig) {
         // The controller counts from the last heartbeat.
         let min_pause_ms = config.broker_session_timeout_ms.saturating_sub(config.broker_heartbeat_interval_ms);
         if self.last_step_at.is_some_and(|before| now >= before.plus_millis(min_pause_ms)) {

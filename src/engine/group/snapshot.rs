@@ -112,17 +112,17 @@ pub struct GroupSnapshot {
 impl GroupCoordinators {
     /// The groups that this broker coordinates, by partition; classic ones first.
     pub fn snapshot(&self, metadata: &MetadataImage, config: &ClusterConfig) -> Vec<GroupSnapshot> {
-        let classic = |shard| GroupShard::classic_groups(shard).map(move |group| group_snapshot(shard, group));
+        let classic = |shard| GroupShard::classic_groups(shard).map(move |group| classic_snapshot(shard, group));
         let consumers = |shard| {
-            let groups = GroupShard::consumer_groups(shard);
+            let groups = GroupShard::committed_consumer_groups(shard);
             groups.map(move |(id, group)| consumer_snapshot(shard, id, group, metadata, config))
         };
         let shares = |shard| {
-            let groups = GroupShard::share_groups(shard);
+            let groups = GroupShard::committed_share_groups(shard);
             groups.map(move |(id, group)| share_snapshot(shard, id, group, metadata, config))
         };
         let streams = |shard| {
-            let groups = GroupShard::streams_groups(shard);
+            let groups = GroupShard::committed_streams_groups(shard);
             groups.map(move |(id, group)| streams_snapshot(shard, id, group, metadata, config))
         };
         let modern = |shard| consumers(shard).chain(shares(shard)).chain(streams(shard));
@@ -137,7 +137,7 @@ impl GroupCoordinators {
         config: &ClusterConfig,
     ) -> Option<GroupSnapshot> {
         self.shards().find_map(|shard| match shard.classic_group(name) {
-            Some(group) => Some(group_snapshot(shard, group)),
+            Some(group) => Some(classic_snapshot(shard, group)),
             None => {
                 let (image, id) = (shard.committed().group(name)?, Arc::from(name));
                 if image.share.exists() {
@@ -169,7 +169,7 @@ fn share_snapshot(
     metadata: &MetadataImage,
     config: &ClusterConfig,
 ) -> GroupSnapshot {
-    let timers = shard.share_timers(id);
+    let timers = shard.share_runtime(id);
     let session_timeout_ms = share_group_config(metadata, config, id).session_timeout_ms;
     let member = |(id, member): (&Arc<str>, &Arc<ShareMember>)| {
         let current = group.current_assignment(id);
@@ -208,7 +208,12 @@ fn share_snapshot(
         leader: None,
         members,
         offsets: CommittedOffsetMap::default(),
-        rebalances: timers.into_iter().flat_map(|timers| timers.rebalances()).filter(is_committed).cloned().collect(),
+        rebalances: timers
+            .into_iter()
+            .flat_map(|timers| timers.recent_rebalances())
+            .filter(is_committed)
+            .cloned()
+            .collect(),
     }
 }
 
@@ -220,7 +225,7 @@ fn consumer_snapshot(
     config: &ClusterConfig,
 ) -> GroupSnapshot {
     let with_topic_names = |partitions: &PartitionSet| with_topic_names(metadata, partitions);
-    let timers = shard.consumer_timers(id);
+    let timers = shard.consumer_runtime(id);
     let timeouts = consumer_group_timeouts(metadata, config, id);
     let classic_timeout_ms =
         |member: &ConsumerGroupMember| u64::try_from(member.classic.as_ref()?.session_timeout_ms).ok();
@@ -266,7 +271,12 @@ fn consumer_snapshot(
         leader: None,
         members: group.members().map(member).collect(),
         offsets: shard.committed().group(id).map(|image| image.offsets.clone()).unwrap_or_default(),
-        rebalances: timers.into_iter().flat_map(|timers| timers.rebalances()).filter(is_committed).cloned().collect(),
+        rebalances: timers
+            .into_iter()
+            .flat_map(|timers| timers.recent_rebalances())
+            .filter(is_committed)
+            .cloned()
+            .collect(),
     }
 }
 
@@ -285,7 +295,7 @@ fn streams_snapshot(
         };
         partitions.into_iter().flat_map(of).collect::<Vec<_>>()
     };
-    let timers = shard.streams_timers(id);
+    let timers = shard.streams_runtime(id);
     let timeouts = streams_group_settings(metadata, config, id).timeouts;
     let topics = group.topology().into_iter().flat_map(|topology| &topology.subtopologies);
     let topics: Vec<Arc<str>> =
@@ -332,7 +342,7 @@ fn streams_snapshot(
         leader: None,
         members: group.members().map(member).collect(),
         offsets: shard.committed().group(id).map(|image| image.offsets.clone()).unwrap_or_default(),
-        rebalances: timers.into_iter().flat_map(|timers| timers.rebalances()).cloned().collect(),
+        rebalances: timers.into_iter().flat_map(|timers| timers.recent_rebalances()).cloned().collect(),
     }
 }
 
@@ -354,7 +364,7 @@ fn subscribed_topics(member: &ClassicGroupMember) -> Vec<Arc<str>> {
     topics
 }
 
-fn group_snapshot(shard: &GroupShard, group: &ClassicGroup) -> GroupSnapshot {
+fn classic_snapshot(shard: &GroupShard, group: &ClassicGroup) -> GroupSnapshot {
     let is_consumers = group.protocol_type().is_some_and(|kind| **kind == *CONSUMER_PROTOCOL_TYPE);
     let member = |member: &ClassicGroupMember| GroupMemberSnapshot {
         member: Arc::clone(&member.id),
@@ -381,6 +391,6 @@ fn group_snapshot(shard: &GroupShard, group: &ClassicGroup) -> GroupSnapshot {
         leader: group.leader().cloned(),
         members: group.members().map(member).collect(),
         offsets: shard.committed().group(group.id()).map(|image| image.offsets.clone()).unwrap_or_default(),
-        rebalances: group.rebalances().cloned().collect(),
+        rebalances: group.recent_rebalances().cloned().collect(),
     }
 }

@@ -273,7 +273,7 @@ impl ProducerStateManager {
             }
             let offset = header.last_offset();
             let first = producer.transaction_first_offset.take();
-            let transaction = first.map(|first| (first, self.transactions.end(id, first, offset)));
+            let transaction = first.map(|first| (first, self.transactions.end_transaction(id, first, offset)));
             return Some(UnresolvedTxnMarker { offset, producer_id: id, transaction });
         }
         if producer.batches.len() == BATCHES_TO_RETAIN {
@@ -289,7 +289,7 @@ impl ProducerStateManager {
         let begins = header.is_transactional() && header.record_count > 0;
         if begins && producer.transaction_first_offset.is_none() {
             producer.transaction_first_offset = Some(header.base_offset);
-            self.transactions.begin(id, header.base_offset);
+            self.transactions.begin_transaction(id, header.base_offset);
         }
         None
     }
@@ -382,7 +382,7 @@ impl ProducerStateManager {
         }
         let mut transactions = TransactionIndex::decode(from)?;
         for (id, first) in open {
-            transactions.begin(id, first);
+            transactions.begin_transaction(id, first);
         }
         Some(ProducerStateManager { producers, transactions })
     }
@@ -395,8 +395,11 @@ mod tests {
 
     /// A batch of producer 7.
     fn header(epoch: i16, base_sequence: i32, records: i32, base_offset: i64) -> BatchHeader {
-        let batch =
-            BatchBuilder::new().producer(7, epoch, base_sequence).with_value(100, b"v").build().expect("a batch");
+        let batch = BatchBuilder::new()
+            .with_producer(7, epoch, base_sequence)
+            .with_keyless_record(100, b"v")
+            .build()
+            .expect("a batch");
         BatchHeader { base_offset, last_offset_delta: records - 1, record_count: records, ..batch.header }
     }
 
@@ -474,7 +477,7 @@ mod tests {
     #[test]
     fn markers_are_read_from_their_batch() {
         let marker = |kind: u8| {
-            let mut builder = BatchBuilder::new().producer(7, 0, -1).transactional().control();
+            let mut builder = BatchBuilder::new().with_producer(7, 0, -1).mark_transactional().mark_control();
             builder.push(5, Some(&[0, 0, 0, kind]), Some(&[0, 0, 0, 0, 0, 9]), &[]);
             EndTxnMarker::from_batch(&builder.build().expect("a batch"))
         };

@@ -124,7 +124,7 @@ impl LogSegments {
         &self.list
     }
 
-    fn active(&mut self) -> &mut LogSegment {
+    fn active_mut(&mut self) -> &mut LogSegment {
         self.list.last_mut().expect("a log has a segment")
     }
 
@@ -146,7 +146,7 @@ impl LogSegments {
 
     /// Starts a new segment.
     pub(super) fn roll(&mut self, base_offset: i64) {
-        let active = self.active();
+        let active = self.active_mut();
         if active.base_offset < base_offset {
             self.list.push(LogSegment::new(base_offset));
         }
@@ -156,7 +156,7 @@ impl LogSegments {
     pub(super) fn append(&mut self, header: &BatchHeader, wall_ms: i64) {
         let size = batch_size(header);
         self.size_bytes += size;
-        let active = self.active();
+        let active = self.active_mut();
         if active.size_bytes == 0 {
             active.first_timestamp = header.max_timestamp;
         }
@@ -169,11 +169,11 @@ impl LogSegments {
     /// upper bound, so retention may wait longer, but never less.
     pub(super) fn truncate(&mut self, end_offset: i64, removed_bytes: u64) {
         let mut rest = removed_bytes;
-        while self.list.len() > 1 && self.active().base_offset >= end_offset {
+        while self.list.len() > 1 && self.active_mut().base_offset >= end_offset {
             let removed = self.list.pop().expect("more than one");
             rest = rest.saturating_sub(removed.size_bytes);
         }
-        let active = self.active();
+        let active = self.active_mut();
         active.size_bytes = active.size_bytes.saturating_sub(rest);
         if active.size_bytes == 0 {
             *active = LogSegment::new(active.base_offset.min(end_offset));
@@ -236,7 +236,12 @@ mod tests {
     use kafkarium_protocol::records::BatchBuilder;
 
     fn header(base_offset: i64, timestamp: i64) -> BatchHeader {
-        BatchBuilder::new().base_offset(base_offset).with_value(timestamp, b"v").build().expect("a batch").header
+        BatchBuilder::new()
+            .with_base_offset(base_offset)
+            .with_keyless_record(timestamp, b"v")
+            .build()
+            .expect("a batch")
+            .header
     }
 
     fn segments_with(config: &TopicConfig, timestamps: &[i64]) -> LogSegments {

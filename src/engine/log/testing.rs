@@ -103,13 +103,14 @@ pub(super) fn plain_batch(records: usize) -> Batch {
 
 /// A client's batch without a producer, with these timestamps.
 pub(super) fn batch_at_times(timestamps: &[i64]) -> Batch {
-    let builder = timestamps.iter().fold(BatchBuilder::new(), |builder, &time| builder.with_value(time, b"value"));
+    let builder =
+        timestamps.iter().fold(BatchBuilder::new(), |builder, &time| builder.with_keyless_record(time, b"value"));
     builder.build().expect("a batch")
 }
 
 fn producer_builder(id: i64, epoch: i16, base_sequence: i32, records: usize) -> BatchBuilder {
-    let builder = BatchBuilder::new().producer(id, epoch, base_sequence);
-    (0..records).fold(builder, |builder, _| builder.with_value(NOW_MS, b"value"))
+    let builder = BatchBuilder::new().with_producer(id, epoch, base_sequence);
+    (0..records).fold(builder, |builder, _| builder.with_keyless_record(NOW_MS, b"value"))
 }
 
 /// A client's batch of an idempotent producer.
@@ -119,12 +120,12 @@ pub(super) fn idempotent_batch(id: i64, epoch: i16, base_sequence: i32, records:
 
 /// A client's batch in a transaction.
 pub(super) fn transactional_batch(id: i64, epoch: i16, base_sequence: i32, records: usize) -> Batch {
-    producer_builder(id, epoch, base_sequence, records).transactional().build().expect("a batch")
+    producer_builder(id, epoch, base_sequence, records).mark_transactional().build().expect("a batch")
 }
 
 /// A marker that ends a transaction, by a coordinator of epoch 0.
 pub(super) fn marker(id: i64, epoch: i16, commits: bool) -> Batch {
-    let mut builder = BatchBuilder::new().producer(id, epoch, -1).transactional().control();
+    let mut builder = BatchBuilder::new().with_producer(id, epoch, -1).mark_transactional().mark_control();
     builder.push(NOW_MS, Some(&[0, 0, 0, u8::from(commits)]), Some(&[0; 6]), &[]);
     builder.build().expect("a batch")
 }

@@ -119,8 +119,12 @@ mod tests {
 
     /// A batch of one stride.
     fn header(offset: i64, timestamp: i64) -> BatchHeader {
-        let header =
-            BatchBuilder::new().base_offset(offset).with_value(timestamp, b"v").build().expect("a batch").header;
+        let header = BatchBuilder::new()
+            .with_base_offset(offset)
+            .with_keyless_record(timestamp, b"v")
+            .build()
+            .expect("a batch")
+            .header;
         BatchHeader { length: 64 * 1024, ..header }
     }
 

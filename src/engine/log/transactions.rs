@@ -45,12 +45,12 @@ impl TransactionIndex {
     }
 
     /// Adds a transaction with the offset of its first record.
-    pub(super) fn begin(&mut self, producer_id: i64, first_offset: i64) {
+    pub(super) fn begin_transaction(&mut self, producer_id: i64, first_offset: i64) {
         self.open.insert((first_offset, producer_id));
     }
 
     /// Ends a transaction with its marker. Returns the last stable offset for a fully replicated log.
-    pub(super) fn end(&mut self, producer_id: i64, first_offset: i64, marker_offset: i64) -> i64 {
+    pub(super) fn end_transaction(&mut self, producer_id: i64, first_offset: i64, marker_offset: i64) -> i64 {
         self.open.remove(&(first_offset, producer_id));
         self.unreplicated.push_back(UnreplicatedTxn { first_offset, marker_offset });
         self.open.first().map_or(marker_offset + 1, |&(first, _)| first)
@@ -157,12 +157,12 @@ mod tests {
     #[test]
     fn an_ended_transaction_holds_readers_back_until_its_marker_is_replicated() {
         let mut transactions = TransactionIndex::default();
-        transactions.begin(1, 10);
-        transactions.begin(2, 12);
-        assert_eq!(transactions.end(1, 10, 15), 12, "producer 2 is still open");
+        transactions.begin_transaction(1, 10);
+        transactions.begin_transaction(2, 12);
+        assert_eq!(transactions.end_transaction(1, 10, 15), 12, "producer 2 is still open");
         assert_eq!(transactions.first_unstable_offset(15), Some(10));
         assert_eq!(transactions.first_unstable_offset(16), Some(12));
-        assert_eq!(transactions.end(2, 12, 17), 18);
+        assert_eq!(transactions.end_transaction(2, 12, 17), 18);
         assert_eq!((transactions.first_unstable_offset(17), transactions.first_unstable_offset(18)), (Some(12), None));
         transactions.remove_replicated(18);
         assert!(transactions.is_empty());
@@ -172,8 +172,8 @@ mod tests {
     fn only_aborted_transactions_that_overlap_the_range_are_returned() {
         let mut transactions = TransactionIndex::default();
         for (producer_id, first_offset, last_offset) in [(1, 0, 5), (2, 3, 9), (3, 20, 25)] {
-            transactions.begin(producer_id, first_offset);
-            let last_stable_offset = transactions.end(producer_id, first_offset, last_offset);
+            transactions.begin_transaction(producer_id, first_offset);
+            let last_stable_offset = transactions.end_transaction(producer_id, first_offset, last_offset);
             transactions.add_aborted(AbortedTransaction { producer_id, first_offset, last_offset, last_stable_offset });
         }
         let producer_ids = |from, upper| -> Vec<i64> {

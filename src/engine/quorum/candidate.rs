@@ -12,7 +12,7 @@ use crate::mutant::Mutant;
 use crate::observe::{EventKind, VoteDecision, VoteRejection};
 use crate::quorum::voters::ReplicaKey;
 use crate::quorum::{ElectionState, Quorum, RETRY_BACKOFF_MS, RoleState, SentQuorumRequest};
-use crate::rpc::Rpc;
+use crate::rpc::RpcTracker;
 use crate::time::Instant;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
@@ -63,7 +63,7 @@ impl CandidateState {
 
 impl Quorum {
     /// Asks whether it would be elected. It remembers the leader that it followed, if any.
-    pub(super) fn become_prospective(&mut self, cx: &mut Ctx, rpc: &mut Rpc, reason: &'static str) {
+    pub(super) fn become_prospective(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, reason: &'static str) {
         assert!(self.is_voter, "only voters stand");
         if cx.has_mutant(Mutant::NoPreVote) {
             return self.become_candidate(cx, reason);
@@ -78,27 +78,27 @@ impl Quorum {
     /// Raises the epoch and votes for itself. It requests votes when that is on the disk.
     pub(super) fn become_candidate(&mut self, cx: &mut Ctx, reason: &'static str) {
         self.election = ElectionState { epoch: self.epoch() + 1, voted_for: Some(self.replica_key()), leader: None };
-        self.write_election(cx);
+        self.write_election_state(cx);
         let deadline = self.settings.election_deadline(cx.now, cx.rng);
         self.transition_to(cx, RoleState::Candidate(CandidateState::new(cx.now, deadline)), reason);
         cx.emit(EventKind::Voted { epoch: self.epoch(), candidate: self.me });
     }
 
     /// A candidate's own vote may be on the disk now.
-    pub(super) fn on_candidate_persisted(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
+    pub(super) fn on_candidate_persisted(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         let RoleState::Candidate(candidate) = &mut self.role else { return };
         if self.election_seq.is_some() || !candidate.granted.insert(self.me) {
             return;
         }
         candidate.resend_at = cx.now.plus_millis(RETRY_BACKOFF_MS);
-        if self.voters.majority() == 1 {
+        if self.voters.majority_size() == 1 {
             self.become_leader(cx, rpc);
         } else {
             self.request_votes(cx, rpc);
         }
     }
 
-    fn request_votes(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
+    fn request_votes(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         let (state, pre_vote) = match &self.role {
             RoleState::Prospective(state) => (state, true),
             RoleState::Candidate(state) => (state, false),
@@ -120,7 +120,7 @@ impl Quorum {
                 candidate_directory: self.directory,
                 voter_directory: Some(directory),
                 last_epoch: self.log.last_epoch(),
-                last_epoch_end_offset: self.log.end(),
+                last_epoch_end_offset: self.log.end_offset(),
                 pre_vote,
             };
             let timeout_ms = self.settings.request_timeout_ms;
@@ -135,7 +135,7 @@ impl Quorum {
         }
     }
 
-    pub(super) fn wake_candidate(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
+    pub(super) fn wake_candidate(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         let can_request = matches!(self.role, RoleState::Prospective(_)) || self.election_seq.is_none();
         let (RoleState::Prospective(state) | RoleState::Candidate(state)) = &mut self.role else { return };
         if cx.now >= state.deadline {
@@ -151,7 +151,7 @@ impl Quorum {
         }
     }
 
-    fn on_candidate_deadline(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
+    fn on_candidate_deadline(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         let RoleState::Candidate(candidate) = &self.role else { return };
         if candidate.is_lost {
             self.become_prospective(cx, rpc, "election backoff");
@@ -172,7 +172,7 @@ impl Quorum {
     }
 
     /// Not enough pre-votes: follows its last leader again, which may be alive, or tries again later.
-    fn abandon_pre_vote(&mut self, cx: &mut Ctx, rpc: &mut Rpc, reason: &'static str) {
+    fn abandon_pre_vote(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, reason: &'static str) {
         let epoch = self.epoch();
         match self.election.leader.filter(|leader| *leader != self.me) {
             Some(leader) => {
@@ -194,7 +194,7 @@ impl Quorum {
     pub(super) fn on_vote_response(
         &mut self,
         cx: &mut Ctx,
-        rpc: &mut Rpc,
+        rpc: &mut RpcTracker,
         from: BrokerId,
         epoch: i32,
         pre_vote: bool,
@@ -203,7 +203,7 @@ impl Quorum {
         if epoch != self.epoch() || response.epoch != epoch {
             return;
         }
-        let majority = self.voters.majority();
+        let majority = self.voters.majority_size();
         let voters = self.voters.current().len();
         let state = match &mut self.role {
             RoleState::Prospective(state) if pre_vote => state,
@@ -281,7 +281,7 @@ impl Quorum {
         self.resume_voting();
         self.election.voted_for = Some(candidate);
         if !cx.has_mutant(Mutant::VoteNotPersisted) {
-            self.write_election(cx);
+            self.write_election_state(cx);
         }
         cx.emit(EventKind::Voted { epoch: request.epoch, candidate: candidate.broker });
         // A voter gives its candidate the time of an election.
@@ -302,7 +302,7 @@ impl Quorum {
             return Some(VoteRejection::Recovering);
         }
         let theirs = (request.last_epoch, request.last_epoch_end_offset);
-        let ours = (self.log.last_epoch(), self.log.end());
+        let ours = (self.log.last_epoch(), self.log.end_offset());
         let is_behind = theirs < ours && !cx.has_mutant(Mutant::VoteForShorterLog);
         let behind = is_behind.then_some(VoteRejection::LogBehind { theirs, ours });
         if request.pre_vote {

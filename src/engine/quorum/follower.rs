@@ -10,7 +10,7 @@
 use crate::io::{Ctx, Wake};
 use crate::observe::{EventKind, TruncationReason};
 use crate::quorum::{Quorum, RETRY_BACKOFF_MS, RoleState, SentQuorumRequest, log};
-use crate::rpc::Rpc;
+use crate::rpc::RpcTracker;
 use crate::time::Instant;
 use bytes::BytesMut;
 use kafkarium_protocol::batch::Batch;
@@ -85,7 +85,7 @@ impl QuorumFollowerState {
 }
 
 impl Quorum {
-    pub(super) fn wake_follower(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
+    pub(super) fn wake_follower(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         let RoleState::Follower(follower) = &self.role else { return };
         let can_time_out =
             !(self.can_join_elections() && self.is_stopping) && follower.fetch != QuorumFetchState::AwaitsPersist;
@@ -126,7 +126,7 @@ impl Quorum {
     }
 
     /// Fetches from the leader; an observer without one asks any voter.
-    pub(super) fn send_fetch(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
+    pub(super) fn send_fetch(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         let to = match &self.role {
             RoleState::Follower(follower) => Some(follower.leader),
             RoleState::Unattached(_) if !self.can_join_elections() => self.next_voter_to_query(cx),
@@ -145,7 +145,7 @@ impl Quorum {
         // A lost message costs a part of the fetch timeout, not all of it.
         let slack_ms = self.settings.fetch_timeout_ms.saturating_sub(wait_ms) / 2;
         let timeout_ms = self.settings.request_timeout_ms.min(wait_ms + slack_ms).max(1);
-        let (epoch, offset) = (self.epoch(), self.log.end());
+        let (epoch, offset) = (self.epoch(), self.log.end_offset());
         let request = PeerRequest::QuorumFetch(QuorumFetchRequest {
             epoch,
             replica: self.me,
@@ -161,7 +161,7 @@ impl Quorum {
     }
 
     /// The log may be on the disk now.
-    pub(super) fn on_fetch_persisted(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
+    pub(super) fn on_fetch_persisted(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         if !self.log.is_persisted() {
             return;
         }
@@ -188,7 +188,7 @@ impl Quorum {
     pub(super) fn on_fetch_response(
         &mut self,
         cx: &mut Ctx,
-        rpc: &mut Rpc,
+        rpc: &mut RpcTracker,
         id: u64,
         from: BrokerId,
         epoch: i32,
@@ -196,7 +196,7 @@ impl Quorum {
         response: QuorumFetchResponse,
     ) {
         let fetch_timeout_ms = self.settings.fetch_timeout_ms;
-        let is_current = self.is_current_fetch(id) && epoch == self.epoch() && offset == self.log.end();
+        let is_current = self.is_current_fetch(id) && epoch == self.epoch() && offset == self.log.end_offset();
         let RoleState::Follower(follower) = &mut self.role else {
             self.on_fetch_failed(cx, id);
             return;
@@ -220,7 +220,7 @@ impl Quorum {
             Some(diverging) => self.truncate_to_divergence(cx, diverging),
             None => self.append_fetched(cx, response.batches),
         };
-        let known = response.high_watermark.min(self.log.end());
+        let known = response.high_watermark.min(self.log.end_offset());
         if response.diverging_epoch.is_none() {
             self.high_watermark = self.high_watermark.max(known);
             self.advance_recovery(cx, response.log_end_offset, response.high_watermark);
@@ -234,7 +234,7 @@ impl Quorum {
 
     /// Truncates the log where it diverges from the leader's. Returns false if it does not.
     fn truncate_to_divergence(&mut self, cx: &mut Ctx, diverging: EpochEnd) -> bool {
-        let (from, to) = (self.log.end(), self.log.truncation_point(diverging));
+        let (from, to) = (self.log.end_offset(), self.log.truncation_point(diverging));
         if to >= from {
             return false;
         }
@@ -258,7 +258,7 @@ impl Quorum {
     fn append_fetched(&mut self, cx: &mut Ctx, batches: Vec<Batch>) -> bool {
         for batch in batches {
             let header = batch.header;
-            let fits = header.base_offset == self.log.end()
+            let fits = header.base_offset == self.log.end_offset()
                 && (self.log.last_epoch()..=self.epoch()).contains(&header.leader_epoch)
                 && batch.crc_is_valid();
             let change = match log::last_voter_change(&batch) {
@@ -279,7 +279,7 @@ impl Quorum {
     pub(super) fn on_begin_epoch(
         &mut self,
         cx: &mut Ctx,
-        rpc: &mut Rpc,
+        rpc: &mut RpcTracker,
         from: BrokerId,
         correlation_id: u64,
         request: &BeginQuorumEpochRequest,
@@ -289,14 +289,14 @@ impl Quorum {
             self.maybe_transition(cx, rpc, from, request.epoch, Some(request.leader));
         }
         let response = QuorumEpochResponse { error, epoch: self.epoch(), leader: self.leader() };
-        Rpc::respond(cx, from, correlation_id, PeerResponse::BeginQuorumEpoch(response));
+        RpcTracker::respond(cx, from, correlation_id, PeerResponse::BeginQuorumEpoch(response));
     }
 
     /// The leader ends its epoch: the voter that it prefers starts an election at once, the others later, in order.
     pub(super) fn on_end_epoch(
         &mut self,
         cx: &mut Ctx,
-        rpc: &mut Rpc,
+        rpc: &mut RpcTracker,
         from: BrokerId,
         correlation_id: u64,
         request: &EndQuorumEpochRequest,
@@ -322,7 +322,7 @@ impl Quorum {
             }
         }
         let response = QuorumEpochResponse { error, epoch: self.epoch(), leader: self.leader() };
-        Rpc::respond(cx, from, correlation_id, PeerResponse::EndQuorumEpoch(response));
+        RpcTracker::respond(cx, from, correlation_id, PeerResponse::EndQuorumEpoch(response));
     }
 
     /// Why a leader's request is refused (`KafkaRaftClient.validateVoterOnlyRequest`).

@@ -15,7 +15,7 @@ use crate::observe::EventKind;
 use crate::quorum::log::{FetchOffsetValidation, last_voter_change};
 use crate::quorum::voters::{VoterChangeError, VoterSet, VoterSetHistory};
 use crate::quorum::{Quorum, QuorumConfig, RoleState, SentQuorumRequest, log};
-use crate::rpc::Rpc;
+use crate::rpc::RpcTracker;
 use crate::time::Instant;
 use bytes::Bytes;
 use kafkarium_protocol::error::ErrorCode;
@@ -50,14 +50,14 @@ pub struct QuorumDescription {
     /// What is committed.
     pub high_watermark: i64,
     /// The voters, in order of id.
-    pub voters: Vec<QuorumReplica>,
+    pub voters: Vec<QuorumReplicaDescription>,
     /// Other brokers that fetched recently, in order of id.
-    pub observers: Vec<QuorumReplica>,
+    pub observers: Vec<QuorumReplicaDescription>,
 }
 
 /// One replica of the metadata log, as the leader sees it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct QuorumReplica {
+pub struct QuorumReplicaDescription {
     pub broker: BrokerId,
     /// Its log directory.
     pub directory: DirectoryId,
@@ -183,7 +183,7 @@ impl QuorumLeaderState {
         };
         let mut ends: Vec<i64> = voters.current().iter().map(end_of).collect();
         ends.sort_unstable_by_key(|end| Reverse(*end));
-        ends[voters.majority() - 1]
+        ends[voters.majority_size() - 1]
     }
 
     /// When it has to resign if no voter fetches until then; never if it is a majority by itself.
@@ -191,12 +191,12 @@ impl QuorumLeaderState {
         let others = voters.current().iter().filter(|(id, _)| **id != me);
         let mut contacts: Vec<Instant> = others.map(|(id, directory)| self.last_contact(*id, *directory)).collect();
         contacts.sort_unstable_by_key(|at| Reverse(*at));
-        let needed = voters.majority().checked_sub(2)?;
+        let needed = voters.majority_size().checked_sub(2)?;
         Some(contacts.get(needed)?.plus_millis(settings.check_quorum_timeout_ms()))
     }
 
     /// The timer for [`QuorumLeaderState::resigns_at`].
-    pub(super) fn check_quorum_timer(
+    pub(super) fn resignation_timer(
         &self,
         me: BrokerId,
         voters: &VoterSetHistory,
@@ -215,7 +215,7 @@ impl QuorumLeaderState {
     pub(super) fn next_wake(&self, me: BrokerId, voters: &VoterSetHistory, settings: &QuorumConfig) -> Option<Wake> {
         let parked = self.parked.values().map(|parked| parked.deadline).min();
         let parked = parked.map(|at| Wake { at, reason: "answers an idle metadata fetch" });
-        let check_quorum_timer = self.check_quorum_timer(me, voters, settings);
+        let check_quorum_timer = self.resignation_timer(me, voters, settings);
         let others = voters.current().iter().filter(|(id, _)| **id != me);
         let announcement = others.map(|(id, directory)| self.next_announcement(*id, *directory, settings)).min();
         let announcement = announcement.map(|at| Wake { at, reason: "announces its epoch to a voter" });
@@ -256,7 +256,7 @@ impl Quorum {
         if !self.is_leader() {
             return Err(NotQuorumLeaderError { leader: self.leader(), epoch: self.epoch() });
         }
-        let first = self.log.end();
+        let first = self.log.end_offset();
         let batch = log::encode(first, self.epoch(), cx.wall.0, records);
         let change = last_voter_change(&batch).expect("a batch that was just written is readable");
         let sync = self.must_sync();
@@ -270,7 +270,7 @@ impl Quorum {
             }
         }
         self.complete_parked_fetches(cx);
-        Ok(first..self.log.end())
+        Ok(first..self.log.end_offset())
     }
 
     /// Keeps the records that were appended at an offset until they are committed, so that they are not read again.
@@ -306,7 +306,7 @@ impl Quorum {
         if leader.voter_progress(voter, directory).filter(has_committed).is_none() {
             return Err(VoterChangeError::NotCaughtUp);
         }
-        if self.count_live_voters_except(leader, voter, cx.now) < self.voters.majority() {
+        if self.count_live_voters_except(leader, voter, cx.now) < self.voters.majority_size() {
             return Err(VoterChangeError::NoIntactMajority);
         }
         self.append_voters(cx, voters)
@@ -387,7 +387,7 @@ impl Quorum {
         let RoleState::Leader(leader) = &self.role else { return None };
         let replica = |broker: BrokerId, directory: DirectoryId| {
             let progress = leader.voter_progress(broker, directory);
-            QuorumReplica {
+            QuorumReplicaDescription {
                 broker,
                 directory,
                 log_end_offset: progress.map_or(-1, |progress| progress.end_offset),
@@ -395,10 +395,10 @@ impl Quorum {
                 last_caught_up: progress.and_then(|progress| progress.last_caught_up),
             }
         };
-        let own = QuorumReplica {
+        let own = QuorumReplicaDescription {
             broker: self.me,
             directory: self.directory,
-            log_end_offset: self.log.end(),
+            log_end_offset: self.log.end_offset(),
             last_fetch: Some(now),
             last_caught_up: Some(now),
         };
@@ -416,13 +416,17 @@ impl Quorum {
         Some(QuorumDescription { leader: self.me, epoch, high_watermark, voters, observers })
     }
 
-    pub(super) fn become_leader(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
+    pub(super) fn become_leader(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         let epoch = self.epoch();
         self.failed_elections = 0;
         self.election.leader = Some(self.me);
-        self.write_election(cx);
+        self.write_election_state(cx);
         self.lead_with_loss(cx);
-        self.transition_to(cx, RoleState::Leader(QuorumLeaderState::new(self.log.end(), cx.now)), "majority of votes");
+        self.transition_to(
+            cx,
+            RoleState::Leader(QuorumLeaderState::new(self.log.end_offset(), cx.now)),
+            "majority of votes",
+        );
         let mut records = vec![MetadataRecord::LeaderChange { leader: self.me, epoch }];
         if !self.voters.is_recorded() {
             records.push(MetadataRecord::Voters { voters: self.voters.current().clone() });
@@ -433,7 +437,7 @@ impl Quorum {
         }
     }
 
-    fn announce_epoch(&mut self, cx: &mut Ctx, rpc: &mut Rpc, voter: BrokerId) {
+    fn announce_epoch(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, voter: BrokerId) {
         let request = BeginQuorumEpochRequest { epoch: self.epoch(), leader: self.me };
         let timeout_ms = self.settings.request_timeout_ms;
         self.send(cx, rpc, voter, PeerRequest::BeginQuorumEpoch(request), timeout_ms, SentQuorumRequest::Begin);
@@ -442,7 +446,7 @@ impl Quorum {
         }
     }
 
-    pub(super) fn wake_leader(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
+    pub(super) fn wake_leader(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         let RoleState::Leader(leader) = &self.role else { return };
         if leader.resigns_at(self.me, &self.voters, &self.settings).is_some_and(|at| cx.now >= at) {
             self.become_resigned(cx, rpc, "a majority is silent");
@@ -458,16 +462,23 @@ impl Quorum {
         self.complete_parked_fetches(cx);
     }
 
-    pub(super) fn on_fetch(&mut self, cx: &mut Ctx, from: BrokerId, correlation_id: u64, request: QuorumFetchRequest) {
+    pub(super) fn on_fetch_request(
+        &mut self,
+        cx: &mut Ctx,
+        from: BrokerId,
+        correlation_id: u64,
+        request: QuorumFetchRequest,
+    ) {
         let error = self.validate_leader_request(request.epoch);
         if !error.is_none() || request.replica != from {
             let error = if error.is_none() { ErrorCode::InvalidRequest } else { error };
-            Rpc::respond(cx, from, correlation_id, PeerResponse::QuorumFetch(self.fetch_response(error)));
+            RpcTracker::respond(cx, from, correlation_id, PeerResponse::QuorumFetch(self.fetch_response(error)));
             return;
         }
         let is_valid =
             self.log.validate_fetch(request.fetch_offset, request.last_fetched_epoch) == FetchOffsetValidation::Valid;
-        let (end, wait_ms) = (self.log.end(), u64::from(request.max_wait_ms).min(self.settings.fetch_wait_max_ms));
+        let (end, wait_ms) =
+            (self.log.end_offset(), u64::from(request.max_wait_ms).min(self.settings.fetch_wait_max_ms));
         let (directory, is_recovering) = (request.directory, request.is_in_doubt);
         // Its recovery ends with a record written after its request.
         let awaits_record = is_valid && is_recovering && request.fetch_offset == end && self.high_watermark == end;
@@ -527,7 +538,7 @@ impl Quorum {
             };
             if let RoleState::Leader(leader) = &mut self.role {
                 let parked = leader.parked.remove(&from).expect("it waited");
-                Rpc::respond(cx, from, parked.correlation_id, PeerResponse::QuorumFetch(response));
+                RpcTracker::respond(cx, from, parked.correlation_id, PeerResponse::QuorumFetch(response));
             }
         }
     }
@@ -545,9 +556,9 @@ impl Quorum {
                 response.snapshot = self.snapshots.last().copied();
                 assert!(response.snapshot.is_some(), "a log that was trimmed starts at a snapshot");
             }
-            FetchOffsetValidation::Valid if request.fetch_offset < self.log.end() => {
+            FetchOffsetValidation::Valid if request.fetch_offset < self.log.end_offset() => {
                 response.batches =
-                    cx.log().read(LogId::METADATA, request.fetch_offset, self.settings.fetch_max_bytes)?;
+                    cx.log_reader().read(LogId::METADATA, request.fetch_offset, self.settings.fetch_max_bytes)?;
             }
             FetchOffsetValidation::Valid if request.high_watermark < self.high_watermark => {}
             FetchOffsetValidation::Valid => return Ok(None),
@@ -562,8 +573,8 @@ impl Quorum {
             leader: self.leader(),
             batches: Vec::new(),
             high_watermark: self.high_watermark,
-            log_end_offset: self.log.end(),
-            log_start_offset: self.log.start(),
+            log_end_offset: self.log.end_offset(),
+            log_start_offset: self.log.start_offset(),
             diverging_epoch: None,
             snapshot: None,
         }
@@ -573,7 +584,7 @@ impl Quorum {
     pub(super) fn fail_parked_fetches(&mut self, cx: &mut Ctx, leader: QuorumLeaderState) {
         for (from, parked) in leader.parked {
             let response = self.fetch_response(ErrorCode::NotLeaderOrFollower);
-            Rpc::respond(cx, from, parked.correlation_id, PeerResponse::QuorumFetch(response));
+            RpcTracker::respond(cx, from, parked.correlation_id, PeerResponse::QuorumFetch(response));
         }
     }
 }

@@ -69,7 +69,7 @@ impl MetadataLog {
         if let Some(snapshot) =
             latest.filter(|snapshot| !(info.start_offset..=info.end_offset).contains(&snapshot.end_offset))
         {
-            return Ok((MetadataLog::after_snapshot(snapshot), Vec::new()));
+            return Ok((MetadataLog::from_snapshot(snapshot), Vec::new()));
         }
         if latest.is_none() && info.start_offset > 0 {
             // The snapshot that it starts at is lost: others have one.
@@ -99,10 +99,10 @@ impl MetadataLog {
             if header.next_offset() == end { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         };
         if start < end {
-            read.scan(LogId::METADATA, start, &mut visit)?;
+            read.scan_headers(LogId::METADATA, start, &mut visit)?;
         }
         if let Some(snapshot) = latest.filter(|snapshot| log.epoch_before(snapshot.end_offset) != snapshot.epoch) {
-            return Ok((MetadataLog::after_snapshot(snapshot), Vec::new()));
+            return Ok((MetadataLog::from_snapshot(snapshot), Vec::new()));
         }
         let mut changes = Vec::new();
         for offset in controls {
@@ -116,7 +116,7 @@ impl MetadataLog {
     }
 
     /// The log after a crash between the arrival of a snapshot and the reset of the log to its end.
-    fn after_snapshot(snapshot: SnapshotId) -> MetadataLog {
+    fn from_snapshot(snapshot: SnapshotId) -> MetadataLog {
         let offset = snapshot.end_offset;
         let mut log = MetadataLog::empty(Some(StorageOp::Reset { log: LogId::METADATA, offset }));
         log.restart_at(snapshot);
@@ -136,12 +136,12 @@ impl MetadataLog {
     }
 
     /// The first offset.
-    pub(super) fn start(&self) -> i64 {
+    pub(super) fn start_offset(&self) -> i64 {
         self.start
     }
 
     /// The offset after the last record.
-    pub(super) fn end(&self) -> i64 {
+    pub(super) fn end_offset(&self) -> i64 {
         self.end
     }
 
@@ -329,9 +329,9 @@ fn batch_size(header: &BatchHeader) -> u64 {
 pub(super) fn encode(base_offset: i64, epoch: i32, timestamp: i64, records: &[MetadataRecord]) -> Batch {
     let is_control =
         |record: &MetadataRecord| matches!(record, MetadataRecord::Voters { .. } | MetadataRecord::LeaderChange { .. });
-    let mut builder = records::BatchBuilder::new().base_offset(base_offset).leader_epoch(epoch);
+    let mut builder = records::BatchBuilder::new().with_base_offset(base_offset).with_leader_epoch(epoch);
     if records.iter().any(is_control) {
-        builder = builder.control();
+        builder = builder.mark_control();
     }
     for record in records {
         builder.push(timestamp, None, Some(&record::encode(record)), &[]);
@@ -372,7 +372,11 @@ mod tests {
         harness.step(|cx| {
             log.create_or_repair(cx, true);
             for epoch in epochs {
-                log.append(cx, encode(log.end(), *epoch, 1, &[MetadataRecord::NoOp, MetadataRecord::NoOp]), true);
+                log.append(
+                    cx,
+                    encode(log.end_offset(), *epoch, 1, &[MetadataRecord::NoOp, MetadataRecord::NoOp]),
+                    true,
+                );
             }
         });
         log
@@ -388,7 +392,7 @@ mod tests {
             let error = MetadataLog::recover(&harness.store, &[], i64::MAX).expect_err("damaged");
             assert_eq!(error.damaged, Some(damaged.clone()));
             let (log, _) = MetadataLog::recover(&harness.store, &[], damaged.start).expect("readable up to there");
-            assert_eq!(log.end(), damaged.start);
+            assert_eq!(log.end_offset(), damaged.start);
         }
     }
 
@@ -418,14 +422,14 @@ mod tests {
         let snapshot = SnapshotId { end_offset: 4, epoch: 3 };
         harness.step(|cx| log.trim(cx, snapshot, true));
         for log in [&log, &recovered(&harness.store, &[snapshot])] {
-            assert_eq!((log.start(), log.end(), log.last_epoch(), log.epoch_before(4)), (4, 8, 5, 3));
+            assert_eq!((log.start_offset(), log.end_offset(), log.last_epoch(), log.epoch_before(4)), (4, 8, 5, 3));
             assert_eq!(log.validate_fetch(4, 3), FetchOffsetValidation::Valid);
             assert_eq!(log.validate_fetch(4, 1), FetchOffsetValidation::NeedsSnapshot);
             assert_eq!(log.validate_fetch(3, 3), FetchOffsetValidation::NeedsSnapshot);
             assert_eq!(log.validate_fetch(6, 2), FetchOffsetValidation::NeedsSnapshot);
         }
         harness.step(|cx| log.truncate(cx, 4, true));
-        assert_eq!((log.last_epoch(), log.end()), (3, 4), "an empty log still knows what comes before it");
+        assert_eq!((log.last_epoch(), log.end_offset()), (3, 4), "an empty log still knows what comes before it");
     }
 
     #[test]
@@ -434,7 +438,10 @@ mod tests {
         create_log(&mut harness, &[1, 1]);
         for snapshot in [SnapshotId { end_offset: 9, epoch: 4 }, SnapshotId { end_offset: 2, epoch: 4 }] {
             let mut log = recovered(&harness.store, &[snapshot]);
-            assert_eq!((log.start(), log.end(), log.last_epoch()), (snapshot.end_offset, snapshot.end_offset, 4));
+            assert_eq!(
+                (log.start_offset(), log.end_offset(), log.last_epoch()),
+                (snapshot.end_offset, snapshot.end_offset, 4)
+            );
             let mut copy = harness.clone();
             copy.step(|cx| assert!(log.create_or_repair(cx, true)));
             assert_eq!(copy.store.logs()[0].start_offset, snapshot.end_offset);

@@ -30,8 +30,8 @@ mod voters;
 #[cfg(test)]
 mod tests;
 
-pub use crate::observe::{MetadataLogEntry, PendingQuorumRequest, VoteDecision, VoteRejection};
-pub use leader::{NotQuorumLeaderError, QuorumDescription, QuorumReplica};
+pub use crate::observe::{MetadataLogEntry, QuorumRequestSummary, VoteDecision, VoteRejection};
+pub use leader::{NotQuorumLeaderError, QuorumDescription, QuorumReplicaDescription};
 pub use request::QuorumRequest;
 pub use snapshot::CommittedMetadata;
 pub use voters::{VoterChangeError, VoterSet};
@@ -52,7 +52,7 @@ use crate::quorum::report::{RecentMetadataLog, RecentVotes};
 use crate::quorum::resigned::ResignedState;
 use crate::quorum::unattached::UnattachedState;
 use crate::quorum::voters::{ReplicaKey, VoterSetHistory};
-use crate::rpc::{Rpc, RpcPurpose, RpcResult};
+use crate::rpc::{RpcPurpose, RpcResult, RpcTracker};
 use crate::time::Instant;
 use bytes::Bytes;
 use kafkarium_protocol::error::ErrorCode;
@@ -192,7 +192,7 @@ impl Quorum {
             snapshot_bytes: cluster.metadata_snapshot_bytes,
             fetch_max_bytes: leader::FETCH_MAX_BYTES,
         };
-        let role = RoleState::recovered(config.broker, &election, &voters, &settings, recovering.is_some(), now, rng);
+        let role = RoleState::recover(config.broker, &election, &voters, &settings, recovering.is_some(), now, rng);
         Ok(Quorum {
             me: config.broker,
             directory: config.directory,
@@ -223,13 +223,13 @@ impl Quorum {
 
     /// The first step after [`Quorum::recover`]: creates a missing log, and starts an election at once if it is the
     /// only voter, or the first one of a new cluster.
-    pub fn start(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
+    pub fn start(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         self.begin_recovery(cx);
-        let is_fresh = self.election == ElectionState::default() && self.log.end() == 0 && !self.is_recovering();
+        let is_fresh = self.election == ElectionState::default() && self.log.end_offset() == 0 && !self.is_recovering();
         let sync = self.must_sync();
         if !self.log.create_or_repair(cx, sync) {
             // A synced write makes safe what the last process had not synced.
-            self.write_election(cx);
+            self.write_election_state(cx);
         }
         if self.quorum_role() != QuorumRole::Unattached {
             self.emit_role(cx, QuorumRole::Unattached, "recovered");
@@ -247,7 +247,7 @@ impl Quorum {
     pub fn on_request(
         &mut self,
         cx: &mut Ctx,
-        rpc: &mut Rpc,
+        rpc: &mut RpcTracker,
         from: BrokerId,
         correlation_id: u64,
         request: QuorumRequest,
@@ -259,13 +259,13 @@ impl Quorum {
             QuorumRequest::Vote(request) => self.on_vote_request(cx, from, correlation_id, &request),
             QuorumRequest::BeginEpoch(request) => self.on_begin_epoch(cx, rpc, from, correlation_id, &request),
             QuorumRequest::EndEpoch(request) => self.on_end_epoch(cx, rpc, from, correlation_id, &request),
-            QuorumRequest::Fetch(request) => self.on_fetch(cx, from, correlation_id, request),
-            QuorumRequest::FetchSnapshot(request) => self.on_fetch_snapshot(cx, from, correlation_id, request),
+            QuorumRequest::Fetch(request) => self.on_fetch_request(cx, from, correlation_id, request),
+            QuorumRequest::FetchSnapshot(request) => self.on_fetch_snapshot_request(cx, from, correlation_id, request),
         }
     }
 
     /// Handles the result of a request with [`RpcPurpose::Quorum`].
-    pub fn on_rpc_result(&mut self, cx: &mut Ctx, rpc: &mut Rpc, result: RpcResult) {
+    pub fn on_rpc_result(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, result: RpcResult) {
         let id = result.request.id;
         let Some((_, sent)) = self.in_flight.remove(&id) else { return };
         let from = result.request.to;
@@ -297,14 +297,14 @@ impl Quorum {
     }
 
     /// Handles the notice that all writes up to a sequence number are persisted.
-    pub fn on_persisted(&mut self, cx: &mut Ctx, rpc: &mut Rpc, seq: u64) {
+    pub fn on_persisted(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, seq: u64) {
         self.log.on_persisted(seq);
         self.end_recovery_if_persisted(cx, seq);
         self.election_seq = self.election_seq.filter(|waits_for| *waits_for > seq);
         while self.deferred.front().is_some_and(|deferred| deferred.seq <= seq) {
             let DeferredPeerResponse { to, correlation_id, response, .. } =
                 self.deferred.pop_front().expect("there is one");
-            Rpc::respond(cx, to, correlation_id, response);
+            RpcTracker::respond(cx, to, correlation_id, response);
         }
         match &self.role {
             RoleState::Candidate(_) => self.on_candidate_persisted(cx, rpc),
@@ -315,7 +315,7 @@ impl Quorum {
     }
 
     /// Runs the timers that are due.
-    pub fn on_wake(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
+    pub fn on_wake(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         match &self.role {
             RoleState::Unattached(_) => self.wake_unattached(cx, rpc),
             RoleState::Prospective(_) | RoleState::Candidate(_) => self.wake_candidate(cx, rpc),
@@ -352,7 +352,7 @@ impl Quorum {
 
     /// Hands the leadership over in a controlled shutdown: notifies the voters that the epoch ends, and starts no more
     /// elections. A follower continues to follow.
-    pub fn resign(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
+    pub fn resign(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         self.is_stopping = true;
         match &self.role {
             RoleState::Leader(_) => self.become_resigned(cx, rpc, "controlled shutdown"),
@@ -395,7 +395,7 @@ impl Quorum {
 
     /// The end of its log: the offset of the next record.
     pub fn log_end(&self) -> i64 {
-        self.log.end()
+        self.log.end_offset()
     }
 
     /// The voters, each with its log directory.
@@ -438,7 +438,7 @@ impl Quorum {
         self.voters.current().keys().copied().filter(|id| *id != self.me).collect()
     }
 
-    fn write_election(&mut self, cx: &mut Ctx) {
+    fn write_election_state(&mut self, cx: &mut Ctx) {
         let value = Bytes::from(serde_json::to_vec(&self.election).expect("nothing in it that JSON cannot hold"));
         cx.write_synced(StorageOp::PutMeta { key: STATE_KEY.to_owned(), value });
         self.election_seq = Some(cx.persist_seq());
@@ -448,14 +448,14 @@ impl Quorum {
     fn respond_when_persisted(&mut self, cx: &mut Ctx, to: BrokerId, correlation_id: u64, response: PeerResponse) {
         match self.election_seq {
             Some(seq) => self.deferred.push_back(DeferredPeerResponse { seq, to, correlation_id, response }),
-            None => Rpc::respond(cx, to, correlation_id, response),
+            None => RpcTracker::respond(cx, to, correlation_id, response),
         }
     }
 
     fn send(
         &mut self,
         cx: &mut Ctx,
-        rpc: &mut Rpc,
+        rpc: &mut RpcTracker,
         to: BrokerId,
         request: PeerRequest,
         timeout_ms: u64,
@@ -481,7 +481,14 @@ impl Quorum {
 
     /// Changes the role if another broker reports a higher epoch, or the leader of this one
     /// (`KafkaRaftClient.maybeTransition`).
-    fn maybe_transition(&mut self, cx: &mut Ctx, rpc: &mut Rpc, from: BrokerId, epoch: i32, leader: Option<BrokerId>) {
+    fn maybe_transition(
+        &mut self,
+        cx: &mut Ctx,
+        rpc: &mut RpcTracker,
+        from: BrokerId,
+        epoch: i32,
+        leader: Option<BrokerId>,
+    ) {
         let leader = leader.filter(|leader| *leader != self.me);
         if epoch > self.epoch() {
             match leader {
@@ -516,7 +523,7 @@ impl Quorum {
         };
         if epoch > self.epoch() {
             self.election = ElectionState { epoch, ..ElectionState::default() };
-            self.write_election(cx);
+            self.write_election_state(cx);
         }
         self.transition_to(
             cx,
@@ -525,7 +532,14 @@ impl Quorum {
         );
     }
 
-    fn become_follower(&mut self, cx: &mut Ctx, rpc: &mut Rpc, epoch: i32, leader: BrokerId, reason: &'static str) {
+    fn become_follower(
+        &mut self,
+        cx: &mut Ctx,
+        rpc: &mut RpcTracker,
+        epoch: i32,
+        leader: BrokerId,
+        reason: &'static str,
+    ) {
         assert!(leader != self.me, "a broker cannot follow itself");
         let before = self.election;
         if epoch > self.epoch() {
@@ -533,7 +547,7 @@ impl Quorum {
         }
         self.election.leader = Some(leader);
         if self.election != before {
-            self.write_election(cx);
+            self.write_election_state(cx);
         }
         let deadline = cx.now.plus_millis(self.settings.fetch_timeout_ms);
         self.transition_to(cx, RoleState::Follower(QuorumFollowerState::new(leader, cx.now, deadline)), reason);
@@ -567,7 +581,7 @@ impl Quorum {
 
 impl RoleState {
     /// A broker's role at its start, from its stored state.
-    fn recovered(
+    fn recover(
         me: BrokerId,
         election: &ElectionState,
         voters: &VoterSetHistory,

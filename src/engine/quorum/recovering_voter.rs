@@ -85,7 +85,7 @@ impl Quorum {
     pub fn on_log_damaged(&mut self, cx: &mut Ctx, error: &LogReadError) -> bool {
         let Some(range) = error.damaged.as_ref().filter(|_| error.log == LogId::METADATA) else { return false };
         let end = range.start.max(self.applied);
-        if !(self.log.start()..self.log.end()).contains(&end) {
+        if !(self.log.start_offset()..self.log.end_offset()).contains(&end) {
             return false;
         }
         let reason = error.reason.clone();
@@ -172,7 +172,7 @@ impl Quorum {
 
     /// Whether it has all records of every other voter, despite its loss.
     fn has_longest_log(&self) -> bool {
-        let own = (self.log.last_epoch(), self.log.end());
+        let own = (self.log.last_epoch(), self.log.end_offset());
         self.max_reported_position().is_some_and(|others| self.epoch() >= others.epoch && own >= others.position)
     }
 
@@ -209,7 +209,8 @@ impl Quorum {
         let Some(recovering) = self.recovering.take() else { return };
         clear_loss_markers(cx);
         self.has_led_with_loss = true;
-        let (from, until) = recovering.loss.as_ref().map_or((self.log.end(), None), |loss| (loss.from, loss.until));
+        let (from, until) =
+            recovering.loss.as_ref().map_or((self.log.end_offset(), None), |loss| (loss.from, loss.until));
         let is_certain = recovering.loss.is_some_and(|loss| loss.is_certain);
         cx.emit(EventKind::LeadsWithLoss { partition: PartitionId::METADATA, from, until, is_certain });
     }
@@ -252,6 +253,6 @@ impl Quorum {
 }
 
 fn clear_loss_markers(cx: &mut Ctx) {
-    cx.write_synced(data_loss::clear_values_loss());
-    cx.write_synced(data_loss::clear_partition_loss(PartitionId::METADATA));
+    cx.write_synced(data_loss::clear_meta_loss_op());
+    cx.write_synced(data_loss::clear_partition_loss_op(PartitionId::METADATA));
 }

@@ -7,7 +7,7 @@
 
 use crate::controller::record::MetadataRecord;
 use crate::io::Wake;
-use crate::observe::{MetadataLogEntry, PendingQuorumRequest, QuorumSnapshot, VoteDecision};
+use crate::observe::{MetadataLogEntry, QuorumNodeStatus, QuorumRequestSummary, VoteDecision};
 use crate::quorum::follower::QuorumFetchState;
 use crate::quorum::{Quorum, RoleState, SentQuorumRequest};
 use kafkarium_protocol::ids::BrokerId;
@@ -71,19 +71,19 @@ impl RecentVotes {
 
 impl Quorum {
     /// This broker's report.
-    pub fn snapshot(&self) -> QuorumSnapshot {
+    pub fn status(&self) -> QuorumNodeStatus {
         let candidate = match &self.role {
             RoleState::Prospective(candidate) | RoleState::Candidate(candidate) => Some(candidate),
             _ => None,
         };
         let votes = |select: fn(&super::CandidateState) -> Vec<BrokerId>| candidate.map(select).unwrap_or_default();
-        QuorumSnapshot {
+        QuorumNodeStatus {
             role: self.quorum_role(),
             epoch: self.epoch(),
             leader: self.leader(),
             voted_for: self.election.voted_for.map(|key| key.broker),
-            log_start: self.log.start(),
-            log_end: self.log.end(),
+            log_start: self.log.start_offset(),
+            log_end: self.log.end_offset(),
             persisted_end: self.log.persisted_end(),
             high_watermark: self.high_watermark,
             epochs: self.log.newest_epochs(EPOCHS_MAX).to_vec(),
@@ -115,7 +115,7 @@ impl Quorum {
                 let runs = can_be_candidate && follower.fetch != QuorumFetchState::AwaitsPersist;
                 runs.then_some(Wake { at: follower.deadline, reason: "fetch timeout" })
             }
-            RoleState::Leader(leader) => leader.check_quorum_timer(self.me, &self.voters, &self.settings),
+            RoleState::Leader(leader) => leader.resignation_timer(self.me, &self.voters, &self.settings),
             RoleState::Resigned(resigned) => {
                 can_be_candidate.then_some(Wake { at: resigned.deadline, reason: "election timeout" })
             }
@@ -123,13 +123,13 @@ impl Quorum {
     }
 }
 
-fn to_pending_request(sent: SentQuorumRequest) -> PendingQuorumRequest {
+fn to_pending_request(sent: SentQuorumRequest) -> QuorumRequestSummary {
     match sent {
-        SentQuorumRequest::Vote { epoch, pre_vote } => PendingQuorumRequest::Vote { epoch, is_pre_vote: pre_vote },
-        SentQuorumRequest::Begin => PendingQuorumRequest::Begin,
-        SentQuorumRequest::End => PendingQuorumRequest::End,
-        SentQuorumRequest::Fetch { offset, .. } => PendingQuorumRequest::Fetch { offset },
-        SentQuorumRequest::Snapshot { .. } => PendingQuorumRequest::Snapshot,
+        SentQuorumRequest::Vote { epoch, pre_vote } => QuorumRequestSummary::Vote { epoch, is_pre_vote: pre_vote },
+        SentQuorumRequest::Begin => QuorumRequestSummary::Begin,
+        SentQuorumRequest::End => QuorumRequestSummary::End,
+        SentQuorumRequest::Fetch { offset, .. } => QuorumRequestSummary::Fetch { offset },
+        SentQuorumRequest::Snapshot { .. } => QuorumRequestSummary::Snapshot,
     }
 }
 

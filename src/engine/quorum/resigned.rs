@@ -6,7 +6,7 @@
 
 use crate::io::{Ctx, Wake};
 use crate::quorum::{Quorum, RoleState, SentQuorumRequest};
-use crate::rpc::Rpc;
+use crate::rpc::RpcTracker;
 use crate::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::peer::{EndQuorumEpochRequest, PeerRequest};
@@ -41,14 +41,14 @@ impl ResignedState {
 
 impl Quorum {
     /// Lets another voter lead.
-    pub fn hand_over_leadership(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
+    pub fn hand_over_leadership(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         if self.is_leader() {
             self.become_resigned(cx, rpc, "another is to lead");
         }
     }
 
     /// Ends its leadership.
-    pub(super) fn become_resigned(&mut self, cx: &mut Ctx, rpc: &mut Rpc, reason: &'static str) {
+    pub(super) fn become_resigned(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, reason: &'static str) {
         let preferred = match &self.role {
             RoleState::Leader(leader) => leader.preferred_successors(self.me, &self.voters),
             _ => self.other_voters(),
@@ -58,7 +58,7 @@ impl Quorum {
         self.wake_resigned(cx, rpc);
     }
 
-    pub(super) fn wake_resigned(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
+    pub(super) fn wake_resigned(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         let retry_ms = (self.settings.election_timeout_ms / 3).max(1);
         let (me, epoch) = (self.me, self.epoch());
         let RoleState::Resigned(resigned) = &mut self.role else { return };

@@ -14,7 +14,7 @@ use crate::observe::{EventKind, TruncationReason};
 use crate::quorum::follower::QuorumFetchState;
 use crate::quorum::voters::VoterSetHistory;
 use crate::quorum::{Quorum, RoleState, SentQuorumRequest, log};
-use crate::rpc::Rpc;
+use crate::rpc::RpcTracker;
 use bytes::Bytes;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, LogId, PartitionId};
@@ -140,7 +140,7 @@ impl Quorum {
     ///
     /// # Panics
     /// If the image is ahead of what is committed.
-    pub fn maybe_snapshot(&mut self, cx: &mut Ctx, image: &MetadataImage) {
+    pub fn snapshot_if_due(&mut self, cx: &mut Ctx, image: &MetadataImage) {
         // A start reads the log after the snapshot, which should take no longer than reading the snapshot itself.
         let threshold = SNAPSHOT_MIN_BYTES.max(2 * self.snapshot_size);
         self.snapshot_if_grown(cx, image, threshold);
@@ -181,7 +181,7 @@ impl Quorum {
         }
     }
 
-    pub(super) fn on_fetch_snapshot(
+    pub(super) fn on_fetch_snapshot_request(
         &mut self,
         cx: &mut Ctx,
         from: BrokerId,
@@ -203,7 +203,7 @@ impl Quorum {
             leader.record_contact(from, cx.now);
             let held = leader.served_snapshot.take().filter(|(id, _)| *id == request.snapshot);
             let is_known = self.snapshots.contains(&request.snapshot);
-            let held = held.or_else(|| Some((request.snapshot, cx.log().meta(&store_key(request.snapshot))?)));
+            let held = held.or_else(|| Some((request.snapshot, cx.log_reader().meta(&store_key(request.snapshot))?)));
             match held.filter(|_| is_known) {
                 None => response.error = ErrorCode::SnapshotNotFound,
                 Some((id, bytes)) => {
@@ -216,11 +216,11 @@ impl Quorum {
                 }
             }
         }
-        Rpc::respond(cx, from, correlation_id, PeerResponse::FetchSnapshot(response));
+        RpcTracker::respond(cx, from, correlation_id, PeerResponse::FetchSnapshot(response));
     }
 
     /// Fetches the next piece from the leader.
-    pub(super) fn fetch_snapshot_chunk(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
+    pub(super) fn fetch_snapshot_chunk(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         let RoleState::Follower(follower) = &self.role else { return };
         let Some(download) = &follower.download else { return };
         let position = byte_count(&download.bytes);
@@ -238,7 +238,7 @@ impl Quorum {
     }
 
     /// A piece has arrived from the current leader, in its epoch.
-    pub(super) fn on_snapshot_chunk(&mut self, cx: &mut Ctx, rpc: &mut Rpc, response: FetchSnapshotResponse) {
+    pub(super) fn on_snapshot_chunk(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, response: FetchSnapshotResponse) {
         let retry_at = cx.now.plus_millis(super::RETRY_BACKOFF_MS);
         let fetch_timeout_ms = self.settings.fetch_timeout_ms;
         let RoleState::Follower(follower) = &mut self.role else { return };
@@ -279,7 +279,7 @@ impl Quorum {
         if snapshot.end_offset < self.high_watermark {
             return;
         }
-        let (from, to) = (self.log.end(), snapshot.end_offset);
+        let (from, to) = (self.log.end_offset(), snapshot.end_offset);
         self.snapshot_size = byte_count(&bytes);
         write_op(cx, StorageOp::PutMeta { key: store_key(snapshot), value: bytes }, true);
         self.log.reset(cx, snapshot, true);

@@ -6,7 +6,7 @@
 use crate::io::{Ctx, Wake};
 use crate::quorum::follower::QuorumFetchState;
 use crate::quorum::{Quorum, RoleState};
-use crate::rpc::Rpc;
+use crate::rpc::RpcTracker;
 use crate::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
 
@@ -42,7 +42,7 @@ impl Quorum {
         unattached.last_queried
     }
 
-    pub(super) fn wake_unattached(&mut self, cx: &mut Ctx, rpc: &mut Rpc) {
+    pub(super) fn wake_unattached(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         let RoleState::Unattached(unattached) = &self.role else { return };
         if self.can_join_elections() {
             if cx.now >= unattached.deadline && !self.is_stopping {

@@ -103,7 +103,7 @@ impl VoterSetHistory {
     }
 
     /// How many voters are a majority.
-    pub(super) fn majority(&self) -> usize {
+    pub(super) fn majority_size(&self) -> usize {
         self.current().len() / 2 + 1
     }
 
@@ -155,6 +155,6 @@ mod tests {
         history.push(change(9, voter_set(&[1, 2, 5])));
         history.trim(20);
         assert_eq!((history.current(), history.last_change_offset()), (&voter_set(&[1, 2, 5]), None));
-        assert!(history.is_recorded() && history.majority() == 2);
+        assert!(history.is_recorded() && history.majority_size() == 2);
     }
 }

@@ -28,7 +28,7 @@ impl ConnectionQuotas {
         now: Instant,
         address: IpAddr,
     ) -> Option<u64> {
-        let limit = quotas.for_address(address)?;
+        let limit = quotas.connection_rate_limit(address)?;
         let now_ms = now.as_millis();
         if self.rates.len() >= ADDRESSES_MAX {
             self.rates.retain(|_, rate| rate.has_recent_usage(windows, now_ms));

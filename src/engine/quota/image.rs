@@ -49,7 +49,7 @@ impl QuotaImage {
     }
 
     /// The quota that applies to a client, and the clients that share it. Brokers have no user name, and no quota.
-    pub fn for_client(&self, key: QuotaType, user: &str, client_id: &str) -> Option<(QuotaSharingKey, QuotaLimit)> {
+    pub fn client_quota(&self, key: QuotaType, user: &str, client_id: &str) -> Option<(QuotaSharingKey, QuotaLimit)> {
         if user.is_empty() {
             return None;
         }
@@ -82,7 +82,7 @@ impl QuotaImage {
     }
 
     /// The maximum number of new connections per second from an address.
-    pub fn for_address(&self, address: IpAddr) -> Option<QuotaLimit> {
+    pub fn connection_rate_limit(&self, address: IpAddr) -> Option<QuotaLimit> {
         let named = |ip: String| QuotaEntity { ip: Some(ip), ..QuotaEntity::default() };
         let limit = |entity: &QuotaEntity| self.get(entity, QuotaType::ConnectionCreationRate);
         limit(&named(address.to_canonical().to_string())).or_else(|| limit(&named(String::new())))
@@ -145,22 +145,22 @@ mod tests {
             (entity(Some("app"), Some("loud")), ("app", "loud")),
         ];
         let mut image = QuotaImage::default();
-        assert_eq!(image.for_client(KEY, "app", "loud"), None);
+        assert_eq!(image.client_quota(KEY, "app", "loud"), None);
         for (number, (entity, (user, client_id))) in (1..).zip(order) {
             let record =
                 MetadataRecord::ClientQuota { entity, key: KEY, value: Some(QuotaLimit::from_integer(number)) };
             image.apply(&record);
             let group = QuotaSharingKey { user: user.to_owned(), client_id: client_id.to_owned() };
             assert_eq!(
-                image.for_client(KEY, "app", "loud"),
+                image.client_quota(KEY, "app", "loud"),
                 Some((group, QuotaLimit::from_integer(number))),
                 "{record:?}"
             );
         }
         // It has no client id: the user's quota applies.
-        assert_eq!(image.for_client(KEY, "app", "").map(|(_, limit)| limit), Some(QuotaLimit::from_integer(6)));
-        assert_eq!(image.for_client(KEY, "", "loud"), None, "a broker");
-        assert_eq!(image.for_client(QuotaType::ConsumerByteRate, "app", "loud"), None);
+        assert_eq!(image.client_quota(KEY, "app", "").map(|(_, limit)| limit), Some(QuotaLimit::from_integer(6)));
+        assert_eq!(image.client_quota(KEY, "", "loud"), None, "a broker");
+        assert_eq!(image.client_quota(QuotaType::ConsumerByteRate, "app", "loud"), None);
     }
 
     #[test]
@@ -171,7 +171,7 @@ mod tests {
             let entity = QuotaEntity { ip: Some(ip.to_owned()), ..QuotaEntity::default() };
             image.apply(&MetadataRecord::ClientQuota { entity, key, value: Some(QuotaLimit::from_integer(limit)) });
         }
-        let limit = |address: &str| image.for_address(address.parse().expect("an address"));
+        let limit = |address: &str| image.connection_rate_limit(address.parse().expect("an address"));
         assert_eq!(limit("::ffff:10.0.0.7"), Some(QuotaLimit::from_integer(2)));
         assert_eq!(limit("10.0.0.8"), Some(QuotaLimit::from_integer(5)));
     }

@@ -130,7 +130,7 @@ impl QuotaManager {
             return Arc::clone(client);
         }
         let quota = |key| {
-            let (group, limit) = self.image.for_client(key, user, client_id)?;
+            let (group, limit) = self.image.client_quota(key, user, client_id)?;
             Some(AppliedQuota { group: Arc::new(group), limit })
         };
         let client = Arc::new(ClientQuotas {
@@ -191,7 +191,7 @@ impl QuotaManager {
     /// Charges the requests that a step has answered, before their responses go out.
     pub fn throttle_responses(&mut self, cx: &mut Ctx) {
         let (now, mut muted, mut events) = (cx.now, Vec::new(), Vec::new());
-        for effect in cx.effects().iter_mut() {
+        for effect in cx.effects_mut().iter_mut() {
             let (token, mut response) = match effect {
                 Effect::Respond { token, response } => (*token, Some(response)),
                 Effect::NoResponse { token } => (*token, None),
@@ -214,7 +214,7 @@ impl QuotaManager {
             }
         }
         // Before the responses, so that no further request arrives in between.
-        cx.effects().splice(0..0, muted);
+        cx.effects_mut().splice(0..0, muted);
         events.into_iter().for_each(|event| cx.emit(event));
     }
 

@@ -29,10 +29,10 @@ impl ControllerMutationQuotas {
         now: Instant,
     ) -> MutationPermits<'_> {
         let now_ms = now.as_millis();
-        let quota = quotas.for_client(QuotaType::ControllerMutationRate, user, client_id);
+        let quota = quotas.client_quota(QuotaType::ControllerMutationRate, user, client_id);
         if quota.is_some() && self.buckets.len() >= BUCKETS_MAX {
             self.buckets.retain(|group, bucket| {
-                let limit = quotas.for_client(QuotaType::ControllerMutationRate, &group.user, &group.client_id);
+                let limit = quotas.client_quota(QuotaType::ControllerMutationRate, &group.user, &group.client_id);
                 limit.is_some_and(|(_, limit)| bucket.throttle_time_ms(windows, now_ms, limit) > 0)
             });
         }

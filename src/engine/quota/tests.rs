@@ -9,7 +9,7 @@ use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::messages::text;
+use kafkarium_protocol::messages::to_str_bytes;
 use kafkarium_protocol::records::BatchBuilder;
 
 const TOPIC: &str = "orders";
@@ -17,8 +17,10 @@ const TOPIC: &str = "orders";
 impl Cluster {
     /// Sets a quota of an entity's, of every other one if it has no name, or removes it.
     fn set_quota(&mut self, (kind, name): (&str, Option<&str>), key: &str, value: Option<f64>) {
-        let entity = EntityData::default().with_entity_type(text(kind)).with_entity_name(name.map(text));
-        let op = OpData::default().with_key(text(key)).with_value(value.unwrap_or(0.0)).with_remove(value.is_none());
+        let entity =
+            EntityData::default().with_entity_type(to_str_bytes(kind)).with_entity_name(name.map(to_str_bytes));
+        let op =
+            OpData::default().with_key(to_str_bytes(key)).with_value(value.unwrap_or(0.0)).with_remove(value.is_none());
         let entry = EntryData::default().with_entity(vec![entity]).with_ops(vec![op]);
         let alter = m::AlterClientQuotasRequest::default().with_entries(vec![entry]);
         let altered = call!(self, AlterClientQuotas, 1, alter);
@@ -27,10 +29,12 @@ impl Cluster {
 
     /// Writes a record with this many bytes. Returns the throttle time in the response, in milliseconds.
     fn produce_bytes(&mut self, bytes: usize, acks: i16) -> Option<i32> {
-        let batch = BatchBuilder::new().with_value(1_704_067_200_000, &vec![b'x'; bytes]).build().expect("a batch");
+        let batch =
+            BatchBuilder::new().with_keyless_record(1_704_067_200_000, &vec![b'x'; bytes]).build().expect("a batch");
         let partition = PartitionProduceData::default().with_index(0).with_records(Some(batch.to_bytes()));
-        let topic =
-            TopicProduceData::default().with_name(m::TopicName(text(TOPIC))).with_partition_data(vec![partition]);
+        let topic = TopicProduceData::default()
+            .with_name(m::TopicName(to_str_bytes(TOPIC)))
+            .with_partition_data(vec![partition]);
         let produce = m::ProduceRequest::default().with_acks(acks).with_timeout_ms(1_000).with_topic_data(vec![topic]);
         let token = self.send(9, Request::Produce(produce));
         match self.responses.remove(&token) {
@@ -43,7 +47,8 @@ impl Cluster {
     /// Reads from the start. Returns the number of bytes, and the throttle time in the response, in milliseconds.
     fn fetch_bytes(&mut self) -> (usize, i32) {
         let partition = FetchPartition::default().with_partition(0).with_partition_max_bytes(1 << 20);
-        let topic = FetchTopic::default().with_topic(m::TopicName(text(TOPIC))).with_partitions(vec![partition]);
+        let topic =
+            FetchTopic::default().with_topic(m::TopicName(to_str_bytes(TOPIC))).with_partitions(vec![partition]);
         let fetch = m::FetchRequest::default().with_max_bytes(1 << 20).with_session_epoch(-1).with_topics(vec![topic]);
         let reply = call!(self, Fetch, 12, fetch);
         let partitions = reply.topics.iter().flat_map(|topic| &topic.partitions);
@@ -53,7 +58,7 @@ impl Cluster {
 
     fn create_throttled(&mut self, version: i16, name: &str, partitions: i32) -> (ErrorCode, i32) {
         let topic = m::create_topics_request::CreatableTopic::default()
-            .with_name(m::TopicName(text(name)))
+            .with_name(m::TopicName(to_str_bytes(name)))
             .with_num_partitions(partitions)
             .with_replication_factor(1);
         let create = m::CreateTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(1_000);

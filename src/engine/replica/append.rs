@@ -5,7 +5,7 @@
 //! batch in a client's transaction needs the confirmation of its coordinator (`verification.rs`). The log validates batches
 //! (`log/append/validation/mod.rs`).
 
-use super::verification::{self, VerificationGuard, produce_error_code};
+use super::verification::{self, VerificationGuard, to_produce_error};
 use super::{ReplicaEnv, ReplicaManager, RequiredReplicaRole};
 use crate::io::Ctx;
 use crate::log::{AppendError, InvalidRecordError};
@@ -112,7 +112,7 @@ impl ReplicaManager {
             return Err(ProduceError::from_code(ErrorCode::InvalidRequiredAcks));
         }
         if let Err(code) = self.check_leader(cx, env, id, params.acks) {
-            self.record_rejected(cx, id, records, code);
+            self.track_rejected_batch(cx, id, records, code);
             return Err(ProduceError::from_code(code));
         }
         let replica = self.replica_mut(id).expect("just found");
@@ -204,9 +204,9 @@ impl ReplicaManager {
         error: ErrorCode,
         version: i16,
     ) -> ProduceError {
-        let code = produce_error_code(error, version);
+        let code = to_produce_error(error, version);
         if matches!(code, ErrorCode::NotEnoughReplicas | ErrorCode::ConcurrentTransactions) {
-            self.record_rejected(cx, id, records, code);
+            self.track_rejected_batch(cx, id, records, code);
         }
         ProduceError::from_code(code)
     }
@@ -222,7 +222,7 @@ impl ReplicaManager {
         Ok(())
     }
 
-    fn record_rejected(&mut self, cx: &Ctx, id: PartitionId, records: Option<&Bytes>, code: ErrorCode) {
+    fn track_rejected_batch(&mut self, cx: &Ctx, id: PartitionId, records: Option<&Bytes>, code: ErrorCode) {
         if let Some(batch) = records.and_then(|records| Batch::parse_single(records).ok()) {
             self.rejected.record(cx.now, id, &batch.header, code);
         }
@@ -240,7 +240,7 @@ impl ReplicaManager {
 /// The batch for a partition, as far as the version of the request allows it (`ProduceRequest.validateRecords`).
 fn parse_batch(records: Option<&Bytes>, version: i16) -> Result<Batch, ProduceError> {
     let batch = Batch::parse_single(records.ok_or(ErrorCode::InvalidRecord)?)?;
-    match batch.header.compression() == ZSTD && version < ZSTD_MIN_VERSION {
+    match batch.header.compression_number() == ZSTD && version < ZSTD_MIN_VERSION {
         true => Err(ProduceError::from_code(ErrorCode::UnsupportedCompressionType)),
         false => Ok(batch),
     }

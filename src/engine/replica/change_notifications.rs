@@ -4,13 +4,13 @@
 use super::{ReplicaEnv, ReplicaManager};
 use crate::io::Ctx;
 use crate::replica::session::PartitionWatcher;
-use crate::rpc::Rpc;
+use crate::rpc::RpcTracker;
 use kafkarium_protocol::ids::PartitionId;
 use std::collections::BTreeSet;
 
 impl ReplicaManager {
     /// Coordinators have run: sends what they wrote to waiting followers.
-    pub(crate) fn flush_coordinator_writes(&mut self, cx: &mut Ctx, rpc: &mut Rpc, env: &ReplicaEnv) {
+    pub(crate) fn flush_coordinator_writes(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaEnv) {
         self.finish_step(cx, rpc, env);
     }
 
@@ -27,7 +27,7 @@ impl ReplicaManager {
     }
 
     /// Share groups start or stop watching a partition.
-    pub(crate) fn watch_for_shares(&mut self, id: PartitionId, is_read: bool) {
+    pub(crate) fn set_share_watched(&mut self, id: PartitionId, is_read: bool) {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         if is_read {
             replica.readers.insert(PartitionWatcher::Shares);

@@ -57,7 +57,7 @@ impl HighWatermarkCheckpoint {
 
     /// All that are written.
     #[cfg(test)]
-    pub fn all(&self) -> Vec<i64> {
+    pub fn high_watermarks(&self) -> Vec<i64> {
         self.written.values().copied().collect()
     }
 
@@ -120,7 +120,7 @@ fn decode_entries(mut value: Bytes) -> impl Iterator<Item = (LogId, i64)> {
 impl ReplicaManager {
     /// Converts the checkpoint of an earlier version.
     pub(super) fn migrate_legacy_checkpoint(&mut self, cx: &mut Ctx) {
-        if cx.log().meta(LEGACY_KEY).is_some() {
+        if cx.log_reader().meta(LEGACY_KEY).is_some() {
             self.checkpoint.write(cx);
             cx.write(StorageOp::DeleteMeta { key: LEGACY_KEY.to_owned() });
         }
@@ -133,7 +133,7 @@ impl ReplicaManager {
     }
 
     /// Writes what has changed.
-    pub(super) fn write_checkpoint(&mut self, cx: &mut Ctx) {
+    pub(super) fn checkpoint_high_watermarks(&mut self, cx: &mut Ctx) {
         if let Some(at) = self.checkpoint.due.take() {
             self.timers.cancel(at, ReplicaTimer::Checkpoint);
         }
@@ -149,7 +149,7 @@ impl ReplicaManager {
     /// At the end of a step: writes what must not wait.
     pub(super) fn write_checkpoint_if_urgent(&mut self, cx: &mut Ctx) {
         if self.checkpoint.is_urgent {
-            self.write_checkpoint(cx);
+            self.checkpoint_high_watermarks(cx);
         }
     }
 }

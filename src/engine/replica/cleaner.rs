@@ -30,7 +30,7 @@ impl ReplicaManager {
     pub(super) fn clean_logs(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
         let pause_ms = match self.cleaner.in_progress.take() {
             Some(_) if !env.config.cleaner_enabled => env.config.cleaner_backoff_ms,
-            Some((id, cleaning)) if !cx.log().has_capacity() => {
+            Some((id, cleaning)) if !cx.log_reader().has_write_capacity() => {
                 self.cleaner.in_progress = Some((id, cleaning));
                 STORE_FULL_PAUSE_MS
             }

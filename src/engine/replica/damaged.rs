@@ -61,7 +61,7 @@ impl DamagedReplicaTracker {
             DamagedReplicaTracker { store_loss_reason: losses.everything, ..DamagedReplicaTracker::default() };
         for (id, loss) in losses.partitions.into_iter().filter(|(id, _)| *id != PartitionId::METADATA) {
             if cx.has_mutant(Mutant::NoteRemovedTooEarly) {
-                cx.write(data_loss::clear_partition_loss(id));
+                cx.write(data_loss::clear_partition_loss_op(id));
             }
             emit_log_damaged(cx, id, &loss);
             damages.replicas.insert(id, DamagedReplica::new(loss));
@@ -81,7 +81,7 @@ impl DamagedReplicaTracker {
     ) -> Result<PartitionLog, LogReadError> {
         let mut tries = 0;
         loop {
-            let error = match PartitionLog::recover(info, cx.log(), config) {
+            let error = match PartitionLog::recover(info, cx.log_reader(), config) {
                 Ok(log) => return Ok(log),
                 Err(error) => error,
             };
@@ -125,7 +125,7 @@ impl DamagedReplicaTracker {
     }
 
     /// Whether something was found since the last call.
-    pub fn take_new_damage(&mut self) -> bool {
+    pub fn take_has_new_damage(&mut self) -> bool {
         std::mem::take(&mut self.has_new_damage)
     }
 }
@@ -160,7 +160,7 @@ impl ReplicaManager {
     }
 
     /// If nothing in the store could be read, every replica of this broker is damaged: records each one separately.
-    pub(super) fn mark_all_damaged(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
+    pub(super) fn apply_store_loss(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
         let is_removed =
             |id: &PartitionId| env.image.partition(*id).is_none_or(|state| !state.replicas.contains(&env.broker));
         let needless: Vec<PartitionId> = self.damages.replicas.keys().copied().filter(is_removed).collect();
@@ -178,7 +178,7 @@ impl ReplicaManager {
             });
         }
         losses.to_ops().into_iter().for_each(|op| cx.write(op));
-        cx.write(data_loss::clear_store_loss());
+        cx.write(data_loss::clear_store_loss_op());
     }
 
     /// Applies a partition's metadata to its damaged replica, which may now be the leader, or in sync again.
@@ -212,7 +212,7 @@ impl ReplicaManager {
         cx.emit(EventKind::LeadsWithLoss { partition: id, from, until, is_certain });
         self.clear_damage(cx, id);
         self.record_write(cx, id);
-        self.notify_readers(id);
+        self.notify_watchers(id);
     }
 
     /// Another replica leads, and this one is in neither ISR nor ELR: everything from the damage on is fetched again.
@@ -248,7 +248,7 @@ impl ReplicaManager {
     /// Nothing is missing any more, or it is not needed.
     pub(super) fn clear_damage(&mut self, cx: &mut Ctx, id: PartitionId) {
         if self.damages.replicas.remove(&id).is_some() {
-            cx.write(data_loss::clear_partition_loss(id));
+            cx.write(data_loss::clear_partition_loss_op(id));
         }
     }
 }

@@ -22,7 +22,7 @@ use super::{ReplicaEnv, ReplicaManager};
 use crate::io::Ctx;
 use crate::mutant::Mutant;
 use crate::observe::TruncationReason;
-use crate::rpc::{Rpc, RpcPurpose, RpcResult};
+use crate::rpc::{RpcPurpose, RpcResult, RpcTracker};
 use crate::time::Instant;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, EpochEnd, PartitionId};
@@ -132,7 +132,7 @@ impl ReplicaManager {
     }
 
     /// Sends what the fetchers that were touched may send.
-    pub(super) fn send_fetches(&mut self, cx: &mut Ctx, rpc: &mut Rpc, env: &ReplicaEnv) {
+    pub(super) fn send_fetches(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaEnv) {
         if env.broker_epoch.is_none() {
             // A broker that has to register again fetches after that.
             return;
@@ -152,14 +152,14 @@ impl ReplicaManager {
     fn send_fetch(
         &self,
         cx: &mut Ctx,
-        rpc: &mut Rpc,
+        rpc: &mut RpcTracker,
         env: &ReplicaEnv,
         leader: BrokerId,
         fetcher: &mut ReplicaFetcher,
     ) -> bool {
         let Some(broker_epoch) = env.broker_epoch else { return false };
         let is_backing_off = fetcher.not_before.is_some_and(|at| at > cx.now);
-        if !fetcher.can_send() || is_backing_off || !cx.log().has_capacity() {
+        if !fetcher.can_send() || is_backing_off || !cx.log_reader().has_write_capacity() {
             return false;
         }
         let forgets_epoch = cx.has_mutant(Mutant::LastFetchedEpochLost) && fetcher.session_epoch > 0;
@@ -278,12 +278,12 @@ impl ReplicaManager {
             _ => self.delay_partition(cx, env, leader, id),
         }
         if needs_position {
-            self.queue_position(leader, id);
+            self.queue_fetch_position(leader, id);
         }
     }
 
     /// Sends a partition's position with the next fetch, unless it pauses.
-    fn queue_position(&mut self, leader: BrokerId, id: PartitionId) {
+    fn queue_fetch_position(&mut self, leader: BrokerId, id: PartitionId) {
         let Some(replica) = self.partitions.get(&id) else { return };
         let fetcher = self.fetchers.get_mut(&leader).expect("the fetcher that sent the request");
         if fetcher.paused.contains(&id) {
@@ -300,7 +300,7 @@ impl ReplicaManager {
     pub(super) fn report_log_start(&mut self, id: PartitionId) {
         let leader = self.partitions.get(&id).and_then(|replica| replica.leader);
         if let Some(leader) = leader.filter(|leader| self.is_fetching(*leader, id)) {
-            self.queue_position(leader, id);
+            self.queue_fetch_position(leader, id);
             self.touched_fetchers.insert(leader);
         }
     }
@@ -356,7 +356,7 @@ impl ReplicaManager {
             self.report_log_start(id);
         }
         if is_changed {
-            self.notify_readers(id);
+            self.notify_watchers(id);
         }
     }
 
@@ -436,7 +436,7 @@ impl ReplicaManager {
         if replica.high_watermark < replica.log.start_offset() {
             replica.high_watermark = replica.log.start_offset();
         }
-        self.notify_readers(id);
+        self.notify_watchers(id);
     }
 
     fn delay_partition(&mut self, cx: &Ctx, env: &ReplicaEnv, leader: BrokerId, id: PartitionId) {

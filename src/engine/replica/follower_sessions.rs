@@ -10,7 +10,7 @@ use super::timers::ReplicaTimer;
 use super::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, leader_hint};
 use crate::io::{Ctx, LogReader};
 use crate::mutant::Mutant;
-use crate::rpc::Rpc;
+use crate::rpc::RpcTracker;
 use crate::time::Instant;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, EpochEnd, PartitionId};
@@ -127,7 +127,7 @@ impl ReplicaManager {
     pub fn on_follower_fetch(
         &mut self,
         cx: &mut Ctx,
-        rpc: &mut Rpc,
+        rpc: &mut RpcTracker,
         env: &ReplicaEnv,
         from: BrokerId,
         correlation_id: u64,
@@ -138,7 +138,7 @@ impl ReplicaManager {
             Ok(()) => self.handle_fetch_positions(cx, env, from, correlation_id, request),
             Err(error) => {
                 let response = ReplicaFetchResponse { error, session_id: 0, partitions: Vec::new() };
-                Rpc::respond(cx, from, correlation_id, PeerResponse::ReplicaFetch(response));
+                RpcTracker::respond(cx, from, correlation_id, PeerResponse::ReplicaFetch(response));
             }
         }
         self.finish_step(cx, rpc, env);
@@ -161,7 +161,7 @@ impl ReplicaManager {
         }
         if request.session_epoch == 0 {
             self.close_follower_session(from);
-            let id = i32::try_from(cx.rng.range(1, 0x7FFF_FFFF)).expect("31 bits");
+            let id = i32::try_from(cx.rng.next_between(1, 0x7FFF_FFFF)).expect("31 bits");
             self.follower_sessions.insert(from, FollowerFetchSession::new(id, request.broker_epoch, cx.now));
         }
         let peer = self.follower_sessions.get_mut(&from).ok_or(ErrorCode::FetchSessionIdNotFound)?;
@@ -210,7 +210,7 @@ impl ReplicaManager {
         broker_epoch: i64,
         position: ReplicaFetchPartition,
     ) {
-        let known_epoch = self.applied_epoch(env, position.partition);
+        let known_epoch = self.applied_leader_epoch(env, position.partition);
         if known_epoch.is_none_or(|epoch| epoch < position.current_leader_epoch)
             && !cx.has_mutant(Mutant::NoLeaderEpochFencing)
         {
@@ -225,7 +225,7 @@ impl ReplicaManager {
     }
 
     /// The leader epoch of a partition, as far as this broker has applied it.
-    fn applied_epoch(&self, env: &ReplicaEnv, id: PartitionId) -> Option<i32> {
+    fn applied_leader_epoch(&self, env: &ReplicaEnv, id: PartitionId) -> Option<i32> {
         let known = env.image.partition(id)?.leader_epoch;
         if self.backlog.contains(id) {
             self.partitions.get(&id).map(|replica| replica.leader_epoch)
@@ -276,7 +276,7 @@ impl ReplicaManager {
         };
         if let Some(diverging) = diverging {
             if cx.has_mutant(Mutant::DivergingPositionCounts) {
-                self.count_invalid_position(cx, env, from, broker_epoch, position);
+                self.accept_invalid_position(cx, env, from, broker_epoch, position);
             }
             if diverging.end_offset < 0 {
                 return Err(error_response(ErrorCode::OffsetOutOfRange));
@@ -295,7 +295,7 @@ impl ReplicaManager {
     }
 
     /// Counts an invalid position, for a mutant.
-    fn count_invalid_position(
+    fn accept_invalid_position(
         &mut self,
         cx: &mut Ctx,
         env: &ReplicaEnv,
@@ -457,7 +457,7 @@ impl ReplicaManager {
         }
         let response = ReplicaFetchResponse { error: ErrorCode::None, session_id: peer.id, partitions: responses };
         self.follower_sessions.insert(follower, peer);
-        Rpc::respond(cx, follower, parked.correlation_id, PeerResponse::ReplicaFetch(response));
+        RpcTracker::respond(cx, follower, parked.correlation_id, PeerResponse::ReplicaFetch(response));
     }
 
     /// Records for the partitions that have some, in turns, up to the limit; the first always gets a complete batch.
@@ -478,7 +478,7 @@ impl ReplicaManager {
             }
             let Some(slot) = peer.active.get(&id) else { continue };
             let rate = self.throttled_rate(id, follower);
-            if rate.is_some() && self.is_quota_exceeded(cx, follower) {
+            if rate.is_some() && self.defer_if_throttled(cx, follower) {
                 peer.ready.remove(&id);
                 peer.throttled.insert(id);
                 continue;
@@ -486,7 +486,7 @@ impl ReplicaManager {
             let Some(replica) = self.partitions.get(&id) else { continue };
             let partition_max = u64::from(slot.max_bytes).min(rate.unwrap_or(u64::MAX));
             let limit = left.min(usize::try_from(partition_max).unwrap_or(usize::MAX));
-            let log: &dyn LogReader = cx.log();
+            let log: &dyn LogReader = cx.log_reader();
             let (error, batches) = if slot.offset < replica.log.start_offset() {
                 // Deleted since the follower sent its position. After a response without records it would wait, and never send it again.
                 (ErrorCode::OffsetOutOfRange, Vec::new())
@@ -540,7 +540,7 @@ impl ReplicaManager {
     }
 
     /// A consumer is sent to a follower, which needs the high watermark soon.
-    pub(crate) fn record_follower_reader(&mut self, now: Instant, id: PartitionId, follower: BrokerId) {
+    pub(crate) fn mark_read_replica(&mut self, now: Instant, id: PartitionId, follower: BrokerId) {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         let high_watermark = replica.high_watermark;
         let progress = replica.as_leader_mut().and_then(|leader| leader.followers.get_mut(&follower));

@@ -10,7 +10,7 @@ use super::timers::ReplicaTimer;
 use super::{ReplicaEnv, ReplicaManager};
 use crate::io::Ctx;
 use crate::mutant::Mutant;
-use crate::rpc::{Rpc, RpcPurpose, RpcResult};
+use crate::rpc::{RpcPurpose, RpcResult, RpcTracker};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_protocol::peer::{
@@ -76,7 +76,7 @@ impl ReplicaManager {
     pub fn on_local_alter_partition(
         &mut self,
         cx: &mut Ctx,
-        rpc: &mut Rpc,
+        rpc: &mut RpcTracker,
         env: &ReplicaEnv,
         response: Option<PeerResponse>,
     ) {
@@ -88,7 +88,13 @@ impl ReplicaManager {
     }
 
     /// The response of the controller on another broker, or its failure.
-    pub fn on_alter_partition_result(&mut self, cx: &mut Ctx, rpc: &mut Rpc, env: &ReplicaEnv, result: RpcResult) {
+    pub fn on_alter_partition_result(
+        &mut self,
+        cx: &mut Ctx,
+        rpc: &mut RpcTracker,
+        env: &ReplicaEnv,
+        result: RpcResult,
+    ) {
         self.begin_step(cx, env);
         if self.isr_changes.in_flight == InFlightAlterPartition::Remote(result.request.id) {
             self.handle_isr_response(cx, env, result.outcome.ok());
@@ -104,7 +110,7 @@ impl ReplicaManager {
         {
             for item in partitions {
                 if let Some(sent_epoch) = unhandled.remove(&item.partition) {
-                    self.handle_isr_result(cx, env, &item, sent_epoch);
+                    self.handle_partition_isr_result(cx, env, &item, sent_epoch);
                 }
             }
         }
@@ -115,7 +121,13 @@ impl ReplicaManager {
     }
 
     /// The result for one partition (`Partition.handleAlterPartitionUpdate` and `handleAlterPartitionError`).
-    fn handle_isr_result(&mut self, cx: &mut Ctx, env: &ReplicaEnv, response: &AlterPartitionResult, sent_epoch: i32) {
+    fn handle_partition_isr_result(
+        &mut self,
+        cx: &mut Ctx,
+        env: &ReplicaEnv,
+        response: &AlterPartitionResult,
+        sent_epoch: i32,
+    ) {
         let id = response.partition;
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         if replica.partition_epoch != sent_epoch {
@@ -238,7 +250,7 @@ impl ReplicaManager {
     }
 
     /// Sends a portion of the waiting proposals, if no request is pending.
-    pub(super) fn send_isr_changes(&mut self, cx: &mut Ctx, rpc: &mut Rpc, env: &ReplicaEnv) {
+    pub(super) fn send_isr_changes(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaEnv) {
         let changes = &self.isr_changes;
         if changes.queue.is_empty() || changes.in_flight != InFlightAlterPartition::None || changes.is_backing_off {
             return;

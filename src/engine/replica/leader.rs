@@ -197,7 +197,7 @@ impl PartitionLeaderState {
     /// The highest possible high watermark (`Partition.maybeIncrementLeaderHW`); `None` while it is unknown or the ISR
     /// is too small. It also waits for replicas outside the ISR that keep up and may join, or they would never catch up
     /// with a busy leader.
-    pub fn high_watermark(&self, own_end: i64, log_end: i64, context: &IsrCheckContext) -> Option<i64> {
+    pub fn compute_high_watermark(&self, own_end: i64, log_end: i64, context: &IsrCheckContext) -> Option<i64> {
         if self.is_under_min_isr(context.config) && context.mutant != Some(Mutant::HighWatermarkBelowMinIsr) {
             return None;
         }

@@ -27,7 +27,7 @@ impl LogDirAllocator {
     /// Reads the stored last log ids. [`LogDirAllocator::add_log`] adds the store's logs.
     pub fn recover(read: &dyn LogReader) -> LogDirAllocator {
         let mut dirs = LogDirAllocator::default();
-        for dir in LogDirNumber::all(LogDirNumber::MAX) {
+        for dir in LogDirNumber::up_to(LogDirNumber::MAX) {
             let stored = read.meta(&dir_meta_key(dir, LAST_LOG_KEY)).filter(|value| value.len() == 8);
             dirs.stored_last_log[dir.index()] = stored.map_or(0, |mut value| value.get_u64());
         }
@@ -55,12 +55,12 @@ impl LogDirAllocator {
 
     /// Of the first directories the one with the fewest logs (`LogManager.nextLogDirs`).
     pub fn emptiest(&self, count: u8) -> LogDirNumber {
-        LogDirNumber::all(count).min_by_key(|dir| self.log_counts[dir.index()]).unwrap_or(LogDirNumber::FIRST)
+        LogDirNumber::up_to(count).min_by_key(|dir| self.log_counts[dir.index()]).unwrap_or(LogDirNumber::FIRST)
     }
 
     /// The number of the last log.
     #[cfg(test)]
-    pub fn last_log(&self) -> u64 {
+    pub fn last_log_number(&self) -> u64 {
         self.last_log
     }
 }

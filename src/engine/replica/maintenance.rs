@@ -88,7 +88,7 @@ impl Replica {
         let log = Some(&self.log).filter(|_| cleans);
         MaintenanceDeadlines {
             is_touched: false,
-            retention: self.log.next_retention_ms(&self.config).map(|at| (is_own, at)),
+            retention: self.log.retention_due_ms(&self.config).map(|at| (is_own, at)),
             cleaning: log.and_then(|log| log.cleaning_priority(wall, self.high_watermark, &self.config)),
             cleaning_check_ms: log.and_then(|log| log.next_cleaning_check_ms(wall, &self.config)),
         }
@@ -107,7 +107,7 @@ impl ReplicaManager {
     fn reschedule_touched(&mut self, cx: &Ctx) {
         for id in std::mem::take(&mut self.maintenance.touched) {
             let Some(replica) = self.partitions.get_mut(&id) else { continue };
-            replica.log.complete_transactions(replica.high_watermark);
+            replica.log.remove_replicated_transactions(replica.high_watermark);
             self.maintenance.unschedule(id, &replica.deadlines);
             replica.deadlines = replica.maintenance_deadlines(cx.wall);
             self.maintenance.schedule(id, &replica.deadlines);
@@ -157,7 +157,7 @@ impl ReplicaManager {
     /// A store with a limit (`--memory-limit`) is too full: deletes the oldest records below the high watermark, from each log by its size, and a sixteenth of
     /// all more than necessary, so that this is rare.
     pub(super) fn enforce_memory_limit(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
-        let excess = cx.log().excess_bytes();
+        let excess = cx.log_reader().excess_bytes();
         // Until the metadata is current, compacted topics are not known.
         if excess == 0 || !self.is_metadata_current {
             return;
@@ -175,7 +175,7 @@ impl ReplicaManager {
             let share = target * u128::from(replica.log.size_bytes()) / u128::from(total);
             let (mut removed, mut start_offset) = (0_u128, replica.log.start_offset());
             let high_watermark = replica.high_watermark;
-            let scanned = cx.log().scan(replica.log.id(), start_offset, &mut |header| {
+            let scanned = cx.log_reader().scan_headers(replica.log.id(), start_offset, &mut |header| {
                 if removed >= share || header.next_offset() > high_watermark {
                     return ControlFlow::Break(());
                 }
@@ -213,7 +213,7 @@ impl ReplicaManager {
         for id in some {
             self.maintenance.needs_checkpoint.remove(&id);
             if let Some(replica) = self.partitions.get_mut(&id) {
-                replica.log.checkpoint(cx);
+                replica.log.checkpoint_if_needed(cx);
             }
         }
         let is_done = self.maintenance.needs_checkpoint.is_empty();

@@ -6,7 +6,7 @@ use super::{ReplicaEnv, ReplicaManager, RequiredReplicaRole};
 use crate::io::Ctx;
 use crate::log::ProducerSummary;
 use crate::mutant::Mutant;
-use crate::rpc::Rpc;
+use crate::rpc::RpcTracker;
 use crate::txn::markers::{TxnMarkerId, marker_batch};
 use crate::txn::metadata::EPOCH_BUMP_VERSION;
 use kafkarium_protocol::error::ErrorCode;
@@ -22,7 +22,7 @@ impl ReplicaManager {
     pub(crate) fn write_marker(
         &mut self,
         cx: &mut Ctx,
-        rpc: &mut Rpc,
+        rpc: &mut RpcTracker,
         env: &ReplicaEnv,
         id: PartitionId,
         marker: &TxnMarker,
@@ -36,7 +36,13 @@ impl ReplicaManager {
         let wait =
             PartitionWait { at: (0, 0), partition: id, offset, wait_for: WaitCondition::Replicated, is_done: false };
         let deadline = cx.now.plus_millis(env.config.peer_request_timeout_ms);
-        self.park_for(cx, None, Some(deadline), ParkedResponse::Marker { target, error: ErrorCode::None }, vec![wait]);
+        self.park_request(
+            cx,
+            None,
+            Some(deadline),
+            ParkedResponse::Marker { target, error: ErrorCode::None },
+            vec![wait],
+        );
         self.complete_replicated_waits(cx, env, id);
         self.flush_coordinator_writes(cx, rpc, env);
         Ok(())

@@ -17,7 +17,7 @@ use crate::io::Ctx;
 use crate::log::PartitionLog;
 use crate::mutant::Mutant;
 use crate::observe::EventKind;
-use crate::rpc::Rpc;
+use crate::rpc::RpcTracker;
 use kafkarium_protocol::ids::{PartitionId, TopicId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -52,10 +52,10 @@ impl MetadataBacklog {
     /// All changes up to an end of the metadata were added.
     fn set_end(&mut self, end_offset: i64) {
         self.next_queue_end = end_offset;
-        self.swap_if_empty();
+        self.swap_queues_if_empty();
     }
 
-    fn swap_if_empty(&mut self) {
+    fn swap_queues_if_empty(&mut self) {
         if self.queue.is_empty() {
             self.applied_end = self.queue_end;
             self.queue = std::mem::take(&mut self.next_queue);
@@ -81,7 +81,7 @@ impl MetadataBacklog {
 
 impl ReplicaManager {
     /// Applies changes of the metadata, which `env.image` already has.
-    pub fn apply_metadata(&mut self, cx: &mut Ctx, rpc: &mut Rpc, env: &ReplicaEnv, delta: &MetadataDelta) {
+    pub fn apply_metadata(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaEnv, delta: &MetadataDelta) {
         let was_current = self.is_metadata_current;
         self.begin_step(cx, env);
         // Metadata that became current in this step was applied completely.
@@ -96,19 +96,19 @@ impl ReplicaManager {
     }
 
     /// The response to this broker's registration may have made the metadata current.
-    pub fn check_metadata(&mut self, cx: &mut Ctx, rpc: &mut Rpc, env: &ReplicaEnv) {
+    pub fn refresh_metadata_status(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaEnv) {
         self.begin_step(cx, env);
         self.finish_step(cx, rpc, env);
     }
 
     /// The end of the metadata that every replica here has applied.
-    pub fn applied_end(&self, image: &MetadataImage) -> i64 {
+    pub fn applied_metadata_end(&self, image: &MetadataImage) -> i64 {
         if self.is_metadata_current { self.backlog.applied_end } else { image.end_offset }
     }
 
     /// Compares all replicas with the complete image: after the start, and when a snapshot has replaced the image.
     pub(super) fn apply_full_image(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
-        self.mark_all_damaged(cx, env);
+        self.apply_store_loss(cx, env);
         for id in self.partitions.keys() {
             self.backlog.add(*id, true);
         }
@@ -169,7 +169,7 @@ impl ReplicaManager {
         for _ in 0..env.config.partitions_per_step.div_ceil(ROLE_WEIGHT) {
             let Some((id, with_settings)) = self.backlog.pop() else { break };
             self.apply_backlog_entry(cx, env, id, with_settings, &mut configs);
-            self.backlog.swap_if_empty();
+            self.backlog.swap_queues_if_empty();
         }
         if !self.backlog.queue.is_empty() && !std::mem::replace(&mut self.backlog.is_scheduled, true) {
             self.timers.set(cx.now.just_after(), ReplicaTimer::Metadata);
@@ -276,7 +276,7 @@ impl ReplicaManager {
         self.record_write(cx, id);
         self.notify_coordinator(id);
         cx.emit(EventKind::BecameLeader { partition: id, leader_epoch: state.leader_epoch, log_end, high_watermark });
-        self.notify_readers(id);
+        self.notify_watchers(id);
         self.raise_high_watermark(cx, env, id);
         self.schedule_lag_check(cx, env, id);
     }
@@ -293,7 +293,7 @@ impl ReplicaManager {
         }
         let (leader_epoch, leader) = (state.leader_epoch, state.leader);
         cx.emit(EventKind::BecameFollower { partition: id, leader_epoch, leader });
-        self.notify_readers(id);
+        self.notify_watchers(id);
         if cx.has_mutant(Mutant::TruncateToHighWatermark) {
             self.truncate_to_high_watermark(cx, id);
         }
@@ -313,7 +313,7 @@ impl ReplicaManager {
             return;
         }
         self.stop_fetching(id);
-        self.notify_readers(id);
+        self.notify_watchers(id);
         self.notify_coordinator(id);
         self.remove_moves(cx, id);
         let replica = self.partitions.remove(&id).expect("just seen");

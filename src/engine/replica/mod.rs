@@ -43,7 +43,7 @@ use crate::data_loss::StoreDataLoss;
 use crate::io::{Ctx, LogReadError, StoreLogSummary, Wake};
 use crate::log::PartitionLog;
 use crate::observe::EventKind;
-use crate::rpc::{Rpc, RpcResult};
+use crate::rpc::{RpcResult, RpcTracker};
 use crate::time::Instant;
 use crate::txn::markers::TxnMarkerId;
 use kafka_protocol::messages::TopicName;
@@ -129,15 +129,15 @@ impl ReplicaManager {
     /// # Errors
     /// If the store cannot be read. A damaged log is no error.
     pub fn recover(cx: &mut Ctx, losses: StoreDataLoss) -> Result<ReplicaManager, LogReadError> {
-        let dirs = log_dirs::LogDirAllocator::recover(cx.log());
+        let dirs = log_dirs::LogDirAllocator::recover(cx.log_reader());
         let damages = damaged::DamagedReplicaTracker::from_losses(cx, losses);
-        let checkpoint = checkpoint::HighWatermarkCheckpoint::recover(cx.log());
+        let checkpoint = checkpoint::HighWatermarkCheckpoint::recover(cx.log_reader());
         let mut replicas = ReplicaManager { dirs, damages, checkpoint, ..ReplicaManager::default() };
         replicas.migrate_legacy_checkpoint(cx);
         let config = Arc::new(TopicConfig::default());
         let is_data = |info: &StoreLogSummary| info.log != LogId::METADATA;
-        cx.log().logs().iter().filter(|info| is_data(info)).for_each(|info| replicas.dirs.add_log(info.log));
-        let current = moves::current_logs(cx.log());
+        cx.log_reader().logs().iter().filter(|info| is_data(info)).for_each(|info| replicas.dirs.add_log(info.log));
+        let current = moves::current_logs(cx.log_reader());
         replicas.recover_moves(cx, &current);
         for info in current.into_iter().filter(is_data) {
             let high_watermark = replicas.checkpoint.get(info.log).unwrap_or(info.start_offset);
@@ -152,7 +152,7 @@ impl ReplicaManager {
     pub(crate) fn run_step(
         &mut self,
         cx: &mut Ctx,
-        rpc: &mut Rpc,
+        rpc: &mut RpcTracker,
         env: &ReplicaEnv,
         change: impl FnOnce(&mut ReplicaManager, &mut Ctx),
     ) {
@@ -162,14 +162,14 @@ impl ReplicaManager {
     }
 
     /// A leader's response to a fetch, or its failure.
-    pub fn on_fetch_result(&mut self, cx: &mut Ctx, rpc: &mut Rpc, env: &ReplicaEnv, result: RpcResult) {
+    pub fn on_fetch_result(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaEnv, result: RpcResult) {
         self.begin_step(cx, env);
         self.handle_fetch_result(cx, env, result);
         self.finish_step(cx, rpc, env);
     }
 
     /// Everything written up to a step is safe now.
-    pub fn on_persisted(&mut self, cx: &mut Ctx, rpc: &mut Rpc, env: &ReplicaEnv, seq: u64) {
+    pub fn on_persisted(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaEnv, seq: u64) {
         self.begin_step(cx, env);
         while let Some(&(write_seq, id)) = self.unpersisted_writes.front() {
             if write_seq > seq {
@@ -191,14 +191,14 @@ impl ReplicaManager {
     }
 
     /// The store takes writes again.
-    pub fn on_store_writable(&mut self, cx: &mut Ctx, rpc: &mut Rpc, env: &ReplicaEnv) {
+    pub fn on_store_writable(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaEnv) {
         self.begin_step(cx, env);
         self.touched_fetchers.extend(self.fetchers.keys().copied());
         self.finish_step(cx, rpc, env);
     }
 
     /// Runs the timers that are due.
-    pub fn on_wake(&mut self, cx: &mut Ctx, rpc: &mut Rpc, env: &ReplicaEnv) {
+    pub fn on_wake(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaEnv) {
         self.begin_step(cx, env);
         while let Some(timer) = self.timers.pop_due(cx.now) {
             self.on_timer(cx, env, timer);
@@ -213,7 +213,7 @@ impl ReplicaManager {
 
     /// In a controlled shutdown: writes all checkpoints now, so that the next start has nothing to read again.
     pub fn on_shutdown(&mut self, cx: &mut Ctx) {
-        self.write_checkpoint(cx);
+        self.checkpoint_high_watermarks(cx);
         self.write_log_checkpoints(cx, usize::MAX);
     }
 
@@ -270,7 +270,7 @@ impl ReplicaManager {
             ReplicaTimer::Isr(id) => self.check_isr(cx, env, id),
             ReplicaTimer::AlterPartition => self.isr_changes.end_backoff(),
             ReplicaTimer::Metadata => self.resume_backlog(cx, env),
-            ReplicaTimer::Checkpoint => self.write_checkpoint(cx),
+            ReplicaTimer::Checkpoint => self.checkpoint_high_watermarks(cx),
             ReplicaTimer::LogCheckpoints => self.write_log_checkpoints(cx, env.config.partitions_per_step),
             ReplicaTimer::Retention => self.run_retention(cx, env, false),
             ReplicaTimer::OwnRetention => self.run_retention(cx, env, true),
@@ -305,7 +305,7 @@ impl ReplicaManager {
     }
 
     /// After every input: handles what was touched, in an order in which each step sees the previous ones.
-    fn finish_step(&mut self, cx: &mut Ctx, rpc: &mut Rpc, env: &ReplicaEnv) {
+    fn finish_step(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaEnv) {
         self.serve_touched_clients(cx, env);
         self.serve_touched_followers(cx);
         self.handle_read_errors(cx, env);
@@ -389,7 +389,7 @@ impl ReplicaManager {
     }
 
     /// A client's fetch session.
-    pub(crate) fn client_session(&mut self, id: i32) -> Option<&mut session::FetchSession> {
+    pub(crate) fn fetch_session_mut(&mut self, id: i32) -> Option<&mut session::FetchSession> {
         self.client_fetches.session_mut(id)
     }
 

@@ -72,7 +72,7 @@ impl FutureLog {
         let (Some((_, end)), Some(changed_from)) = (&mut self.range, changed_from) else { return Ok(()) };
         if changed_from < *end {
             let mut removed = 0;
-            cx.log().scan(self.log, changed_from, &mut |header| {
+            cx.log_reader().scan_headers(self.log, changed_from, &mut |header| {
                 removed += batch_size(header);
                 ControlFlow::Continue(())
             })?;
@@ -85,12 +85,12 @@ impl FutureLog {
 
     /// Compares the next batches with those of the current log, by their headers and up to a size. The first difference ends the future log. Returns whether
     /// there is more to compare.
-    fn compare(&mut self, cx: &mut Ctx, log: &PartitionLog, max_bytes: u64) -> Result<bool, LogReadError> {
+    fn compare_next_batches(&mut self, cx: &mut Ctx, log: &PartitionLog, max_bytes: u64) -> Result<bool, LogReadError> {
         let (Some((start, end)), Some(from)) = (self.range, self.compared) else { return Ok(false) };
         let from = from.max(log.start_offset()).min(end);
         let headers = |id: LogId| -> Result<Vec<BatchHeader>, LogReadError> {
             let (mut found, mut bytes) = (Vec::new(), 0);
-            cx.log().scan(id, from, &mut |header| {
+            cx.log_reader().scan_headers(id, from, &mut |header| {
                 found.push(*header);
                 bytes += batch_size(header);
                 if bytes < max_bytes { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
@@ -154,7 +154,7 @@ pub(crate) struct LogDirMoves {
 
 impl LogDirMoves {
     /// The future log of a partition, if it moves.
-    pub fn future(&self, id: PartitionId) -> Option<&FutureLog> {
+    pub fn future_log(&self, id: PartitionId) -> Option<&FutureLog> {
         self.futures.get(&id)
     }
 }
@@ -188,8 +188,8 @@ pub fn current_logs(read: &dyn LogReader) -> Vec<StoreLogSummary> {
 impl ReplicaManager {
     /// After a restart: continues moves, and deletes the logs that others have replaced.
     pub(super) fn recover_moves(&mut self, cx: &mut Ctx, current: &[StoreLogSummary]) {
-        let future_ids = future_logs(cx.log());
-        let logs = cx.log().logs();
+        let future_ids = future_logs(cx.log_reader());
+        let logs = cx.log_reader().logs();
         if future_ids.is_empty() && logs.len() == current.len() {
             return;
         }
@@ -207,14 +207,14 @@ impl ReplicaManager {
             if latest == Some(log) {
                 continue;
             }
-            let is_future = cx.log().meta(&future_marker_key(log)).is_some();
+            let is_future = cx.log_reader().meta(&future_marker_key(log)).is_some();
             match latest {
                 // The current log may have been replaced just before the crash, and not be synced.
                 Some(latest) if !is_future => self.delete_replaced_later(cx, partition, (log, latest)),
                 Some(latest) if latest.number() < log.number() && !self.moves.futures.contains_key(&partition) => {
                     self.moves.futures.insert(partition, FutureLog::recovered(&info));
                 }
-                _ => self.delete_future(cx, log),
+                _ => self.delete_future_log(cx, log),
             }
         }
     }
@@ -278,8 +278,8 @@ impl ReplicaManager {
         let Some((id, mut future)) = next.map(|(id, future)| (*id, *future)) else { return };
         self.moves.last = Some(id);
         let (mut pause_ms, before) = (BLOCKED_PAUSE_MS, future.size_bytes);
-        if cx.log().has_capacity() && !self.damages.is_damaged(id) {
-            match self.copy_slice(cx, env, id, &mut future) {
+        if cx.log_reader().has_write_capacity() && !self.damages.is_damaged(id) {
+            match self.copy_next_batches(cx, env, id, &mut future) {
                 Ok(LogCopyProgress::Everything) => self.promote_future_log(cx, id, future),
                 Ok(_) if cx.has_mutant(Mutant::MovedTooEarly) => self.promote_future_log(cx, id, future),
                 Ok(LogCopyProgress::Nothing) => {}
@@ -305,7 +305,7 @@ impl ReplicaManager {
     }
 
     /// Copies what the future log lacks, up to a limit.
-    fn copy_slice(
+    fn copy_next_batches(
         &mut self,
         cx: &mut Ctx,
         env: &ReplicaEnv,
@@ -317,12 +317,12 @@ impl ReplicaManager {
         let log = &replica.log;
         future.truncate(cx, log, changed_from)?;
         let bytes = SLICE_BYTES.min(env.config.replica_fetch_max_bytes);
-        if future.compare(cx, log, u64::from(bytes) * COMPARED_FACTOR)? {
+        if future.compare_next_batches(cx, log, u64::from(bytes) * COMPARED_FACTOR)? {
             return Ok(LogCopyProgress::Some);
         }
         let bytes = usize::try_from(bytes).expect("a small number");
         let from = future.range.map_or(log.start_offset(), |(_, end)| end);
-        let batches = log.read(cx.log(), from, bytes, log.end_offset())?;
+        let batches = log.read(cx.log_reader(), from, bytes, log.end_offset())?;
         let (_, end) = match &mut future.range {
             Some(extent) => extent,
             none => {
@@ -350,7 +350,7 @@ impl ReplicaManager {
     fn promote_future_log(&mut self, cx: &mut Ctx, id: PartitionId, future: FutureLog) {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         let old = replica.log.id();
-        replica.log = replica.log.with_log_id(cx, future.log, future.range.map_or(0, |(start, _)| start));
+        replica.log = replica.log.move_to_log_id(cx, future.log, future.range.map_or(0, |(start, _)| start));
         // Before the mark goes: a start with the new log also finds its high watermark.
         self.checkpoint.write_now(cx, future.log, replica.high_watermark);
         self.moves.futures.remove(&id);
@@ -375,13 +375,13 @@ impl ReplicaManager {
 
     fn cancel_move(&mut self, cx: &mut Ctx, id: PartitionId) {
         if let Some(future) = self.moves.futures.remove(&id) {
-            self.delete_future(cx, future.log);
+            self.delete_future_log(cx, future.log);
             // It can be compacted again.
             self.touch_log(id);
         }
     }
 
-    fn delete_future(&mut self, cx: &mut Ctx, log: LogId) {
+    fn delete_future_log(&mut self, cx: &mut Ctx, log: LogId) {
         self.before_log_deletion(cx, log);
         cx.write(StorageOp::DeleteLog { log });
         cx.write(StorageOp::DeleteMeta { key: future_marker_key(log) });

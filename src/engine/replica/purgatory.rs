@@ -115,7 +115,7 @@ impl PartitionLeaderState {
 
 impl ReplicaManager {
     /// Parks a request until each of its partitions is done. Without partitions, it responds at once.
-    pub(crate) fn park(
+    pub(crate) fn park_client_request(
         &mut self,
         cx: &mut Ctx,
         token: RequestToken,
@@ -124,11 +124,11 @@ impl ReplicaManager {
         pending: ParkedResponse,
         partitions: Vec<PartitionWait>,
     ) -> Option<u64> {
-        self.park_for(cx, Some((token, connection)), deadline, pending, partitions)
+        self.park_request(cx, Some((token, connection)), deadline, pending, partitions)
     }
 
     /// The same, with or without a client.
-    pub(crate) fn park_for(
+    pub(crate) fn park_request(
         &mut self,
         cx: &mut Ctx,
         client: Option<(RequestToken, ConnectionId)>,

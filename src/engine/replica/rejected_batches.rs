@@ -80,7 +80,12 @@ mod tests {
     use kafkarium_protocol::records::BatchBuilder;
 
     fn header(epoch: i16, sequence: i32) -> BatchHeader {
-        BatchBuilder::new().producer(7, epoch, sequence).with_value(100, b"v").build().expect("a batch").header
+        BatchBuilder::new()
+            .with_producer(7, epoch, sequence)
+            .with_keyless_record(100, b"v")
+            .build()
+            .expect("a batch")
+            .header
     }
 
     #[test]
@@ -109,7 +114,7 @@ mod tests {
     fn batches_without_sequence_numbers_are_not_recorded() {
         let mut rejected = RejectedBatchCache::default();
         let id = PartitionId::new(TopicId::NONE, 0);
-        let plain = BatchBuilder::new().with_value(100, b"v").build().expect("a batch").header;
+        let plain = BatchBuilder::new().with_keyless_record(100, b"v").build().expect("a batch").header;
         rejected.record(Instant::ZERO, id, &plain, ErrorCode::NotEnoughReplicas);
         assert!(rejected.batches.is_empty());
     }

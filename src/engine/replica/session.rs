@@ -109,14 +109,14 @@ impl FetchPartitionSet {
     }
 
     /// All slots, in order, starting with the next one in turn.
-    pub fn all_slots(&self) -> Vec<u32> {
+    pub fn slot_indexes(&self) -> Vec<u32> {
         let count = u32::try_from(self.slots.len()).expect("fewer slots than a request has bytes");
         let first = self.next_slot.min(count);
         (first..count).chain(0..first).filter(|index| self.slot(*index).is_some()).collect()
     }
 
     /// The dirty slots, in order, starting with the next one in turn.
-    pub fn dirty_slots(&self) -> Vec<u32> {
+    pub fn dirty_slot_indexes(&self) -> Vec<u32> {
         self.dirty.range(self.next_slot..).chain(self.dirty.range(..self.next_slot)).copied().collect()
     }
 
@@ -283,7 +283,7 @@ impl ClientFetchManager {
     }
 
     /// Adds a session, if there is capacity or an old one can be evicted (`FetchSessionCacheShard.tryEvict`).
-    fn add(
+    fn try_add_session(
         &mut self,
         rng: &mut Prng,
         now: Instant,
@@ -297,10 +297,10 @@ impl ClientFetchManager {
                 return None;
             }
             removed = self.watchers_of(oldest);
-            self.remove(oldest);
+            self.remove_session(oldest);
         }
         let id = loop {
-            let id = i32::try_from(rng.range(1, 0x7FFF_FFFF)).expect("31 bits");
+            let id = i32::try_from(rng.next_between(1, 0x7FFF_FFFF)).expect("31 bits");
             if !self.sessions.contains_key(&id) {
                 break id;
             }
@@ -311,11 +311,11 @@ impl ClientFetchManager {
     }
 
     fn watchers_of(&self, id: i32) -> Vec<PartitionWatcher> {
-        let slots = self.sessions.get(&id).map(|session| session.set.all_slots()).unwrap_or_default();
+        let slots = self.sessions.get(&id).map(|session| session.set.slot_indexes()).unwrap_or_default();
         slots.into_iter().map(|slot| PartitionWatcher::Session(id, slot)).collect()
     }
 
-    fn remove(&mut self, id: i32) -> Option<FetchSession> {
+    fn remove_session(&mut self, id: i32) -> Option<FetchSession> {
         let session = self.sessions.remove(&id)?;
         self.by_last_use.remove(&(session.last_used, id));
         Some(session)
@@ -365,9 +365,9 @@ impl ReplicaManager {
             set: FetchPartitionSet::default(),
         };
         session.update(request);
-        match self.client_fetches.add(cx.rng, cx.now, env.config.fetch_session_slots, session) {
+        match self.client_fetches.try_add_session(cx.rng, cx.now, env.config.fetch_session_slots, session) {
             Some((id, removed)) => {
-                self.unwatch_all(&removed);
+                self.remove_watchers(&removed);
                 Ok(FetchContext::Session { id, is_full: true })
             }
             None => Ok(FetchContext::Request(FetchPartitionSet::from_request(request))),
@@ -415,7 +415,7 @@ impl ReplicaManager {
     fn drop_session(&mut self, id: i32) {
         let watchers = self.client_fetches.watchers_of(id);
         self.unwatch_session(&watchers, id);
-        self.client_fetches.remove(id);
+        self.client_fetches.remove_session(id);
     }
 
     fn unwatch_session(&mut self, readers: &[PartitionWatcher], id: i32) {
@@ -431,7 +431,7 @@ impl ReplicaManager {
 
     /// Removes the readers of a deleted session. This scans all replicas, because it happens at most once in two
     /// minutes.
-    fn unwatch_all(&mut self, readers: &[PartitionWatcher]) {
+    fn remove_watchers(&mut self, readers: &[PartitionWatcher]) {
         if readers.is_empty() {
             return;
         }
@@ -441,7 +441,7 @@ impl ReplicaManager {
     }
 
     /// A partition has changed: marks it for its readers.
-    pub(crate) fn notify_readers(&mut self, id: PartitionId) {
+    pub(crate) fn notify_watchers(&mut self, id: PartitionId) {
         let Some(replica) = self.partitions.get(&id) else { return };
         for reader in &replica.readers {
             match *reader {
@@ -472,7 +472,7 @@ impl ReplicaManager {
                 session.parked = Some(parked);
             }
             FetchContext::Request(set) => {
-                for slot in set.all_slots() {
+                for slot in set.slot_indexes() {
                     let watched = set.slot(slot).and_then(|slot| slot.watched);
                     if let Some(replica) = watched.and_then(|watched| self.partitions.get_mut(&watched)) {
                         replica.readers.insert(PartitionWatcher::Parked(parked));
@@ -494,7 +494,7 @@ impl ReplicaManager {
                 }
             }
             FetchContext::Request(set) => {
-                for slot in set.all_slots() {
+                for slot in set.slot_indexes() {
                     let watched = set.slot(slot).and_then(|slot| slot.watched);
                     if let Some(replica) = watched.and_then(|watched| self.partitions.get_mut(&watched)) {
                         replica.readers.remove(&PartitionWatcher::Parked(parked));

@@ -4,8 +4,8 @@ use super::ReplicaManager;
 use super::partition::ReplicaRoleState;
 use crate::io::{Ctx, LogReader};
 use crate::observe::{
-    BatchSummary, LeaderLogRef, LogDetail, PartitionOffsetRange, ProducerDetail, ReplicaRole, ReplicaSnapshot,
-    SnapshotScope,
+    BatchSummary, BrokerSnapshotScope, LeaderLogStatus, LogDetail, PartitionOffsetRange, ProducerDetail, ReplicaRole,
+    ReplicaSnapshot,
 };
 use kafkarium_protocol::ids::PartitionId;
 use std::cmp::Reverse;
@@ -21,7 +21,7 @@ const DETAIL_PRODUCERS_MAX: usize = 64;
 
 impl ReplicaManager {
     /// The state of all replicas within a scope.
-    pub fn snapshot(&self, scope: &SnapshotScope) -> Vec<ReplicaSnapshot> {
+    pub fn snapshot(&self, scope: &BrokerSnapshotScope) -> Vec<ReplicaSnapshot> {
         match &scope.partitions {
             None => self.partitions.keys().filter_map(|id| self.replica_snapshot(*id)).collect(),
             Some(requested) => requested.iter().filter_map(|id| self.replica_snapshot(*id)).collect(),
@@ -34,7 +34,7 @@ impl ReplicaManager {
         let log = &replica.log;
         let (mut batches, mut bytes) = (Vec::new(), 0);
         let from = range.from.max(log.start_offset());
-        let visited = read.scan(log.id(), from, &mut |header| {
+        let visited = read.scan_headers(log.id(), from, &mut |header| {
             if header.base_offset >= range.to {
                 return ControlFlow::Break(());
             }
@@ -68,11 +68,11 @@ impl ReplicaManager {
     }
 
     /// The log of a partition, if this broker leads it.
-    pub fn leader_log(&self, id: PartitionId) -> Option<LeaderLogRef> {
+    pub fn leader_log(&self, id: PartitionId) -> Option<LeaderLogStatus> {
         let replica = self.partitions.get(&id)?;
         replica.as_leader()?;
         let (log, leader_epoch) = (&replica.log, replica.leader_epoch);
-        Some(LeaderLogRef { log: log.id(), leader_epoch, clean_end: log.clean_end() })
+        Some(LeaderLogStatus { log: log.id(), leader_epoch, clean_end: log.clean_end() })
     }
 
     fn replica_snapshot(&self, id: PartitionId) -> Option<ReplicaSnapshot> {
@@ -110,7 +110,7 @@ impl ReplicaManager {
 
     pub(super) fn on_log_start_moved(&mut self, cx: &Ctx, id: PartitionId) {
         self.record_write(cx, id);
-        self.notify_readers(id);
+        self.notify_watchers(id);
         self.notify_log_start(cx, id);
     }
 }

@@ -35,7 +35,7 @@ impl ReplicaManager {
     }
 
     /// Whether nothing may be sent to throttled replicas now. If so, the follower is checked again later.
-    pub(super) fn is_quota_exceeded(&mut self, cx: &Ctx, follower: BrokerId) -> bool {
+    pub(super) fn defer_if_throttled(&mut self, cx: &Ctx, follower: BrokerId) -> bool {
         let is_exceeded = self.throttle.throttled_until > cx.now;
         if is_exceeded {
             self.timers.set(self.throttle.throttled_until, ReplicaTimer::Throttle(follower));

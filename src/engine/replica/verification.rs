@@ -127,7 +127,7 @@ impl ReplicaManager {
             let topic_id = resolve_topic(env.image, &topic.name, topic.topic_id);
             for data in &topic.partition_data {
                 let partition = PartitionId::new(topic_id.unwrap_or(TopicId(topic.topic_id)), data.index);
-                let Some(header) = first_header(data.records.as_ref()) else { continue };
+                let Some(header) = first_producer_header(data.records.as_ref()) else { continue };
                 let batch_producer = (header.producer_id, header.producer_epoch);
                 if !header.is_transactional() {
                     continue;
@@ -196,12 +196,12 @@ impl ReplicaManager {
     }
 }
 
-fn first_header(records: Option<&bytes::Bytes>) -> Option<BatchHeader> {
+fn first_producer_header(records: Option<&bytes::Bytes>) -> Option<BatchHeader> {
     Batch::parse_single(records?).ok().map(|batch| batch.header).filter(BatchHeader::has_producer)
 }
 
 /// The error for a producer that was not verified (`ReplicaManager.handleProduceAppend`).
-pub(super) fn produce_error_code(error: ErrorCode, version: i16) -> ErrorCode {
+pub(super) fn to_produce_error(error: ErrorCode, version: i16) -> ErrorCode {
     match error {
         ErrorCode::ProducerFenced => ErrorCode::InvalidProducerEpoch,
         // Versions before 11 do not know it.

@@ -20,7 +20,7 @@ impl ReplicaManager {
         let ReplicaRoleState::Leader(leader) = &mut replica.role else { return };
         let context = Self::isr_context(env, &replica.config, cx.now);
         let (persisted, end) = (replica.log.persisted_end(), replica.log.end_offset());
-        let target = leader.high_watermark(persisted, end, &context);
+        let target = leader.compute_high_watermark(persisted, end, &context);
         let Some(offset) = target.filter(|offset| *offset > replica.high_watermark) else { return };
         replica.high_watermark = offset;
         leader.stalled_since = (offset < end).then_some(cx.now);
@@ -37,7 +37,7 @@ impl ReplicaManager {
         let leader_epoch = replica.leader_epoch;
         cx.emit(EventKind::HighWatermark { partition: id, leader_epoch, offset });
         self.on_high_watermark_moved(cx.now, id);
-        self.notify_readers(id);
+        self.notify_watchers(id);
         self.complete_replicated_waits(cx, env, id);
     }
 

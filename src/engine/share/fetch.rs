@@ -138,7 +138,7 @@ impl SharePartitionManager {
             if from >= limit || (is_new && partition.in_flight.unfinished_count() >= settings.max_locks) {
                 break ShareReadOutcome::Empty;
             }
-            let results = match replica.log.read(cx.log(), from, max_bytes, limit) {
+            let results = match replica.log.read(cx.log_reader(), from, max_bytes, limit) {
                 Ok(results) => results,
                 Err(error) => break ShareReadOutcome::Error(ReplicaManager::on_read_error(cx, &error)),
             };

@@ -192,7 +192,7 @@ impl InFlightRecords {
     }
 
     /// How many records are finished.
-    pub fn finished(&self) -> FinishedRecordCounts {
+    pub fn finished_counts(&self) -> FinishedRecordCounts {
         self.finished
     }
 
@@ -238,7 +238,7 @@ impl InFlightRecords {
     }
 
     /// The ranges within bounds, split there.
-    fn ranges_within(&mut self, first: i64, last: i64) -> impl Iterator<Item = (i64, &mut InFlightRange)> {
+    fn split_ranges_within(&mut self, first: i64, last: i64) -> impl Iterator<Item = (i64, &mut InFlightRange)> {
         self.split_at(first);
         self.split_at(last + 1);
         let bounds = first.min(last + 1)..last + 1;
@@ -266,7 +266,7 @@ impl InFlightRecords {
 
     /// Archives offsets without records, or without visible ones.
     fn archive_range(&mut self, first: i64, last: i64) {
-        for (_, range) in self.ranges_within(first, last).filter(|(_, of)| of.state == InFlightState::Available) {
+        for (_, range) in self.split_ranges_within(first, last).filter(|(_, of)| of.state == InFlightState::Available) {
             range.state = InFlightState::Archived;
         }
         self.extend(last, InFlightState::Archived, 0);
@@ -318,10 +318,10 @@ impl InFlightRecords {
             }
             let mut last = batch.last;
             if request.is_strict {
-                last = self.last_offset_within(batch.first, batch.last, left);
+                last = self.last_acquirable_offset(batch.first, batch.last, left);
             }
             let available =
-                self.ranges_within(batch.first, last).filter(|(_, of)| of.state == InFlightState::Available);
+                self.split_ranges_within(batch.first, last).filter(|(_, of)| of.state == InFlightState::Available);
             for (first, range) in available {
                 range.delivery_count = range.delivery_count.saturating_add(1);
                 range.state = InFlightState::Acquired(request.lock.clone());
@@ -345,7 +345,7 @@ impl InFlightRecords {
     }
 
     /// The last offset within bounds up to which at most this many records are available.
-    fn last_offset_within(&self, first: i64, last: i64, mut max_records: i64) -> i64 {
+    fn last_acquirable_offset(&self, first: i64, last: i64, mut max_records: i64) -> i64 {
         for (begin, of) in self.ranges().filter(|(begin, of)| of.last >= first && *begin <= last) {
             if of.state != InFlightState::Available {
                 continue;
@@ -394,7 +394,7 @@ impl InFlightRecords {
         }
         let mut is_changed = false;
         for (first, last, ack_type) in runs {
-            for (_, range) in self.ranges_within(first, last) {
+            for (_, range) in self.split_ranges_within(first, last) {
                 let InFlightState::Acquired(lock) = &range.state else { continue };
                 let lock = lock.clone();
                 let into = match ack_type {
@@ -575,7 +575,7 @@ mod tests {
         assert_eq!((records.next_available(), records.start_offset()), (10, 0), "it is not written yet");
         records.on_write_done(1, true);
         assert_eq!((records.next_available(), records.start_offset()), (1, 1));
-        assert_eq!(records.finished(), FinishedRecordCounts { acknowledged: 2, archived: 1 });
+        assert_eq!(records.finished_counts(), FinishedRecordCounts { acknowledged: 2, archived: 1 });
         assert_eq!(records.acquire(&log, &request("b", 9)), [acquired(1, 1, 2), acquired(4, 4, 2)]);
         assert_eq!(
             records.acknowledge("a", &acks(0, 0, &[1]), 2, PARAMS),
@@ -618,7 +618,7 @@ mod tests {
             assert!(is_lost && !records.release_member("a", 3));
         }
         assert_eq!((records.start_offset(), records.next_available()), (2, 2), "archived");
-        assert_eq!(records.finished(), FinishedRecordCounts { acknowledged: 0, archived: 2 });
+        assert_eq!(records.finished_counts(), FinishedRecordCounts { acknowledged: 0, archived: 2 });
     }
 
     #[test]

@@ -17,7 +17,7 @@ use crate::share::settings::{ShareGroupConfig, ShareOffsetReset, share_group_con
 use crate::share::{SharePartitionKey, is_retriable};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{ConnectionId, PartitionId};
-use kafkarium_protocol::share_state::{NO_START_OFFSET, ShareStateOp, ShareStateRequest, ShareStateResponse};
+use kafkarium_protocol::share_state::{NO_START_OFFSET, ShareStateOperation, ShareStateRequest, ShareStateResponse};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -72,7 +72,7 @@ impl SharePartitionManager {
     ///
     /// # Errors
     /// `SHARE_SESSION_NOT_FOUND`, `INVALID_SHARE_SESSION_EPOCH` or `SHARE_SESSION_LIMIT_REACHED`.
-    pub fn open_session(
+    pub fn update_session(
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
@@ -178,7 +178,7 @@ impl SharePartitionManager {
 
     /// Stores the state of a share partition, unless another write is in progress.
     pub(super) fn write_state(&mut self, key: &SharePartitionKey) {
-        if let Some(operation) = self.partitions.get_mut(key).and_then(SharePartition::next_write_request) {
+        if let Some(operation) = self.partitions.get_mut(key).and_then(SharePartition::begin_next_write) {
             self.state_requests.push(ShareStateRequest {
                 group: Arc::clone(&key.group),
                 partition: key.partition,
@@ -196,9 +196,9 @@ impl SharePartitionManager {
     ) -> &mut SharePartition {
         let state_requests = &mut self.state_requests;
         self.partitions.entry(key.clone()).or_insert_with(|| {
-            replicas.watch_for_shares(key.partition, true);
+            replicas.set_share_watched(key.partition, true);
             let (group, partition) = (Arc::clone(&key.group), key.partition);
-            state_requests.push(ShareStateRequest { group, partition, op: ShareStateOp::Read { leader_epoch } });
+            state_requests.push(ShareStateRequest { group, partition, op: ShareStateOperation::Read { leader_epoch } });
             SharePartition::new(leader_epoch)
         })
     }
@@ -303,7 +303,7 @@ impl SharePartitionManager {
                 self.unload_partition(&key, ErrorCode::NotLeaderOrFollower);
             }
             if !is_read {
-                context.replicas.watch_for_shares(*id, false);
+                context.replicas.set_share_watched(*id, false);
             }
         }
         self.complete_touched(cx, context);
@@ -336,8 +336,10 @@ impl SharePartitionManager {
     ) {
         let key = SharePartitionKey::new(&request.group, request.partition);
         match request.op {
-            ShareStateOp::Read { leader_epoch } => self.on_state_read(cx, context, &key, leader_epoch, response),
-            ShareStateOp::Write { leader_epoch, .. } => self.on_state_written(&key, leader_epoch, response.error),
+            ShareStateOperation::Read { leader_epoch } => self.on_state_read(cx, context, &key, leader_epoch, response),
+            ShareStateOperation::Write { leader_epoch, .. } => {
+                self.on_state_written(&key, leader_epoch, response.error)
+            }
             _ => {}
         }
         self.complete_touched(cx, context);
@@ -434,7 +436,7 @@ fn load_in_flight(
         ShareOffsetReset::Latest => replica.high_watermark,
         ShareOffsetReset::ByDuration(ago_ms) => {
             let since_ms = cx.wall.0.saturating_sub(i64::try_from(ago_ms).unwrap_or(i64::MAX));
-            let found = replica.log.offset_for_time(cx.log(), since_ms, replica.high_watermark);
+            let found = replica.log.offset_for_time(cx.log_reader(), since_ms, replica.high_watermark);
             let found = found.map_err(|error| ReplicaManager::on_read_error(cx, &error))?;
             found.map_or(replica.high_watermark, |found| found.offset)
         }

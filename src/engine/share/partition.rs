@@ -7,7 +7,7 @@
 
 use crate::share::in_flight::InFlightRecords;
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::share_state::{NO_START_OFFSET, ShareStateOp, ShareStateResponse};
+use kafkarium_protocol::share_state::{NO_START_OFFSET, ShareStateOperation, ShareStateResponse};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -77,7 +77,7 @@ impl SharePartition {
     }
 
     /// The next write, if there are changes and no write is in progress.
-    pub fn next_write_request(&mut self) -> Option<ShareStateOp> {
+    pub fn begin_next_write(&mut self) -> Option<ShareStateOperation> {
         if !self.is_dirty
             || self.writing.is_some()
             || !matches!(self.phase, SharePartitionPhase::Initializing | SharePartitionPhase::Active)
@@ -92,7 +92,7 @@ impl SharePartition {
         self.next_write += 1;
         let (start_offset, complete_count, batches) = self.in_flight.to_stored();
         let (state_epoch, leader_epoch) = (self.state_epoch, self.leader_epoch);
-        Some(ShareStateOp::Write { number, state_epoch, leader_epoch, start_offset, complete_count, batches })
+        Some(ShareStateOperation::Write { number, state_epoch, leader_epoch, start_offset, complete_count, batches })
     }
 
     /// Removes and returns the acknowledgements that a write contained.

@@ -46,7 +46,7 @@ pub struct ShareStateRecord {
 }
 
 impl ShareStateRecord {
-    pub fn key(&self) -> Bytes {
+    pub fn encode_key(&self) -> Bytes {
         let mut to = BytesMut::with_capacity(64);
         to.put_i16(SNAPSHOT_KEY);
         put_legacy_string(&mut to, &self.key.group);
@@ -56,7 +56,7 @@ impl ShareStateRecord {
     }
 
     /// The record's value; `None` for a tombstone.
-    pub fn value(&self) -> Option<Bytes> {
+    pub fn encode_value(&self) -> Option<Bytes> {
         let value = self.value.as_ref()?;
         let mut to = BytesMut::with_capacity(64 + 20 * value.batches.len());
         to.put_i16(SNAPSHOT_VALUE);
@@ -95,7 +95,7 @@ impl ShareStateRecord {
             return Ok(None);
         }
         let group = key.string()?;
-        let topic = TopicId(Uuid::from_slice(key.read_bytes(16)?).map_err(|_| MalformedRecordError)?);
+        let topic = TopicId(Uuid::from_slice(key.take_slice(16)?).map_err(|_| MalformedRecordError)?);
         let key = SharePartitionKey { partition: PartitionId::new(topic, key.int32()?), group };
         let value = value.map(decode_state).transpose()?;
         Ok(Some(ShareStateRecord { key, value }))
@@ -122,7 +122,7 @@ fn decode_state(bytes: &[u8]) -> Result<StoredShareState, MalformedRecordError> 
     }
     for (tag, bytes) in from.tagged_fields()? {
         if tag == COMPLETE_COUNT {
-            state.complete_count = RecordFieldReader::flexible(bytes).int32()?;
+            state.complete_count = RecordFieldReader::for_tagged_field(bytes).int32()?;
         }
     }
     Ok(state)
@@ -191,23 +191,23 @@ mod tests {
         let mut bytes = vec![0, 0, 0, 1, b'g'];
         bytes.extend(7_u128.to_be_bytes());
         bytes.extend([0, 0, 0, 3]);
-        assert_eq!(record.key()[..], bytes);
+        assert_eq!(record.encode_key()[..], bytes);
         let mut bytes = vec![0, 0, 0, 0, 0, 1, 0, 0, 0, 2, 0, 0, 0, 5];
         bytes.extend([10_i64, 99, 100].into_iter().flat_map(i64::to_be_bytes));
         bytes.push(2);
         bytes.extend([11_i64, 14].into_iter().flat_map(i64::to_be_bytes));
         bytes.extend([2, 0, 1, 0, 1, 0, 4, 0, 0, 0, 4]);
-        assert_eq!(record.value().expect("a value")[..], bytes);
-        assert_eq!(ShareStateRecord::decode(&record.key(), Some(&bytes)), Ok(Some(record.clone())));
+        assert_eq!(record.encode_value().expect("a value")[..], bytes);
+        assert_eq!(ShareStateRecord::decode(&record.encode_key(), Some(&bytes)), Ok(Some(record.clone())));
         for cut in 0..bytes.len() {
             assert_eq!(
-                ShareStateRecord::decode(&record.key(), Some(&bytes[..cut])),
+                ShareStateRecord::decode(&record.encode_key(), Some(&bytes[..cut])),
                 Err(MalformedRecordError),
                 "cut at {cut}"
             );
         }
         let tombstone = ShareStateRecord { value: None, ..record };
-        assert_eq!(ShareStateRecord::decode(&tombstone.key(), None), Ok(Some(tombstone)));
+        assert_eq!(ShareStateRecord::decode(&tombstone.encode_key(), None), Ok(Some(tombstone)));
         assert_eq!(ShareStateRecord::decode(&[0, 1], None), Ok(None));
     }
 

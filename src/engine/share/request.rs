@@ -119,14 +119,14 @@ pub(super) fn respond(
     let lock_ms = i32::try_from(lock_ms).unwrap_or(i32::MAX);
     match request.kind {
         ShareRequestKind::Acknowledge => {
-            let mut response = acknowledge_response(context, request);
+            let mut response = build_acknowledge_response(context, request);
             if request.version >= 2 {
-                LOCK_TIMEOUT.set(&mut response.unknown_tagged_fields, i64::from(lock_ms));
+                LOCK_TIMEOUT.set_tagged_value(&mut response.unknown_tagged_fields, i64::from(lock_ms));
             }
             cx.respond(request.token, response);
         }
         ShareRequestKind::Fetch(_) => {
-            let response = fetch_response(context, request, results).with_acquisition_lock_timeout_ms(lock_ms);
+            let response = build_fetch_response(context, request, results).with_acquisition_lock_timeout_ms(lock_ms);
             cx.respond(request.token, response);
         }
     }
@@ -136,7 +136,7 @@ fn ack_results(request: &PendingShareRequest) -> impl Iterator<Item = (Partition
     request.acks.iter().map(|(id, error)| (*id, error.unwrap_or(ErrorCode::None)))
 }
 
-fn acknowledge_response(context: &CoordinatorContext, request: &PendingShareRequest) -> ShareAcknowledgeResponse {
+fn build_acknowledge_response(context: &CoordinatorContext, request: &PendingShareRequest) -> ShareAcknowledgeResponse {
     let moved = current_leaders(context, ack_results(request));
     let mut topics: BTreeMap<TopicId, Vec<acknowledged::PartitionData>> = BTreeMap::new();
     for (id, error) in ack_results(request) {
@@ -165,7 +165,7 @@ fn acknowledge_response(context: &CoordinatorContext, request: &PendingShareRequ
         .with_node_endpoints(leader_endpoints(context, &moved).into_iter().map(endpoint).collect())
 }
 
-fn fetch_response(
+fn build_fetch_response(
     context: &CoordinatorContext,
     request: &PendingShareRequest,
     results: Vec<ShareFetchResult>,

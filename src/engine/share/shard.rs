@@ -16,7 +16,7 @@ use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_protocol::records::{self, BatchBuilder};
-use kafkarium_protocol::share_state::{NO_START_OFFSET, ShareStateOp, ShareStateRequest, ShareStateResponse};
+use kafkarium_protocol::share_state::{NO_START_OFFSET, ShareStateOperation, ShareStateRequest, ShareStateResponse};
 use std::collections::BTreeMap;
 
 /// The source of a request to a coordinator.
@@ -96,7 +96,7 @@ impl ShareCoordinatorShard {
         let error_response =
             |error| OutgoingShareResponse { requester, response: ShareStateResponse::from_error(api_name, error) };
         // The sender may know a new topic before this broker, which would remove its state as that of a deleted topic.
-        let begins = matches!(request.op, ShareStateOp::Initialize { .. });
+        let begins = matches!(request.op, ShareStateOperation::Initialize { .. });
         if begins && context.env.image.partition(key.partition).is_none() {
             return self.ready.push(error_response(ErrorCode::UnknownTopicOrPartition));
         }
@@ -116,7 +116,7 @@ impl ShareCoordinatorShard {
             response.leader_epoch = state.leader_epoch;
             response.start_offset = state.start_offset;
             response.complete_count = state.complete_count;
-            if matches!(request.op, ShareStateOp::Read { .. }) {
+            if matches!(request.op, ShareStateOperation::Read { .. }) {
                 response.batches.clone_from(&state.batches);
             }
         }
@@ -139,7 +139,7 @@ impl ShareCoordinatorShard {
     ) -> Result<(), ErrorCode> {
         let mut builder = BatchBuilder::new();
         for record in &written {
-            builder.push(cx.wall.0, Some(&record.key()), record.value().as_deref(), &[]);
+            builder.push(cx.wall.0, Some(&record.encode_key()), record.encode_value().as_deref(), &[]);
         }
         let batch = builder.build().map_err(|_| ErrorCode::UnknownServerError)?;
         self.end = self.partition.append(cx, context, vec![batch])?;
@@ -174,7 +174,7 @@ impl ShareCoordinatorShard {
 /// The change that a request makes: `None`, a new state, or a tombstone.
 fn next_state(
     before: Option<&StoredShareState>,
-    operation: &ShareStateOp,
+    operation: &ShareStateOperation,
     wall_ms: i64,
 ) -> Result<Option<Option<StoredShareState>>, ErrorCode> {
     let next = |before: &StoredShareState| StoredShareState {
@@ -183,7 +183,7 @@ fn next_state(
         ..before.clone()
     };
     match *operation {
-        ShareStateOp::Initialize { state_epoch, start_offset } => match before {
+        ShareStateOperation::Initialize { state_epoch, start_offset } => match before {
             Some(before) if state_epoch < before.state_epoch => Err(ErrorCode::FencedStateEpoch),
             // A repeated request does not reset the state.
             Some(before) if state_epoch == before.state_epoch => Ok(None),
@@ -198,7 +198,7 @@ fn next_state(
                 batches: Vec::new(),
             }))),
         },
-        ShareStateOp::Read { leader_epoch } => {
+        ShareStateOperation::Read { leader_epoch } => {
             let before = before.ok_or(ErrorCode::InvalidRequest)?;
             if leader_epoch < before.leader_epoch {
                 return Err(ErrorCode::FencedLeaderEpoch);
@@ -206,7 +206,7 @@ fn next_state(
             let is_new = leader_epoch > before.leader_epoch;
             Ok(is_new.then(|| Some(StoredShareState { leader_epoch, ..next(before) })))
         }
-        ShareStateOp::Write { number, state_epoch, leader_epoch, start_offset, complete_count, ref batches } => {
+        ShareStateOperation::Write { number, state_epoch, leader_epoch, start_offset, complete_count, ref batches } => {
             let before = before.ok_or(ErrorCode::InvalidRequest)?;
             if leader_epoch >= 0 && leader_epoch < before.leader_epoch {
                 return Err(ErrorCode::FencedLeaderEpoch);
@@ -232,8 +232,8 @@ fn next_state(
                 ..next(before)
             })))
         }
-        ShareStateOp::Delete => Ok(before.map(|_| None)),
-        ShareStateOp::Summary => Ok(None),
+        ShareStateOperation::Delete => Ok(before.map(|_| None)),
+        ShareStateOperation::Summary => Ok(None),
     }
 }
 
@@ -279,7 +279,7 @@ impl CoordinatorShard for ShareCoordinatorShard {
         self.remove_deleted_topics(cx, context);
     }
 
-    fn commit(&mut self, _cx: &mut Ctx, _high_watermark: i64) {}
+    fn commit_up_to(&mut self, _cx: &mut Ctx, _high_watermark: i64) {}
 
     fn on_write_complete(
         &mut self,

@@ -94,8 +94,8 @@ impl SharePartitionManager {
                 partition: key.partition,
                 start: partition.in_flight.start_offset(),
                 end: partition.in_flight.end_offset(),
-                acknowledged: partition.in_flight.finished().acknowledged,
-                archived: partition.in_flight.finished().archived,
+                acknowledged: partition.in_flight.finished_counts().acknowledged,
+                archived: partition.in_flight.finished_counts().archived,
                 delivery_limit: share_group_config(image, cluster, &key.group).delivery_limit,
                 ranges: partition.in_flight.ranges().take(RANGES_MAX).map(to_range).collect(),
             }

@@ -11,7 +11,7 @@ use crate::api::{share_group_offsets, share_group_state};
 use crate::broker::Broker;
 use crate::coordinator::CoordinatorContext;
 use crate::io::Ctx;
-use crate::rpc::{Rpc, RpcPurpose};
+use crate::rpc::{RpcPurpose, RpcTracker};
 use crate::share::leader::SharePartitionManager;
 use crate::share::shard::{OutgoingShareResponse, ShareStateRequester};
 use crate::share::state_client::{
@@ -51,7 +51,7 @@ impl Broker {
             PendingShareOperation { kind, responses: vec![None; requests.len()], left: requests.len() },
         );
         for (index, request) in requests.into_iter().enumerate() {
-            self.request_share_state(cx, ShareStateCaller::Work(number, index), request);
+            self.begin_share_state_request(cx, ShareStateCaller::Work(number, index), request);
         }
     }
 
@@ -106,7 +106,7 @@ impl Broker {
                 cx.respond(token, share_group_state::build_response(api, &responses))
             }
             MultiShareStateOpKind::Describe { token, version, groups } => {
-                let response = share_group_offsets::describe_response(self, version, &groups, &responses);
+                let response = share_group_offsets::describe_offsets_response(self, version, &groups, &responses);
                 cx.respond(token, response);
             }
             MultiShareStateOpKind::Alter { token, group, response } => {
@@ -115,7 +115,7 @@ impl Broker {
                 let _ = self.with_group_shard(cx, &group, |shard, cx, context, id| {
                     shard.on_states_initialized(cx, context, id, &initialized)
                 });
-                cx.respond(token, share_group_offsets::alter_response(response, &responses));
+                cx.respond(token, share_group_offsets::alter_offsets_response(response, &responses));
             }
             MultiShareStateOpKind::Delete { token, group, response } => {
                 let is_left = |topic: &TopicId| {
@@ -129,7 +129,7 @@ impl Broker {
                 let _ = self.with_group_shard(cx, &group, |shard, cx, context, id| {
                     shard.on_states_deleted(cx, context, id, &ended)
                 });
-                cx.respond(token, share_group_offsets::delete_response(response, &responses));
+                cx.respond(token, share_group_offsets::delete_offsets_response(response, &responses));
             }
         }
     }
@@ -184,7 +184,7 @@ impl Broker {
     }
 
     /// Sends a request to the coordinator of a share partition.
-    fn request_share_state(&mut self, cx: &mut Ctx, caller: ShareStateCaller, request: ShareStateRequest) {
+    fn begin_share_state_request(&mut self, cx: &mut Ctx, caller: ShareStateCaller, request: ShareStateRequest) {
         self.share_state_client.last += 1;
         let number = self.share_state_client.last;
         let deadline = cx.now.plus_millis(RETRY_TIMEOUT_MS);
@@ -259,13 +259,13 @@ impl Broker {
         for OutgoingShareResponse { requester, response } in responses {
             match requester {
                 ShareStateRequester::Peer(broker, id) => {
-                    Rpc::respond(cx, broker, id, PeerResponse::ShareState(response))
+                    RpcTracker::respond(cx, broker, id, PeerResponse::ShareState(response))
                 }
                 ShareStateRequester::Local(number) => self.on_share_state_response(cx, number, Some(response)),
             }
         }
         for request in requests {
-            self.request_share_state(cx, ShareStateCaller::Leader, request);
+            self.begin_share_state_request(cx, ShareStateCaller::Leader, request);
         }
         for (operation, result) in operations {
             match result {

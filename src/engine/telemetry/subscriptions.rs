@@ -62,14 +62,14 @@ pub fn validate(values: &BTreeMap<String, String>) -> Result<(), String> {
         };
         def.validate(config_value)?;
         if name == "match" {
-            split_list(config_value).try_for_each(|part| parse_match(part).map(drop))?;
+            split_list(config_value).try_for_each(|part| parse_match_pattern(part).map(drop))?;
         }
     }
     Ok(())
 }
 
 /// The attribute and the expression of a part of `match`.
-fn parse_match(part: &str) -> Result<(&str, regex_lite::Regex), String> {
+fn parse_match_pattern(part: &str) -> Result<(&str, regex_lite::Regex), String> {
     let illegal = || format!("Illegal client matching pattern: {part}");
     let (attribute, expression) = part.split_once('=').ok_or_else(illegal)?;
     if !ATTRIBUTES.contains(&attribute.trim()) || expression.contains('=') {
@@ -96,7 +96,7 @@ impl RequestedMetrics {
         for name in subscription_names(image) {
             let matches = config_value(image, &name, "match");
             let is_match = split_list(&matches).all(|part| {
-                let Ok((key, expression)) = parse_match(part) else { return false };
+                let Ok((key, expression)) = parse_match_pattern(part) else { return false };
                 attribute(key).is_some_and(|config_value| expression.is_match(&config_value))
             });
             let metrics = config_value(image, &name, "metrics");

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::messages::text;
+use kafkarium_protocol::messages::to_str_bytes;
 use uuid::Uuid;
 
 impl Cluster {
@@ -23,9 +23,12 @@ impl Cluster {
     fn subscribe(&mut self, name: &str, settings: &[(&str, Option<&str>)]) -> ErrorCode {
         let config = |(key, value): &(&str, Option<&str>)| {
             let operation = i8::from(value.is_none());
-            AlterableConfig::default().with_name(text(key)).with_config_operation(operation).with_value(value.map(text))
+            AlterableConfig::default()
+                .with_name(to_str_bytes(key))
+                .with_config_operation(operation)
+                .with_value(value.map(to_str_bytes))
         };
-        let resource = AlterConfigsResource::default().with_resource_type(16).with_resource_name(text(name));
+        let resource = AlterConfigsResource::default().with_resource_type(16).with_resource_name(to_str_bytes(name));
         let resource = resource.with_configs(settings.iter().map(config).collect());
         let alter = m::IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
         ErrorCode::from_code(call!(self, IncrementalAlterConfigs, 1, alter).responses[0].error_code)

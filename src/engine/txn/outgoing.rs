@@ -2,7 +2,7 @@
 
 use crate::broker::Broker;
 use crate::io::Ctx;
-use crate::rpc::{Rpc, RpcPurpose};
+use crate::rpc::{RpcPurpose, RpcTracker};
 use crate::txn::markers::TxnMarkerRequester;
 use crate::txn::{AddPartitionsRequester, AddPartitionsResult, OutgoingTxnMessage};
 use kafkarium_protocol::error::ErrorCode;
@@ -54,9 +54,9 @@ impl Broker {
             }
             AddPartitionsRequester::Peer(broker, correlation_id) => {
                 let response = AddPartitionsToTxnResponse { results: flat(results) };
-                Rpc::respond(cx, broker, correlation_id, PeerResponse::AddPartitionsToTxn(response));
+                RpcTracker::respond(cx, broker, correlation_id, PeerResponse::AddPartitionsToTxn(response));
             }
-            AddPartitionsRequester::Local(number) => self.on_verified(cx, number, Some(flat(results))),
+            AddPartitionsRequester::Local(number) => self.on_verification_result(cx, number, Some(flat(results))),
         }
     }
 
@@ -75,6 +75,6 @@ impl Broker {
             Some(PeerResponse::AddPartitionsToTxn(response)) => Some(response.results),
             _ => None,
         };
-        self.on_verified(cx, number, results);
+        self.on_verification_result(cx, number, results);
     }
 }

@@ -27,7 +27,7 @@ pub struct TransactionLogRecord {
 }
 
 impl TransactionLogRecord {
-    pub fn key(&self) -> Bytes {
+    pub fn encode_key(&self) -> Bytes {
         let mut to = BytesMut::with_capacity(4 + self.id.len());
         to.put_i16(KEY_VERSION);
         to.put_i16(i16::try_from(self.id.len()).expect("a name from the wire is as short"));
@@ -36,7 +36,7 @@ impl TransactionLogRecord {
     }
 
     /// The record's value; `None` for a tombstone.
-    pub fn value(&self) -> Option<Bytes> {
+    pub fn encode_value(&self) -> Option<Bytes> {
         self.value.as_ref().map(encode_value)
     }
 
@@ -136,7 +136,7 @@ fn decode_value(from: &mut RecordFieldReader) -> Result<TransactionMetadata, Mal
         client_version: 0,
     };
     for (tag, bytes) in from.tagged_fields()? {
-        let mut value = RecordFieldReader::flexible(bytes);
+        let mut value = RecordFieldReader::for_tagged_field(bytes);
         match tag {
             PREVIOUS_PRODUCER_ID => found.previous_producer_id = value.int64()?,
             NEXT_PRODUCER_ID => found.next_producer_id = value.int64()?,
@@ -171,14 +171,15 @@ mod tests {
     #[test]
     fn the_bytes_are_kafkas() {
         let record = record();
-        assert_eq!(record.key()[..], [0, 0, 0, 1, b't']);
+        assert_eq!(record.encode_key()[..], [0, 0, 0, 1, b't']);
         let mut bytes = vec![0, 1, 0, 0, 0, 0, 0, 0, 1, 2, 0, 3];
         bytes.extend(60_000_i32.to_be_bytes());
         bytes.extend([2, 2, 2, b'a', 3, 0, 0, 0, 1, 0, 0, 0, 2, 0]);
         bytes.extend([0, 0, 0, 0, 0, 0, 0, 6, 0, 0, 0, 0, 0, 0, 0, 5]);
         bytes.extend([2, 1, 8, 0, 0, 0, 0, 0, 0, 0, 7, 2, 2, 0, 2]);
-        assert_eq!(record.value().expect("a value")[..], bytes);
-        let read = TransactionLogRecord::decode(&record.key(), record.value().as_deref()).expect("well formed");
+        assert_eq!(record.encode_value().expect("a value")[..], bytes);
+        let read =
+            TransactionLogRecord::decode(&record.encode_key(), record.encode_value().as_deref()).expect("well formed");
         assert_eq!(read, Some(record));
     }
 
@@ -188,19 +189,20 @@ mod tests {
         bytes.extend(60_000_i32.to_be_bytes());
         bytes.extend([1, 0, 0, 0, 1, 0, 1, b'a', 0, 0, 0, 1, 0, 0, 0, 9]);
         bytes.extend([0, 0, 0, 0, 0, 0, 0, 6, 0, 0, 0, 0, 0, 0, 0, 5]);
-        let read = TransactionLogRecord::decode(&record().key(), Some(&bytes)).expect("well formed").expect("known");
+        let read =
+            TransactionLogRecord::decode(&record().encode_key(), Some(&bytes)).expect("well formed").expect("known");
         let value = read.value.expect("a value");
         assert_eq!((value.status, value.client_version), (TransactionStatus::Ongoing, 0));
         assert_eq!(value.partitions, BTreeSet::from([(Arc::from("a"), 9)]));
         assert_eq!(TransactionLogRecord::decode(&[0, 1, 0, 1, b't'], None), Ok(None));
-        assert_eq!(TransactionLogRecord::decode(&record().key(), Some(&[0, 2])), Ok(None));
+        assert_eq!(TransactionLogRecord::decode(&record().encode_key(), Some(&[0, 2])), Ok(None));
         let tombstone = TransactionLogRecord { id: Arc::from("t"), value: None };
-        assert_eq!(TransactionLogRecord::decode(&tombstone.key(), None), Ok(Some(tombstone)));
+        assert_eq!(TransactionLogRecord::decode(&tombstone.encode_key(), None), Ok(Some(tombstone)));
     }
 
     #[test]
     fn truncated_bytes_are_rejected() {
-        let (key, value) = (record().key(), record().value().expect("a value"));
+        let (key, value) = (record().encode_key(), record().encode_value().expect("a value"));
         for cut in 0..value.len() {
             assert_eq!(
                 TransactionLogRecord::decode(&key, Some(&value[..cut])),

@@ -92,7 +92,7 @@ impl PendingTxnRequests {
     }
 
     /// Drops the requests of an unloaded coordinator.
-    pub(super) fn drop_sent_by(&mut self, shard: i32) {
+    pub(super) fn drop_shard_markers(&mut self, shard: i32) {
         self.sent.retain(|_, sent| sent.shard != shard);
     }
 

@@ -2,7 +2,7 @@
 //!
 //! Clients that do not know PRODUCER_FENCED get INVALID_PRODUCER_EPOCH (KIP-588; `KafkaApis`).
 
-use crate::coordinator::SetResponseError;
+use crate::coordinator::FallibleResponse;
 use kafka_protocol::messages::{AddOffsetsToTxnResponse, EndTxnResponse, InitProducerIdResponse, ProducerId};
 use kafkarium_protocol::error::ErrorCode;
 
@@ -53,7 +53,7 @@ fn split_result(result: Result<(i64, i16), ErrorCode>) -> (ErrorCode, (i64, i16)
 
 // The errors of writes are the same in all versions.
 
-impl SetResponseError for InitProducerIdResponse {
+impl FallibleResponse for InitProducerIdResponse {
     fn set_error(&mut self, error: ErrorCode) {
         self.error_code = error.code();
         self.producer_id = ProducerId(-1);
@@ -61,13 +61,13 @@ impl SetResponseError for InitProducerIdResponse {
     }
 }
 
-impl SetResponseError for AddOffsetsToTxnResponse {
+impl FallibleResponse for AddOffsetsToTxnResponse {
     fn set_error(&mut self, error: ErrorCode) {
         self.error_code = error.code();
     }
 }
 
-impl SetResponseError for EndTxnResponse {
+impl FallibleResponse for EndTxnResponse {
     fn set_error(&mut self, error: ErrorCode) {
         self.error_code = error.code();
         self.producer_id = ProducerId(-1);

@@ -146,7 +146,7 @@ impl TxnCoordinatorShard {
     /// an earlier coordinator's write is committed.
     pub(crate) fn state_for_verification(&self, id: &str) -> Result<&TransactionMetadata, ErrorCode> {
         let pending = self.entries.get(id).and_then(|entry| entry.pending.as_ref());
-        if pending.is_some_and(|(end, _)| self.partition.was_loaded(*end)) {
+        if pending.is_some_and(|(end, _)| self.partition.is_in_loaded_range(*end)) {
             return Err(ErrorCode::CoordinatorLoadInProgress);
         }
         self.committed_state(id).ok_or(ErrorCode::InvalidProducerIdMapping)
@@ -304,7 +304,7 @@ impl TxnCoordinatorShard {
     ) -> bool {
         let record = TransactionLogRecord { id: Arc::clone(id), value: state };
         let mut builder = BatchBuilder::new();
-        builder.push(cx.wall.0, Some(&record.key()), record.value().as_deref(), &[]);
+        builder.push(cx.wall.0, Some(&record.encode_key()), record.encode_value().as_deref(), &[]);
         let appended = match builder.build() {
             Ok(batch) => self.partition.append(cx, context, vec![batch]),
             Err(_) => Err(ErrorCode::UnknownServerError),
@@ -395,7 +395,7 @@ impl CoordinatorShard for TxnCoordinatorShard {
     }
 
     /// Starts to write the markers of transactions whose end is committed.
-    fn commit(&mut self, cx: &mut Ctx, high_watermark: i64) {
+    fn commit_up_to(&mut self, cx: &mut Ctx, high_watermark: i64) {
         if !self.is_active() {
             return;
         }
@@ -474,7 +474,7 @@ impl CoordinatorShard for TxnCoordinatorShard {
         }
         cx.emit(EventKind::Transaction(TransactionEvent::CoordinatorUnloaded { partition: id }));
         shared.complete_adds(self.done);
-        shared.drop_sent_by(id.partition);
+        shared.drop_shard_markers(id.partition);
     }
 }
 

@@ -10,7 +10,7 @@
 
 use super::encryption::{self, KeyStoreError, KeyStorePassword};
 use super::pkcs12;
-use crate::tls::ClientIdentity;
+use crate::tls::TlsIdentity;
 use crate::x509;
 use ::pkcs12::pbe_params::EncryptedPrivateKeyInfo;
 use kafkarium_client::secret::Secret;
@@ -74,7 +74,7 @@ pub fn parse_certificates(bytes: &[u8], password: Option<&Secret>) -> Result<Vec
 ///
 /// # Errors
 /// What is missing, without secrets.
-pub fn parse_identity(bytes: &[u8], store: Option<&Secret>, key: Option<&Secret>) -> Result<ClientIdentity, String> {
+pub fn parse_identity(bytes: &[u8], store: Option<&Secret>, key: Option<&Secret>) -> Result<TlsIdentity, String> {
     match detect_format(bytes)? {
         KeyStoreFormat::Pem => pem_identity(bytes, bytes, key.or(store)),
         KeyStoreFormat::Der => Err("it holds a certificate, but not its key".to_owned()),
@@ -82,7 +82,7 @@ pub fn parse_identity(bytes: &[u8], store: Option<&Secret>, key: Option<&Secret>
             let found = parse_jks(bytes, store)?.into_iter().find_map(|entry| Some((entry.key?, entry.chain)));
             let (encrypted, chain) = found.ok_or("it holds no key")?;
             let password = key.or(store).ok_or("the key in it has a password, and none is given")?;
-            Ok(with_public_key(
+            Ok(identity_with_public_key(
                 chain,
                 PrivateKeyDer::Pkcs8(decrypt_jks_key(&encrypted, password).map_err(key_error_message)?.into()),
             ))
@@ -90,13 +90,13 @@ pub fn parse_identity(bytes: &[u8], store: Option<&Secret>, key: Option<&Secret>
         KeyStoreFormat::Pkcs12 => {
             let archive = open_pkcs12(bytes, store.or(key), key)?;
             let (key, chain) = pkcs12::first_identity(archive).ok_or("it holds no key with its certificate")?;
-            Ok(with_public_key(chain, PrivateKeyDer::Pkcs8(key.into())))
+            Ok(identity_with_public_key(chain, PrivateKeyDer::Pkcs8(key.into())))
         }
     }
 }
 
 /// `ring` needs the public half of an elliptic-curve key, which Java omits: it comes from the certificate.
-fn with_public_key(chain: Vec<CertificateDer<'static>>, key: PrivateKeyDer<'static>) -> ClientIdentity {
+fn identity_with_public_key(chain: Vec<CertificateDer<'static>>, key: PrivateKeyDer<'static>) -> TlsIdentity {
     let complete = |sec1: &[u8]| {
         let key = EcPrivateKey::from_der(sec1).ok().filter(|key| key.public_key.is_none())?;
         let certificate = x509::parse(chain.first()?)?;
@@ -111,7 +111,7 @@ fn with_public_key(chain: Vec<CertificateDer<'static>>, key: PrivateKeyDer<'stat
         }),
         _ => None,
     };
-    ClientIdentity { chain, key: completed.unwrap_or(key) }
+    TlsIdentity { chain, key: completed.unwrap_or(key) }
 }
 
 fn pem_certificates(text: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {
@@ -127,7 +127,7 @@ fn pem_certificates(text: &[u8]) -> Result<Vec<CertificateDer<'static>>, String>
 ///
 /// # Errors
 /// What is missing, without secrets.
-pub fn pem_identity(certificates_pem: &[u8], key: &[u8], password: Option<&Secret>) -> Result<ClientIdentity, String> {
+pub fn pem_identity(certificates_pem: &[u8], key: &[u8], password: Option<&Secret>) -> Result<TlsIdentity, String> {
     let chain = pem_certificates(certificates_pem)?;
     if chain.is_empty() {
         return Err("there is a key, but no certificate for it".to_owned());
@@ -139,7 +139,7 @@ pub fn pem_identity(certificates_pem: &[u8], key: &[u8], password: Option<&Secre
     } else {
         PrivateKeyDer::from_pem_slice(key).map_err(|_| "there is a certificate, but no key for it".to_owned())?
     };
-    Ok(with_public_key(chain, key))
+    Ok(identity_with_public_key(chain, key))
 }
 
 /// Decrypts the first encrypted key of a text: in PKCS8, or in OpenSSL's traditional format.

@@ -74,7 +74,7 @@ impl ClientProperties {
         let user = user.ok_or_else(|| format!("{}: a login needs a name: sasl.username", self.name))?;
         let password = match option("password") {
             Some(password) => Some(password),
-            None => self.secret("sasl.password")?,
+            None => self.resolve_secret("sasl.password")?,
         };
         let password = password.ok_or_else(|| {
             format!("{}: {user} needs a password: sasl.password, or sasl.password.env, .file or .command", self.name)
@@ -124,9 +124,9 @@ impl ClientProperties {
         let id = ["sasl.oauthbearer.client.credentials.client.id", "sasl.oauthbearer.client.id"];
         let id =
             self.first_set(&id).map(|(_, id)| id.to_owned()).or_else(|| Some(option("clientId")?.reveal().to_owned()));
-        let secret = match self.secret("sasl.oauthbearer.client.credentials.client.secret")? {
+        let secret = match self.resolve_secret("sasl.oauthbearer.client.credentials.client.secret")? {
             Some(secret) => Some(secret),
-            None => self.secret("sasl.oauthbearer.client.secret")?,
+            None => self.resolve_secret("sasl.oauthbearer.client.secret")?,
         };
         let missing = |what: &str| {
             self.config_error(TOKEN_ENDPOINT, format!("it is asked with an id and a secret, and the {what} is missing"))

@@ -18,7 +18,7 @@ mod unsecured_jwt;
 
 use crate::address::{self, BrokerAddress};
 use crate::config::{ConnectionConfig, SchemaRegistryConfig};
-use crate::tls::{CertVerification, ClientIdentity, TlsClientConfig, TlsOptions};
+use crate::tls::{CertVerification, TlsClientConfig, TlsIdentity, TlsOptions};
 use kafkarium_client::secret::Secret;
 use keys::PropertySupport;
 use rustls::pki_types::CertificateDer;
@@ -160,17 +160,19 @@ impl ClientProperties {
     /// Warnings: unknown settings, and quotes that are part of a value.
     pub fn warnings(&self) -> Vec<String> {
         let note = |(key, value): (&String, &PropertyValue)| match keys::classify_property(key) {
-            PropertySupport::Unknown => Some(format!("{}: it is not known here, and left out", self.location(key))),
-            PropertySupport::Supported if keys::SECRET_KEYS.contains(&key.as_str()) && is_quoted(&value.text) => {
-                Some(format!("{}: the quotes are taken as a part of it, as Kafka's clients do", self.location(key)))
+            PropertySupport::Unknown => {
+                Some(format!("{}: it is not known here, and left out", self.property_location(key)))
             }
+            PropertySupport::Supported if keys::SECRET_KEYS.contains(&key.as_str()) && is_quoted(&value.text) => Some(
+                format!("{}: the quotes are taken as a part of it, as Kafka's clients do", self.property_location(key)),
+            ),
             _ => None,
         };
         self.values.iter().filter_map(note).chain(self.exposure_warning.clone()).collect()
     }
 
     /// The place of a setting, for messages.
-    fn location(&self, key: &str) -> String {
+    fn property_location(&self, key: &str) -> String {
         match (self.values.get(key), &self.added_by) {
             (Some(PropertyValue { line: Some(line), .. }), _) => format!("{}, line {line}: {key}", self.name),
             (Some(_), Some(entry)) => format!("{entry}: {key}"),
@@ -179,7 +181,7 @@ impl ClientProperties {
     }
 
     fn config_error(&self, key: &str, reason: impl std::fmt::Display) -> String {
-        format!("{}: {reason}", self.location(key))
+        format!("{}: {reason}", self.property_location(key))
     }
 
     /// A setting, without quotes around its value.
@@ -194,7 +196,7 @@ impl ClientProperties {
     }
 
     /// A password, from any source.
-    fn secret(&self, key: &str) -> Result<Option<Secret>, String> {
+    fn resolve_secret(&self, key: &str) -> Result<Option<Secret>, String> {
         if let Some(value) = self.values.get(key).filter(|value| !value.text.is_empty()) {
             return Ok(Some(Secret::from(value.text.as_str())));
         }
@@ -274,10 +276,10 @@ impl ClientProperties {
         let url = urls.split(',').next().unwrap_or_default();
         let mut config = SchemaRegistryConfig::from_url(url).map_err(|reason| self.config_error(key, reason))?;
         for before in ["schema.registry.", ""] {
-            if let Some(login) = self.secret(&format!("{before}basic.auth.user.info"))? {
-                config.authorization = Some(SchemaRegistryConfig::basic_auth(login.reveal()));
-            } else if let Some(token) = self.secret(&format!("{before}bearer.auth.token"))? {
-                config.authorization = Some(SchemaRegistryConfig::bearer_auth(&token));
+            if let Some(login) = self.resolve_secret(&format!("{before}basic.auth.user.info"))? {
+                config.authorization = Some(SchemaRegistryConfig::basic_auth_header(login.reveal()));
+            } else if let Some(token) = self.resolve_secret(&format!("{before}bearer.auth.token"))? {
+                config.authorization = Some(SchemaRegistryConfig::bearer_auth_header(&token));
             }
             if config.authorization.is_some() {
                 break;
@@ -365,7 +367,7 @@ impl ClientProperties {
         }
         let key = &format!("{prefix}ssl.truststore.location");
         if let Some(bytes) = self.read_file(key)? {
-            let password = self.secret(&format!("{prefix}ssl.truststore.password"))?;
+            let password = self.resolve_secret(&format!("{prefix}ssl.truststore.password"))?;
             all.extend(
                 keystores::parse_certificates(&bytes, password.as_ref())
                     .map_err(|reason| self.config_error(key, reason))?,
@@ -389,11 +391,11 @@ impl ClientProperties {
     }
 
     /// Our client certificate, if there is one.
-    fn client_identity(&self) -> Result<Option<ClientIdentity>, String> {
-        let key_password = self.secret("ssl.key.password")?;
+    fn client_identity(&self) -> Result<Option<TlsIdentity>, String> {
+        let key_password = self.resolve_secret("ssl.key.password")?;
         let key = "ssl.keystore.location";
         if let Some(bytes) = self.read_file(key)? {
-            let password = self.secret("ssl.keystore.password")?;
+            let password = self.resolve_secret("ssl.keystore.password")?;
             let identity = keystores::parse_identity(&bytes, password.as_ref(), key_password.as_ref());
             return identity.map(Some).map_err(|reason| self.config_error(key, reason));
         }

@@ -126,7 +126,7 @@ pub struct Ledger {
 
 impl Ledger {
     /// Begins a load. Records with its tag count from now on.
-    pub fn start_load(&mut self, load: WorkloadId, acks: Acks) {
+    pub fn start_workload(&mut self, load: WorkloadId, acks: Acks) {
         self.loads.insert(load, WorkloadLedger { acks, ..WorkloadLedger::default() });
     }
 
@@ -137,7 +137,7 @@ impl Ledger {
     }
 
     /// In how many partitions of some topics consumers have a position.
-    pub fn positioned_partitions(&self, topics: &[String]) -> usize {
+    pub fn positioned_partition_count(&self, topics: &[String]) -> usize {
         let positioned = self.partitions.iter().filter(|(_, tracked)| tracked.from.is_some());
         positioned.filter(|(partition, _)| topics.contains(&partition.topic)).count()
     }
@@ -338,7 +338,7 @@ mod tests {
     /// A ledger of a partition that is read from 0, with this many records acknowledged at offsets 0, 1, 2 …
     fn acked(records: u64, acks: Acks) -> Ledger {
         let mut ledger = Ledger::default();
-        ledger.start_load(LOAD, acks);
+        ledger.start_workload(LOAD, acks);
         ledger.on_read_start(&partition(), 0);
         for number in 1..=records {
             ledger.on_acked(tag(number), &partition(), i64::try_from(number).expect("small") - 1);
@@ -443,7 +443,7 @@ mod tests {
     #[test]
     fn untracked_records_are_neither_lost_nor_readable() {
         let mut ledger = Ledger::default();
-        ledger.start_load(LOAD, Acks::All);
+        ledger.start_workload(LOAD, Acks::All);
         ledger.on_acked(tag(1), &partition(), 0);
         ledger.on_read_start(&partition(), 5);
         ledger.on_acked(tag(2), &partition(), 4);

@@ -6,7 +6,7 @@
 //! Not here: the columns of the list (`summary`).
 
 use super::{CapturedBody, summary};
-use crate::view::{MessageDetail, MessageField};
+use crate::view::{NetworkMessageDetail, NetworkMessageField};
 use bytes::Bytes;
 use kafkarium_engine::controller::secrets;
 use kafkarium_protocol::api::ApiKey;
@@ -27,7 +27,7 @@ const VALUE_CHARACTERS: usize = 80;
 const RECORDS_SHOWN: usize = 3;
 
 /// A message's contents.
-pub(super) fn message_detail(id: u64, body: &CapturedBody) -> MessageDetail {
+pub(super) fn message_detail(id: u64, body: &CapturedBody) -> NetworkMessageDetail {
     let summary = summary::summarize(body);
     let meaning = api_description(summary.api, summary.is_response);
     let (mut frame, tree) = summary::encode_with_fields(body, DETAIL_FIELDS);
@@ -37,10 +37,10 @@ pub(super) fn message_detail(id: u64, body: &CapturedBody) -> MessageDetail {
         (_, None) => (Vec::new(), 0),
     };
     frame.truncate(DETAIL_BYTES);
-    MessageDetail { id, fields, left_out, bytes: frame, meaning }
+    NetworkMessageDetail { id, fields, left_out, bytes: frame, meaning }
 }
 
-fn frame_fields(frame: &[u8], tree: &FrameFieldTree) -> Vec<MessageField> {
+fn frame_fields(frame: &[u8], tree: &FrameFieldTree) -> Vec<NetworkMessageField> {
     let mut fields = Vec::new();
     let mut api = None;
     for node in &tree.nodes {
@@ -48,7 +48,7 @@ fn frame_fields(frame: &[u8], tree: &FrameFieldTree) -> Vec<MessageField> {
         if node.name == "RequestApiKey" {
             api = value.parse().ok().and_then(ApiKey::from_key);
         }
-        fields.push(MessageField {
+        fields.push(NetworkMessageField {
             name: node.index.map_or_else(|| node.name.to_owned(), |index| format!("{} {index}", node.name)),
             note: describe_value(node.name, &value, api),
             value: truncate_value(&value),
@@ -82,7 +82,7 @@ fn describe_value(name: &str, value: &str, api: Option<ApiKey>) -> String {
 }
 
 /// The headers of the record batches in a range of a frame, and the first records of each.
-fn push_batch_fields(frame: &[u8], range: Range<usize>, depth: usize, fields: &mut Vec<MessageField>) {
+fn push_batch_fields(frame: &[u8], range: Range<usize>, depth: usize, fields: &mut Vec<NetworkMessageField>) {
     let mut at = range.start;
     while fields.len() < DETAIL_FIELDS
         && at + HEADER_SIZE <= range.end
@@ -91,7 +91,13 @@ fn push_batch_fields(frame: &[u8], range: Range<usize>, depth: usize, fields: &m
         let header = BatchHeader::parse(head);
         let end = (at + header.size()).min(range.end);
         let mut field = |name: &str, value: String, note: String, deeper: usize, range: Range<usize>| {
-            fields.push(MessageField { name: name.to_owned(), value, note, depth: depth + deeper, range: Some(range) });
+            fields.push(NetworkMessageField {
+                name: name.to_owned(),
+                value,
+                note,
+                depth: depth + deeper,
+                range: Some(range),
+            });
         };
         let count = usize::try_from(header.record_count).unwrap_or(0);
         let text = format!("{count} record{}, {} bytes", if count == 1 { "" } else { "s" }, end - at);
@@ -135,7 +141,7 @@ fn push_batch_fields(frame: &[u8], range: Range<usize>, depth: usize, fields: &m
 
 /// `gzip, transactional`.
 fn format_attributes(header: &BatchHeader) -> String {
-    let compression = match header.compression() {
+    let compression = match header.compression_number() {
         0 => "uncompressed",
         1 => "gzip",
         2 => "snappy",
@@ -149,7 +155,7 @@ fn format_attributes(header: &BatchHeader) -> String {
 }
 
 /// Typed messages are never encoded: their fields are those of the Rust types, in Rust's debug format.
-fn peer_message_fields(message: &PeerMessage) -> (Vec<MessageField>, usize) {
+fn peer_message_fields(message: &PeerMessage) -> (Vec<NetworkMessageField>, usize) {
     let text = match &message.body {
         PeerMessageBody::Request(request) => {
             format!("{:#?}", secrets::redact_peer_request(request).as_ref().unwrap_or(request))
@@ -176,7 +182,7 @@ fn peer_message_fields(message: &PeerMessage) -> (Vec<MessageField>, usize) {
         // The type of a nested structure is not shown.
         let value = if has_more { "" } else { value };
         let (name, value, note) = (name.to_owned(), truncate_value(value), String::new());
-        fields.push(MessageField { name, value, note, depth, range: None });
+        fields.push(NetworkMessageField { name, value, note, depth, range: None });
     }
     (fields, left_out)
 }

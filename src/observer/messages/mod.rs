@@ -9,7 +9,9 @@
 mod fields;
 mod summary;
 
-use crate::view::{LinkTraffic, MessageDelivery, MessageEndpoint, MessageRow, MessagesView, MessagesViewRequest};
+use crate::view::{
+    LinkTraffic, NetworkEndpoint, NetworkMessageRow, NetworkMessageState, NetworkMessagesRequest, NetworkMessagesView,
+};
 use kafkarium_command::link_faults::{CLIENTS, Link};
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::codec::{Request, RequestHeader, Response};
@@ -116,9 +118,9 @@ struct CapturedMessage {
     id: u64,
     key: InFlightMessageKey,
     sent: Instant,
-    from: MessageEndpoint,
-    to: MessageEndpoint,
-    state: MessageDelivery,
+    from: NetworkEndpoint,
+    to: NetworkEndpoint,
+    state: NetworkMessageState,
     recorded: Arc<SummarizedBody>,
 }
 
@@ -133,7 +135,7 @@ impl CapturedMessage {
 
     /// Whether it belongs to a client's request that is not routine.
     fn is_notable_client_message(&self) -> bool {
-        let is_client = |end: &MessageEndpoint| matches!(end, MessageEndpoint::Client(_));
+        let is_client = |end: &NetworkEndpoint| matches!(end, NetworkEndpoint::Client(_));
         (is_client(&self.from) || is_client(&self.to)) && !ROUTINE_APIS.contains(&self.api())
     }
 
@@ -141,9 +143,9 @@ impl CapturedMessage {
         self.recorded.summary.get_or_init(|| summary::summarize(&self.recorded.body))
     }
 
-    fn to_wire_message(&self, hidden_before: u32) -> MessageRow {
+    fn to_row(&self, hidden_before: u32) -> NetworkMessageRow {
         let summary = self.summary();
-        MessageRow {
+        NetworkMessageRow {
             id: self.id,
             sent_us: self.sent.0 / 1_000,
             from: self.from.clone(),
@@ -179,8 +181,8 @@ impl MessageCaptureRing {
         &mut self,
         at: Instant,
         key: InFlightMessageKey,
-        from: MessageEndpoint,
-        to: MessageEndpoint,
+        from: NetworkEndpoint,
+        to: NetworkEndpoint,
         body: CapturedBody,
     ) {
         if self.entries.len() == CAPACITY {
@@ -190,24 +192,24 @@ impl MessageCaptureRing {
             }
         }
         let recorded = Arc::new(SummarizedBody { body, summary: OnceLock::new() });
-        let state = MessageDelivery::InFlight(None);
+        let state = NetworkMessageState::InFlight(None);
         self.entries.push_back(CapturedMessage { id: self.next_id, key, sent: at, from, to, state, recorded });
         self.next_id += 1;
     }
 
     /// A message is in flight, and is expected to arrive at that time. False if the ring does not know it.
     pub fn set_arrival_time(&mut self, key: InFlightMessageKey, at: Instant) -> bool {
-        self.set_state(key, MessageDelivery::InFlight(Some(at.0 / 1_000))).is_some()
+        self.set_state(key, NetworkMessageState::InFlight(Some(at.0 / 1_000))).is_some()
     }
 
     /// A link holds a message. False if the ring does not know it.
     pub fn record_held(&mut self, key: InFlightMessageKey) -> bool {
-        self.set_state(key, MessageDelivery::Held).is_some()
+        self.set_state(key, NetworkMessageState::Held).is_some()
     }
 
     /// A message has arrived. False if the ring does not know it.
     pub fn record_delivered(&mut self, key: InFlightMessageKey, at: Instant) -> bool {
-        let id = self.set_state(key, MessageDelivery::Delivered(at.0 / 1_000));
+        let id = self.set_state(key, NetworkMessageState::Delivered(at.0 / 1_000));
         if let Some(id) = id {
             self.arrivals = (self.arrivals.0 + 1, id);
         }
@@ -216,19 +218,19 @@ impl MessageCaptureRing {
 
     /// A message will never arrive. False if the ring does not know it.
     pub fn record_dropped(&mut self, key: InFlightMessageKey, at: Instant, reason: &'static str) -> bool {
-        self.set_state(key, MessageDelivery::Dropped(at.0 / 1_000, reason)).is_some()
+        self.set_state(key, NetworkMessageState::Dropped(at.0 / 1_000, reason)).is_some()
     }
 
     /// Drops the messages in flight to receivers that are gone.
-    pub fn drop_in_flight(&mut self, at: Instant, is_closed: impl Fn(&MessageEndpoint) -> bool) {
+    pub fn drop_in_flight(&mut self, at: Instant, is_closed: impl Fn(&NetworkEndpoint) -> bool) {
         let all = self.older.iter_mut().chain(&mut self.entries);
         for entry in all.filter(|entry| entry.state.is_in_flight() && is_closed(&entry.to)) {
-            entry.state = MessageDelivery::Dropped(at.0 / 1_000, "connection reset");
+            entry.state = NetworkMessageState::Dropped(at.0 / 1_000, "connection reset");
         }
     }
 
     /// Changes the state of a message in flight, and returns its id. `None` if the ring has lost it, or it is no longer in flight.
-    fn set_state(&mut self, key: InFlightMessageKey, state: MessageDelivery) -> Option<u64> {
+    fn set_state(&mut self, key: InFlightMessageKey, state: NetworkMessageState) -> Option<u64> {
         let newest = self.older.iter_mut().chain(&mut self.entries).rev().find(|entry| entry.key == key);
         let entry = newest.filter(|entry| entry.state.is_in_flight())?;
         entry.state = state;
@@ -249,7 +251,7 @@ impl MessageCaptureRing {
     }
 
     /// The key and the state of a message; `None` if the ring has lost it.
-    pub fn find(&self, id: u64) -> Option<(InFlightMessageKey, MessageDelivery)> {
+    pub fn find(&self, id: u64) -> Option<(InFlightMessageKey, NetworkMessageState)> {
         self.entry(id).map(|entry| (entry.key, entry.state))
     }
 
@@ -259,15 +261,15 @@ impl MessageCaptureRing {
     }
 
     /// How many messages have arrived so far, and the id of the last one.
-    pub fn arrivals(&self) -> (u64, u64) {
+    pub fn arrival_progress(&self) -> (u64, u64) {
         self.arrivals
     }
 
-    /// Whether a message matches a filter: see [`MessagesViewRequest::filter`].
+    /// Whether a message matches a filter: see [`NetworkMessagesRequest::filter`].
     pub fn matches_filter(&self, id: u64, terms: &str) -> bool {
         let filter = MessageFilter::parse(terms);
         let matches_term = |entry: &CapturedMessage| {
-            (filter.has_routine || !entry.summary().is_routine) && filter.matches(&entry.to_wire_message(0))
+            (filter.has_routine || !entry.summary().is_routine) && filter.matches(&entry.to_row(0))
         };
         self.entry(id).is_some_and(matches_term)
     }
@@ -277,15 +279,15 @@ impl MessageCaptureRing {
     pub fn link_traffic(&self, (from, to): Link, now: Instant) -> LinkTraffic {
         let since = now.0.saturating_sub(1_000_000_000);
         let first = self.entries.front().filter(|_| self.entries.len() == CAPACITY).map_or(0, |entry| entry.sent.0);
-        let is = |end: &MessageEndpoint, broker: BrokerId| match end {
-            MessageEndpoint::Broker(id) => *id == broker,
-            MessageEndpoint::Client(_) => broker == CLIENTS,
+        let is = |end: &NetworkEndpoint, broker: BrokerId| match end {
+            NetworkEndpoint::Broker(id) => *id == broker,
+            NetworkEndpoint::Client(_) => broker == CLIENTS,
         };
         let mut traffic =
             LinkTraffic { over_ms: now.0.saturating_sub(since.max(first)) / 1_000_000, ..LinkTraffic::default() };
         let mut messages = 0;
         for entry in self.entries.iter().rev().take_while(|entry| entry.sent.0 >= since) {
-            let passes = !matches!(entry.state, MessageDelivery::Dropped(..) | MessageDelivery::Held);
+            let passes = !matches!(entry.state, NetworkMessageState::Dropped(..) | NetworkMessageState::Held);
             if passes && is(&entry.from, from) && is(&entry.to, to) {
                 messages += 1;
                 traffic.bytes += entry.summary().size;
@@ -301,7 +303,7 @@ impl MessageCaptureRing {
     }
 
     /// The messages that the console requests. Without a selection it shows the details of the newest, or, while paused, of the next to arrive.
-    pub fn view(&self, request: &MessagesViewRequest, is_paused: bool) -> MessagesView {
+    pub fn view(&self, request: &NetworkMessagesRequest, is_paused: bool) -> NetworkMessagesView {
         let filter = MessageFilter::parse(&request.filter);
         // A fetch is not routine if its response is not.
         let notable: BTreeSet<InFlightMessageKey> = self
@@ -309,13 +311,13 @@ impl MessageCaptureRing {
             .filter(|entry| !entry.summary().is_routine && entry.summary().is_response)
             .map(|entry| entry.key.counterpart())
             .collect();
-        let mut messages: Vec<MessageRow> = Vec::new();
+        let mut messages: Vec<NetworkMessageRow> = Vec::new();
         // Ids are consecutive, and messages that are not kept have ids too.
         let mut next = self.all().next().map_or(0, |entry| entry.id);
         for entry in self.all() {
-            let is_undelivered = matches!(entry.state, MessageDelivery::Dropped(..) | MessageDelivery::Held);
+            let is_undelivered = matches!(entry.state, NetworkMessageState::Dropped(..) | NetworkMessageState::Held);
             let is_routine = entry.summary().is_routine && !is_undelivered && !notable.contains(&entry.key);
-            let message = entry.to_wire_message(u32::try_from(entry.id - next).unwrap_or(u32::MAX));
+            let message = entry.to_row(u32::try_from(entry.id - next).unwrap_or(u32::MAX));
             if (is_routine && !request.routine && !filter.has_routine) || !filter.matches(&message) {
                 continue;
             }
@@ -332,14 +334,19 @@ impl MessageCaptureRing {
             let entry = self.entry(message.id)?;
             Some(fields::message_detail(entry.id, &entry.recorded.body))
         });
-        MessagesView { messages, recorded: self.entries.len() + self.older.len(), detail, ..MessagesView::default() }
+        NetworkMessagesView {
+            messages,
+            recorded: self.entries.len() + self.older.len(),
+            detail,
+            ..NetworkMessagesView::default()
+        }
     }
 }
 
 /// When a message arrives; messages that a link holds come last.
-fn arrival_key(message: &&MessageRow) -> (u64, u64) {
+fn arrival_key(message: &&NetworkMessageRow) -> (u64, u64) {
     match message.state {
-        MessageDelivery::InFlight(Some(at_us)) => (at_us, message.id),
+        NetworkMessageState::InFlight(Some(at_us)) => (at_us, message.id),
         _ => (u64::MAX, message.id),
     }
 }
@@ -365,18 +372,18 @@ impl MessageFilter {
         MessageFilter { terms, has_routine: !routine.is_empty() }
     }
 
-    fn matches(&self, message: &MessageRow) -> bool {
+    fn matches(&self, message: &NetworkMessageRow) -> bool {
         self.terms.iter().all(|(is_required, word)| matches_term(message, word) == *is_required)
     }
 }
 
-fn matches_term(message: &MessageRow, word: &str) -> bool {
+fn matches_term(message: &NetworkMessageRow, word: &str) -> bool {
     if word == "error" {
-        return message.error.is_some() || matches!(message.state, MessageDelivery::Dropped(..));
+        return message.error.is_some() || matches!(message.state, NetworkMessageState::Dropped(..));
     }
-    let end = |end: &MessageEndpoint| match end {
-        MessageEndpoint::Broker(id) => id.to_string() == word,
-        MessageEndpoint::Client(name) => name.to_lowercase().contains(word),
+    let end = |end: &NetworkEndpoint| match end {
+        NetworkEndpoint::Broker(id) => id.to_string() == word,
+        NetworkEndpoint::Client(name) => name.to_lowercase().contains(word),
     };
     if end(&message.from) || end(&message.to) {
         return true;
@@ -400,7 +407,7 @@ mod tests {
             let request = BeginQuorumEpochRequest { epoch: 7, leader: BrokerId(1) };
             let body = PeerMessageBody::Request(PeerRequest::BeginQuorumEpoch(request));
             let message = PeerMessage { correlation_id: number, cause: None, body };
-            let (from, to) = (MessageEndpoint::Broker(BrokerId(1)), MessageEndpoint::Broker(BrokerId(2)));
+            let (from, to) = (NetworkEndpoint::Broker(BrokerId(1)), NetworkEndpoint::Broker(BrokerId(2)));
             ring.record_sent(Instant::from_millis(number), key(number), from, to, CapturedBody::Peer(message));
         }
         ring
@@ -410,7 +417,7 @@ mod tests {
     fn the_oldest_message_is_evicted_and_its_updates_are_ignored() {
         let mut ring = ring_with(CAPACITY as u64 + 3);
         ring.record_delivered(key(0), Instant::from_millis(9));
-        let view = ring.view(&MessagesViewRequest::default(), false);
+        let view = ring.view(&NetworkMessagesRequest::default(), false);
         assert_eq!((view.messages.len(), view.messages[0].id), (CAPACITY, 3));
         assert!(view.messages.iter().all(|message| message.state.is_in_flight()));
     }
@@ -418,7 +425,7 @@ mod tests {
     #[test]
     fn a_client_request_outlives_routine_messages() {
         let mut ring = MessageCaptureRing::default();
-        let (client, broker) = (MessageEndpoint::Client("shop".into()), MessageEndpoint::Broker(BrokerId(1)));
+        let (client, broker) = (NetworkEndpoint::Client("shop".into()), NetworkEndpoint::Broker(BrokerId(1)));
         for number in 0..CAPACITY as u64 + 100 {
             let api = if number == 7 { "Produce" } else { "Fetch" };
             let outline = MessageMetadata { api, version: None, correlation_id: number, is_response: false, size: 1 };
@@ -435,11 +442,11 @@ mod tests {
             InFlightMessageKey::Client(ConnectionId(1), 7, RpcDirection::Request),
             Instant::from_millis(900),
         );
-        let view = ring.view(&MessagesViewRequest::default(), false);
+        let view = ring.view(&NetworkMessagesRequest::default(), false);
         let first: Vec<_> = view.messages[..2].iter().map(|message| (message.id, message.hidden_before)).collect();
         assert_eq!((first, view.messages.len()), (vec![(7, 0), (100, 92)], CAPACITY + 1));
-        assert_eq!(view.messages[0].state, MessageDelivery::Delivered(900_000));
-        assert_eq!(ring.find(7).map(|(_, state)| state), Some(MessageDelivery::Delivered(900_000)));
+        assert_eq!(view.messages[0].state, NetworkMessageState::Delivered(900_000));
+        assert_eq!(ring.find(7).map(|(_, state)| state), Some(NetworkMessageState::Delivered(900_000)));
         assert!(ring.find(8).is_none());
     }
 
@@ -450,8 +457,8 @@ mod tests {
         ring.record_dropped(key(0), Instant::from_millis(5), "link is cut");
         ring.record_delivered(key(0), Instant::from_millis(6));
         assert_eq!(
-            ring.view(&MessagesViewRequest::default(), false).messages[0].state,
-            MessageDelivery::Dropped(5_000, "link is cut")
+            ring.view(&NetworkMessagesRequest::default(), false).messages[0].state,
+            NetworkMessageState::Dropped(5_000, "link is cut")
         );
     }
 
@@ -460,7 +467,7 @@ mod tests {
         let mut ring = ring_with(2);
         ring.record_dropped(key(1), Instant::from_millis(5), "link is cut");
         let shown = |filter: &str| {
-            let request = MessagesViewRequest { filter: filter.to_owned(), ..MessagesViewRequest::default() };
+            let request = NetworkMessagesRequest { filter: filter.to_owned(), ..NetworkMessagesRequest::default() };
             ring.view(&request, false).messages.iter().map(|message| message.id).collect::<Vec<_>>()
         };
         assert_eq!(shown("beginq 2"), [0, 1]);

@@ -36,11 +36,11 @@ pub(super) fn summarize(body: &CapturedBody) -> MessageSummary {
     match body {
         CapturedBody::Peer(message) => summarize_peer(message),
         CapturedBody::Request(..) | CapturedBody::Response(..) => summarize_client(body),
-        CapturedBody::Outline(outline) => summarize_outline(outline),
+        CapturedBody::Outline(outline) => summarize_metadata(outline),
     }
 }
 
-fn summarize_outline(outline: &MessageMetadata) -> MessageSummary {
+fn summarize_metadata(outline: &MessageMetadata) -> MessageSummary {
     let MessageMetadata { api, version, correlation_id, is_response, size } = *outline;
     let kibibytes = size / 1_024;
     let text = match (api, is_response) {
@@ -159,10 +159,10 @@ fn summarize_peer(message: &PeerMessage) -> MessageSummary {
     let (api, is_response) = (peer_api_name(message), matches!(message.body, PeerMessageBody::Response(_)));
     let (summary, error, is_routine) = match &message.body {
         PeerMessageBody::Request(request) => {
-            let (summary, is_routine) = describe_request(request, api);
+            let (summary, is_routine) = describe_peer_request(request, api);
             (summary, None, is_routine)
         }
-        PeerMessageBody::Response(response) => describe_response(response, api),
+        PeerMessageBody::Response(response) => describe_peer_response(response, api),
     };
     let summary = error.map_or(summary, |error| format!("{api} {error}"));
     MessageSummary {
@@ -177,7 +177,7 @@ fn summarize_peer(message: &PeerMessage) -> MessageSummary {
     }
 }
 
-fn describe_request(request: &PeerRequest, api: &str) -> (String, bool) {
+fn describe_peer_request(request: &PeerRequest, api: &str) -> (String, bool) {
     match request {
         PeerRequest::ReplicaFetch(fetch) => match fetch.partitions.first() {
             Some(first) if fetch.partitions.len() == 1 => (format!("Fetch @{}", first.fetch_offset), true),
@@ -196,7 +196,7 @@ fn format_record_count(records: i64) -> String {
     format!("{records} record{}", if records == 1 { "" } else { "s" })
 }
 
-fn describe_response(response: &PeerResponse, api: &str) -> (String, Option<&'static str>, bool) {
+fn describe_peer_response(response: &PeerResponse, api: &str) -> (String, Option<&'static str>, bool) {
     let named = |error: ErrorCode| Some(error).filter(|error| !error.is_none()).map(ErrorCode::name);
     match response {
         PeerResponse::ReplicaFetch(body) => {

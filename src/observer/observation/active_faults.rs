@@ -55,7 +55,7 @@ impl FaultDescription {
 
     /// Adds it to a broker's card. A chip has nine cells.
     #[must_use]
-    pub fn with_chip(mut self, broker: BrokerId, chip: &str) -> FaultDescription {
+    pub fn with_broker_label(mut self, broker: BrokerId, chip: &str) -> FaultDescription {
         self.chips.push((broker, chip.chars().take(9).collect()));
         self
     }
@@ -101,7 +101,7 @@ pub fn link_faults(links: &LinkFaultTable) -> Vec<FaultDescription> {
             let mut fault =
                 FaultDescription::new(kind, text, &format!("link heal {spec}")).with_links(spec.directed_links());
             for (end, other) in [(from, to), (to, from)] {
-                fault = if end == CLIENTS { fault } else { fault.with_chip(end, &of(other)) };
+                fault = if end == CLIENTS { fault } else { fault.with_broker_label(end, &of(other)) };
             }
             found.push(fault);
         }

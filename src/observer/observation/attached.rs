@@ -37,7 +37,7 @@ impl Observer {
     }
 
     /// Later events happened after this time, in milliseconds; `None`: at their own time.
-    pub fn set_events_since(&mut self, since_ms: Option<u64>) {
+    pub fn set_earliest_event_time(&mut self, since_ms: Option<u64>) {
         self.events.since_ms = since_ms;
     }
 
@@ -49,7 +49,7 @@ impl Observer {
 
     /// A new id for an event of a broker that was derived from two responses.
     pub fn next_event_id(&mut self, broker: BrokerId) -> EventId {
-        EventId { broker, ..self.events.next_host_event() }
+        EventId { broker, ..self.events.allocate_host_event_id() }
     }
 
     /// Adds a controller that is not a broker: it is only part of the quorum.
@@ -85,7 +85,7 @@ impl Observer {
     pub fn describe_topic_users(&self, topic: &str) -> Vec<String> {
         let groups = self
             .groups
-            .groups_using(topic, &self.group_context())
+            .groups_using(topic, &self.group_data_source())
             .into_iter()
             .map(|(name, count, behind)| format!("{name} reads it: {}, lag {behind}", format_member_count(count)));
         let written = self.partitions.iter().filter(|partition| *partition.name.topic == *topic);
@@ -115,7 +115,7 @@ impl Observer {
         ];
         let find = |name: &PartitionName| self.partitions.by_name(&name.topic, name.partition).map(|found| found.id);
         let detail =
-            request.groups.as_ref().and_then(|request| self.groups.view(request, &self.group_context()).detail);
+            request.groups.as_ref().and_then(|request| self.groups.view(request, &self.group_data_source()).detail);
         let read = detail.iter().flat_map(|group| &group.partitions).filter_map(|one| find(&one.name));
         let own = || self.partitions.iter().filter(|partition| !partition.name.is_internal());
         let is_small = own().take(POLL_ALL_MAX + 1).count() <= POLL_ALL_MAX;
@@ -153,7 +153,7 @@ impl Observer {
             true => GroupLag::Pending,
             false => {
                 let end = |topic: &str, partition| self.partitions.by_name(topic, partition)?.high_watermark;
-                let stats = self.groups.stats(group, &self.group_context(), end);
+                let stats = self.groups.stats(group, &self.group_data_source(), end);
                 let lag = stats.and_then(|stats| u64::try_from(stats.lag?).ok());
                 lag.map_or(GroupLag::None, GroupLag::Records)
             }
@@ -161,7 +161,7 @@ impl Observer {
     }
 
     /// ` (between 12:04:31 and :34)`; empty if the exact time is known.
-    pub(super) fn event_time_range(&self, event: &ClusterEvent) -> String {
+    pub(super) fn format_event_time(&self, event: &ClusterEvent) -> String {
         let Some(since_ms) = event.since_ms else { return String::new() };
         let second = |at_ms: u64| {
             let ago = i64::try_from(self.time.at_ms.saturating_sub(at_ms)).unwrap_or(0);
@@ -173,7 +173,7 @@ impl Observer {
 
 /// A negative partition number of `__consumer_offsets`, for everything that a broker coordinates. An attached cluster reports the coordinator, but
 /// not always its partition: services hide that topic.
-pub fn pseudo_partition(broker: BrokerId) -> i32 {
+pub fn coordinator_pseudo_partition(broker: BrokerId) -> i32 {
     -1 - broker.0
 }
 
@@ -184,11 +184,11 @@ pub(super) fn pseudo_partition_broker(partition: i32) -> Option<BrokerId> {
 
 /// Two times in seconds since 1970 as text: `between 12:04:31 and :34`, `between 12:04:59 and 12:05:02`, `at 12:04:31`.
 pub fn format_time_range(from: i64, until: i64) -> String {
-    let [hour, minute, second] = time_of_day(from);
+    let [hour, minute, second] = hour_minute_second(from);
     if from == until {
         return format!("at {hour:02}:{minute:02}:{second:02}");
     }
-    let [to_hour, to_minute, to_second] = time_of_day(until);
+    let [to_hour, to_minute, to_second] = hour_minute_second(until);
     let until = match (hour, minute) == (to_hour, to_minute) {
         true => format!(":{to_second:02}"),
         false => format!("{to_hour:02}:{to_minute:02}:{to_second:02}"),
@@ -197,7 +197,7 @@ pub fn format_time_range(from: i64, until: i64) -> String {
 }
 
 /// Hour, minute and second of a time.
-fn time_of_day(seconds: i64) -> [i64; 3] {
+fn hour_minute_second(seconds: i64) -> [i64; 3] {
     let of_day = seconds.rem_euclid(86_400);
     [of_day / 3_600, of_day / 60 % 60, of_day % 60]
 }

@@ -75,18 +75,18 @@ fn format_names(names: &[String]) -> String {
 }
 
 /// The size of a partition's log in bytes, if it is known. A size of 0 for a log with records means that it is not.
-fn log_size(partition: &ObservedPartition) -> Option<u64> {
+fn known_log_bytes(partition: &ObservedPartition) -> Option<u64> {
     let log_size = partition.replica_reports.iter().map(|replica| replica.size_bytes).max();
     log_size.filter(|log_size| {
         *log_size > 0 || partition.replica_reports.iter().all(|replica| replica.log_end == replica.log_start)
     })
 }
 
-fn bytes(bytes: u64) -> String {
+fn format_bytes(bytes: u64) -> String {
     bytesize::ByteSize::b(bytes).display().si().to_string()
 }
 
-fn milliseconds(duration: u64) -> String {
+fn format_milliseconds(duration: u64) -> String {
     format_duration(duration)
 }
 
@@ -111,7 +111,7 @@ impl Observer {
                 predicted_effect(EffectSeverity::Severe, "The user cannot log in any more. Open connections stay.")
             }
             Command::User(UserCommand::Scram(_)) => None,
-            Command::Cert(_) | Command::User(_) => self.predict_access(command),
+            Command::Cert(_) | Command::User(_) => self.predict_security_command(command),
             Command::Heal => match self.faults.len() {
                 0 => predicted_effect(EffectSeverity::Harmless, "There is nothing to heal."),
                 1 => predicted_effect(
@@ -124,7 +124,7 @@ impl Observer {
                 ),
             },
             Command::Topic(TopicCommand::Replicate { .. }) => self.predict_moves(command),
-            Command::Topic(topic) => self.predict_topic(topic),
+            Command::Topic(topic) => self.predict_topic_command(topic),
             Command::Elect(ElectCommand::Unclean { partitions }) => self.predict_unclean_election(partitions),
             Command::Elect(ElectCommand::Preferred { partitions }) => self.predict_preferred_election(partitions),
             Command::Reassign(ReassignCommand::Start { partitions, to, .. }) => {
@@ -141,7 +141,7 @@ impl Observer {
             expiring if expiring.may_expire_records() => {
                 predicted_effect(EffectSeverity::Severe, "Records beyond the new limit are then deleted for good.")
             }
-            Command::Group(group) => self.predict_group(group),
+            Command::Group(group) => self.predict_group_command(group),
             Command::Transaction(TransactionCommand::Abort { name: Some(id), .. }) => self.predict_abort(id),
             Command::Acl(AclCommand::Add(change)) if change.deny => {
                 predicted_effect(EffectSeverity::Notice, "Clients that do this are refused from then on.")
@@ -157,7 +157,7 @@ impl Observer {
         }
     }
 
-    fn predict_access(&self, command: &Command) -> Option<PredictedEffect> {
+    fn predict_security_command(&self, command: &Command) -> Option<PredictedEffect> {
         if !self.setup.can.secure {
             return predicted_effect(EffectSeverity::Refused, "The cluster is not secured. Start it with --secure.");
         }
@@ -177,7 +177,7 @@ impl Observer {
         }
     }
 
-    fn predict_group(&self, command: &GroupCommand) -> Option<PredictedEffect> {
+    fn predict_group_command(&self, command: &GroupCommand) -> Option<PredictedEffect> {
         let (name, topic) = match command {
             GroupCommand::Reset { name, topic, .. } => (name, Some(topic)),
             GroupCommand::Delete { name } => (name, None),
@@ -491,7 +491,7 @@ impl Observer {
         if others < needed || self.voters().iter().filter(is_left).count() >= needed {
             return None;
         }
-        let after = milliseconds(self.setup.cluster.broker_session_timeout_ms);
+        let after = format_milliseconds(self.setup.cluster.broker_session_timeout_ms);
         let text = format!(
             "Controller {controller} reaches no majority then: another is elected and fences it after {after}; what it leads moves."
         );
@@ -525,7 +525,7 @@ impl Observer {
         });
         let mut sentences = Vec::new();
         if let Some(fenced) = fenced {
-            let after = milliseconds(cluster.broker_session_timeout_ms);
+            let after = format_milliseconds(cluster.broker_session_timeout_ms);
             sentences.push(format!("Broker {fenced} loses the controller: fenced after {after}."));
         }
         impact.below_min_isr.sort();
@@ -533,7 +533,7 @@ impl Observer {
             let refuse = if impact.below_min_isr.len() == 1 { "refuses" } else { "refuse" };
             sentences.push(format!("{} then {refuse} acks=all: below min ISR.", format_names(&impact.below_min_isr)));
         } else if impact.fewer_in_sync > 0 {
-            let after = milliseconds(cluster.replica_lag_time_max_ms);
+            let after = format_milliseconds(cluster.replica_lag_time_max_ms);
             let over = format_partition_count(impact.fewer_in_sync);
             sentences.push(format!("{over} replicate over it: followers leave the ISR after {after}."));
         }
@@ -580,7 +580,7 @@ impl Observer {
         }
     }
 
-    fn predict_topic(&self, command: &TopicCommand) -> Option<PredictedEffect> {
+    fn predict_topic_command(&self, command: &TopicCommand) -> Option<PredictedEffect> {
         let find = |name: &str| self.image.topic_by_name(name);
         let missing = |name: &str| predicted_effect(EffectSeverity::Refused, format!("There is no topic {name}."));
         match command {
@@ -600,8 +600,9 @@ impl Observer {
             TopicCommand::Delete { name } => {
                 let Some(topic) = find(name) else { return missing(name) };
                 let known = self.partitions.iter().filter(|partition| partition.id.topic == topic.id);
-                let size = known.map(log_size).sum::<Option<u64>>();
-                let records = size.map_or("all their records".to_owned(), |size| format!("{} of records", bytes(size)));
+                let size = known.map(known_log_bytes).sum::<Option<u64>>();
+                let records =
+                    size.map_or("all their records".to_owned(), |size| format!("{} of records", format_bytes(size)));
                 predicted_effect(
                     EffectSeverity::Severe,
                     format!("This removes {} and {records}.", format_partition_count(topic.partitions.len())),
@@ -757,7 +758,7 @@ impl Observer {
                 return predicted_effect(EffectSeverity::Refused, format!("There is no partition {name}."));
             };
             let new = to.iter().filter(|broker| !partition.state.replicas.contains(broker)).count();
-            match log_size(partition) {
+            match known_log_bytes(partition) {
                 Some(size) => copied += size * new as u64,
                 None => unreported += new,
             }
@@ -772,9 +773,10 @@ impl Observer {
                 ),
             ),
             0 => predicted_effect(EffectSeverity::Harmless, "Nothing has to be copied."),
-            copied => {
-                predicted_effect(EffectSeverity::Notice, format!("{} are copied to {}.", bytes(copied), join_ids(to)))
-            }
+            copied => predicted_effect(
+                EffectSeverity::Notice,
+                format!("{} are copied to {}.", format_bytes(copied), join_ids(to)),
+            ),
         }
     }
 }

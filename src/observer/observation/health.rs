@@ -41,7 +41,7 @@ impl Observer {
             worst: self.partitions.worst(&self.liveness),
             no_controller_since_ms: self.no_controller_since_ms,
             election: self.election_status(),
-            stuck: self.groups.longest_stuck(now_ms, &self.group_context()),
+            stuck: self.groups.longest_stuck(now_ms, &self.group_data_source()),
             lost: self.lost_records(),
             disk: self.disk_loss(),
             no_topics: self.image.topics.is_empty(),

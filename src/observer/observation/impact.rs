@@ -60,17 +60,17 @@ enum OutageKind {
     Suspended,
 }
 
-fn impact_point(kind: ImpactKind, count: impl Into<Option<u64>>, text: impl Into<String>) -> ImpactItem {
+fn impact_item(kind: ImpactKind, count: impl Into<Option<u64>>, text: impl Into<String>) -> ImpactItem {
     ImpactItem { kind, count: count.into(), text: text.into() }
 }
 
 /// `partition gets`, `partitions get`.
-fn partitions(count: usize, one: &str, more: &str) -> String {
+fn format_partition_phrase(count: usize, one: &str, more: &str) -> String {
     if count == 1 { format!("partition {one}") } else { format!("partitions {more}") }
 }
 
 /// `: orders-0`, `: orders-0 and 3 more`.
-fn named(names: &[String]) -> String {
+fn format_names_suffix(names: &[String]) -> String {
     match names {
         [] => String::new(),
         [only] => format!(": {only}"),
@@ -81,15 +81,15 @@ fn named(names: &[String]) -> String {
 impl Observer {
     /// The data of the Faults screen.
     pub(super) fn faults_view(&self, request: &FaultsViewRequest) -> FaultsView {
-        let impact = |line: &String| CommandImpact { line: line.clone(), points: self.impact_points(line) };
+        let impact = |line: &String| CommandImpact { line: line.clone(), points: self.command_impact_items(line) };
         FaultsView {
             link: request.link.filter(|(from, to)| from != to).map(|link| self.link_view(link)),
             impact: request.line.as_ref().map(impact),
         }
     }
 
-    fn impact_points(&self, line: &str) -> Vec<ImpactItem> {
-        let Ok(command) = parse_line(line) else { return vec![impact_point(ImpactKind::Unknown, None, "not known")] };
+    fn command_impact_items(&self, line: &str) -> Vec<ImpactItem> {
+        let Ok(command) = parse_line(line) else { return vec![impact_item(ImpactKind::Unknown, None, "not known")] };
         let effect = self.predict_effect(&command);
         let is_refused = effect.as_ref().is_some_and(|effect| effect.severity == EffectSeverity::Refused);
         let kind = match &command {
@@ -105,9 +105,9 @@ impl Observer {
         };
         let down = kind.and_then(|(selector, kind)| Some((self.resolve_if_up(selector)?, kind)));
         match (down, effect) {
-            (Some((down, kind)), _) if !is_refused => self.outage_points(&down, kind),
-            (_, Some(effect)) => vec![impact_point(ImpactKind::Other(effect.severity), None, effect.text)],
-            (_, None) => vec![impact_point(ImpactKind::Unknown, None, "not known")],
+            (Some((down, kind)), _) if !is_refused => self.outage_impact_items(&down, kind),
+            (_, Some(effect)) => vec![impact_item(ImpactKind::Other(effect.severity), None, effect.text)],
+            (_, None) => vec![impact_item(ImpactKind::Unknown, None, "not known")],
         }
     }
 
@@ -118,13 +118,13 @@ impl Observer {
         (!brokers.iter().any(is_down)).then_some(brokers)
     }
 
-    fn outage_points(&self, down: &[BrokerId], kind: OutageKind) -> Vec<ImpactItem> {
+    fn outage_impact_items(&self, down: &[BrokerId], kind: OutageKind) -> Vec<ImpactItem> {
         let impact = self.outage_impact(down);
-        let mut points = partition_points(&impact, kind);
-        points.extend(self.quorum_point(down));
+        let mut points = partition_impact_items(&impact, kind);
+        points.extend(self.quorum_impact_item(down));
         match kind {
             OutageKind::PowerLoss => {
-                points.push(impact_point(
+                points.push(impact_item(
                     ImpactKind::Unknown,
                     None,
                     "data that it has not synced is lost; the amount is unknown",
@@ -133,40 +133,40 @@ impl Observer {
             OutageKind::Suspended => {
                 let session = Duration::from_millis(self.setup.cluster.broker_session_timeout_ms);
                 let text = format!("no broker notices: it is fenced after {}", format_duration_arg(session));
-                points.push(impact_point(ImpactKind::Other(EffectSeverity::Notice), None, text));
+                points.push(impact_item(ImpactKind::Other(EffectSeverity::Notice), None, text));
             }
             OutageKind::Killed | OutageKind::ControlledShutdown => {}
         }
-        points.extend(self.unknown_points(down, &impact));
+        points.extend(self.unknown_impact_items(down, &impact));
         if points.is_empty() {
-            points.push(impact_point(ImpactKind::Other(EffectSeverity::Harmless), None, "no partition needs it"));
+            points.push(impact_item(ImpactKind::Other(EffectSeverity::Harmless), None, "no partition needs it"));
         }
         points
     }
 
-    fn quorum_point(&self, down: &[BrokerId]) -> Option<ImpactItem> {
+    fn quorum_impact_item(&self, down: &[BrokerId]) -> Option<ImpactItem> {
         let (up, voters, needed) = self.count_voters_without(down);
         let had_quorum = self.count_voters_without(&[]).0 >= needed;
         if had_quorum && up < needed && voters > 0 {
             let text = format!("no controller: quorum keeps {up} of {voters}");
-            return Some(impact_point(ImpactKind::NoQuorum, None, text));
+            return Some(impact_item(ImpactKind::NoQuorum, None, text));
         }
         let moves = self.controller.is_some_and(|controller| down.contains(&controller));
-        moves.then(|| impact_point(ImpactKind::Quorum, None, format!("controller moves; {up} of {voters} voters up")))
+        moves.then(|| impact_item(ImpactKind::Quorum, None, format!("controller moves; {up} of {voters} voters up")))
     }
 
     /// What is not known, and why.
-    fn unknown_points(&self, down: &[BrokerId], impact: &OutageImpact) -> Vec<ImpactItem> {
+    fn unknown_impact_items(&self, down: &[BrokerId], impact: &OutageImpact) -> Vec<ImpactItem> {
         if self.image_from.is_none() {
-            return vec![impact_point(ImpactKind::Unknown, None, "not known: no broker has reported yet")];
+            return vec![impact_item(ImpactKind::Unknown, None, "not known: no broker has reported yet")];
         }
         let mut points = Vec::new();
         if impact.unreported > 0 {
             let text = format!(
                 "{} of which it has reported nothing: not known",
-                partitions(impact.unreported, "", "").trim_end()
+                format_partition_phrase(impact.unreported, "", "").trim_end()
             );
-            points.push(impact_point(ImpactKind::Unknown, impact.unreported as u64, text));
+            points.push(impact_item(ImpactKind::Unknown, impact.unreported as u64, text));
         }
         for broker in down.iter().filter_map(|id| self.brokers.get(id)) {
             let age_ms = self.time.at_ms.saturating_sub(broker.snapshot_at_ms);
@@ -176,7 +176,7 @@ impl Observer {
                     broker.id,
                     format_duration_arg(Duration::from_secs(age_ms / 1_000))
                 );
-                points.push(impact_point(ImpactKind::Unknown, None, text));
+                points.push(impact_item(ImpactKind::Unknown, None, text));
             }
         }
         points
@@ -252,7 +252,8 @@ impl Observer {
     /// Adds an event about faults of links, which are a problem of the brokers at both ends.
     pub fn record_link_event(&mut self, ends: &[BrokerId], note: HostEventDescription) -> EventId {
         let event = self.record_host_event(note);
-        self.events.set_link_ends(self.events.last_id(), ends.iter().copied().filter(|end| *end != CLIENTS).collect());
+        self.events
+            .set_network_link_ends(self.events.last_id(), ends.iter().copied().filter(|end| *end != CLIENTS).collect());
         event
     }
 
@@ -278,31 +279,35 @@ impl Observer {
     }
 }
 
-fn partition_points(impact: &OutageImpact, kind: OutageKind) -> Vec<ImpactItem> {
+fn partition_impact_items(impact: &OutageImpact, kind: OutageKind) -> Vec<ImpactItem> {
     let mut points = Vec::new();
     let until = if kind == OutageKind::ControlledShutdown { " until it is back" } else { "" };
     if impact.moved > 0 {
         let text = match kind {
             OutageKind::ControlledShutdown => {
-                partitions(impact.moved, "moves its leader first", "move their leaders first")
+                format_partition_phrase(impact.moved, "moves its leader first", "move their leaders first")
             }
-            _ => partitions(impact.moved, "gets a new leader", "get a new leader"),
+            _ => format_partition_phrase(impact.moved, "gets a new leader", "get a new leader"),
         };
-        points.push(impact_point(ImpactKind::NewLeader, impact.moved as u64, text));
+        points.push(impact_item(ImpactKind::NewLeader, impact.moved as u64, text));
     }
     if !impact.leaderless.is_empty() {
         let count = impact.leaderless.len();
-        let text = partitions(count, "loses its last in-sync replica", "lose their last in-sync replica");
-        points.push(impact_point(ImpactKind::Offline, count as u64, format!("{text}{}", named(&impact.leaderless))));
+        let text = format_partition_phrase(count, "loses its last in-sync replica", "lose their last in-sync replica");
+        points.push(impact_item(
+            ImpactKind::Offline,
+            count as u64,
+            format!("{text}{}", format_names_suffix(&impact.leaderless)),
+        ));
     }
     if !impact.below_min_isr.is_empty() {
         let count = impact.below_min_isr.len();
-        let text = partitions(count, "drops below min ISR", "drop below min ISR");
-        points.push(impact_point(ImpactKind::BelowMin, count as u64, format!("{text}: writes refused{until}")));
+        let text = format_partition_phrase(count, "drops below min ISR", "drop below min ISR");
+        points.push(impact_item(ImpactKind::BelowMin, count as u64, format!("{text}: writes refused{until}")));
     }
     if impact.fewer_in_sync > 0 {
-        let text = partitions(impact.fewer_in_sync, "is", "are");
-        points.push(impact_point(
+        let text = format_partition_phrase(impact.fewer_in_sync, "is", "are");
+        points.push(impact_item(
             ImpactKind::FewerReplicas,
             impact.fewer_in_sync as u64,
             format!("{text} under-replicated{until}"),
@@ -314,7 +319,7 @@ fn partition_points(impact: &OutageImpact, kind: OutageKind) -> Vec<ImpactItem> 
         } else {
             "records not replicated yet: at risk"
         };
-        points.push(impact_point(ImpactKind::AtRisk, impact.at_risk, text));
+        points.push(impact_item(ImpactKind::AtRisk, impact.at_risk, text));
     }
     points
 }

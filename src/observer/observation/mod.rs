@@ -41,7 +41,7 @@ use clients::coordinators;
 use events::{describe, event_ring, metadata_text};
 use partitions::{detail, partition, topics};
 
-pub use attached::{GroupLag, format_time_range, pseudo_partition};
+pub use attached::{GroupLag, coordinator_pseudo_partition, format_time_range};
 pub use broker::DiskUsage;
 pub use impact::NetworkLinkReport;
 
@@ -60,7 +60,7 @@ use impact::ObservedLink;
 use kafkarium_command::link_faults::Link;
 use kafkarium_engine::config::ClusterConfig;
 use kafkarium_engine::controller::image::MetadataImage;
-use kafkarium_engine::observe::{EventId, SnapshotScope};
+use kafkarium_engine::observe::{BrokerSnapshotScope, EventId};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use partition::{BrokerUpState, LivenessByBroker, ObservedPartition};
 use partitions::{ObservedPartitions, SeverityChange};
@@ -289,7 +289,7 @@ impl Observer {
             let records = self.is_attached.then(|| self.partitions.broker_load(broker.id).records_per_s);
             broker.sample_rates(at_ms, records);
         }
-        self.partitions.topics().sample(at_ms);
+        self.partitions.topics_mut().sample(at_ms);
     }
 
     /// The time that was set last.
@@ -343,7 +343,7 @@ impl Observer {
     }
 
     /// Sets the size of a broker's store.
-    pub fn set_disk(&mut self, broker: BrokerId, disk: DiskUsage) {
+    pub fn set_disk_usage(&mut self, broker: BrokerId, disk: DiskUsage) {
         if let Some(broker) = self.brokers.get_mut(&broker) {
             broker.disk = Some(disk);
         }
@@ -363,7 +363,7 @@ impl Observer {
     }
 
     /// Sets the newest report of the ledger.
-    pub fn set_ledger(&mut self, report: Option<LedgerReport>) {
+    pub fn set_ledger_report(&mut self, report: Option<LedgerReport>) {
         let lost = |report: &Option<LedgerReport>| report.as_ref().map_or(0, |report| report.counts.lost);
         if lost(&report) > lost(&self.ledger) {
             self.on_records_lost(report.as_ref());
@@ -378,7 +378,7 @@ impl Observer {
     /// steps and messages that follow.
     pub fn set_broker_state(&mut self, id: BrokerId, state: BrokerState, cause: Option<EventId>) -> EventId {
         let at_ms = self.time.at_ms;
-        let event = self.events.next_host_event();
+        let event = self.events.allocate_host_event_id();
         let Some(broker) =
             self.brokers.get_mut(&id).filter(|broker| broker.host_state != state || broker.state_event.is_none())
         else {
@@ -426,7 +426,7 @@ impl Observer {
 
     /// Adds an event of the host. The returned id is the cause of what follows.
     pub fn record_host_event(&mut self, note: HostEventDescription) -> EventId {
-        let event = self.events.next_host_event();
+        let event = self.events.allocate_host_event_id();
         let HostEventDescription { kind, text, broker, cause, is_ongoing } = note;
         let at_ms = self.time.at_ms;
         self.events.add(NewClusterEvent { event, cause, at_ms, kind, text, broker, partition: None, is_ongoing });
@@ -440,11 +440,11 @@ impl Observer {
 
     /// What the next snapshot of a broker should contain: everything if that is little; else the partitions in view, those that need
     /// attention, and some of the others in turn.
-    pub fn next_snapshot_scope(&mut self, broker: BrokerId) -> SnapshotScope {
-        let log_range = self.selected_range();
+    pub fn next_snapshot_scope(&mut self, broker: BrokerId) -> BrokerSnapshotScope {
+        let log_range = self.sync_selected_range();
         let groups = self.next_snapshot_groups(broker);
         if self.is_small_cluster() {
-            return SnapshotScope { partitions: None, log_range, groups };
+            return BrokerSnapshotScope { partitions: None, log_range, groups };
         }
         let ids = self.partitions.ids();
         let cursor = self.partition_cursors.entry(broker).or_default();
@@ -459,7 +459,7 @@ impl Observer {
             .collect();
         partitions.sort();
         partitions.dedup();
-        SnapshotScope { partitions: Some(partitions), log_range, groups }
+        BrokerSnapshotScope { partitions: Some(partitions), log_range, groups }
     }
 
     /// Whether every snapshot has all partitions.
@@ -475,7 +475,8 @@ impl Observer {
         if *round == 0 {
             return None;
         }
-        let in_view = self.last_request.groups.as_ref().map(|request| self.groups.view(request, &self.group_context()));
+        let in_view =
+            self.last_request.groups.as_ref().map(|request| self.groups.view(request, &self.group_data_source()));
         let names = in_view.into_iter().flat_map(|view| {
             let detail = view.detail.map(|detail| detail.name);
             view.rows.into_iter().map(|row| row.name).chain(detail)
@@ -486,7 +487,7 @@ impl Observer {
         Some(names)
     }
 
-    fn group_context(&self) -> ObserverGroupSource<'_> {
+    fn group_data_source(&self) -> ObserverGroupSource<'_> {
         let Observer { partitions, liveness, offsets_reported_at, coordinated, .. } = self;
         ObserverGroupSource { offsets_reported_at: offsets_reported_at.as_ref(), partitions, liveness, coordinated }
     }
@@ -524,7 +525,7 @@ impl Observer {
                 None => format!("{}'s high watermark does not advance", partition.name),
             };
             let new = NewClusterEvent {
-                event: self.events.next_host_event(),
+                event: self.events.allocate_host_event_id(),
                 cause: fault.or(partition.isr_change.map(|reported| reported.event)),
                 at_ms: partition.severity_since_ms,
                 kind: TimelineEventKind::HighWatermarkStalled,
@@ -683,10 +684,10 @@ impl Observer {
             recorded: None,
             groups: request.groups.as_ref().map(|request| self.groups_view(request)),
             topics: (request.topics.as_ref())
-                .map(|request| self.partitions.topics().view(request, &self.image, &self.setup.cluster)),
+                .map(|request| self.partitions.topics_mut().view(request, &self.image, &self.setup.cluster)),
             placement: request.placement.as_ref().map(|request| topics::preview_placement(request, &self.image)),
             wire: None,
-            pipelines: request.pipelines.map(|samples| Box::new(self.pipelines(samples))),
+            pipelines: request.pipelines.map(|samples| Box::new(self.pipeline_graph(samples))),
             quorum: request.quorum.then(|| Box::new(self.quorum_view())),
             partition: request.partition.as_ref().and_then(|name| self.partition_view(name)),
             partition_detail: request.partition_detail.as_ref().and_then(|request| self.partition_detail_view(request)),

@@ -11,7 +11,7 @@ use super::partition::ObservedPartition;
 use crate::partition_name::is_internal;
 use crate::view::{BrokerState, GroupState, PartitionName, PartitionSeverity, PartitionView, TopicSummary};
 use kafkarium_command::predicate::{
-    ClusterMetric, ClusterQuery, GroupMetrics, PartitionMetric, ReplicaListKind, TopicAccessKind,
+    ClusterMetric, ClusterStateSource, GroupMetrics, PartitionMetric, ReplicaListKind, TopicAccessKind,
 };
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_command::{BrokerSelector, CompletionCandidate, CompletionSource, PartitionArg, TopicCommand};
@@ -112,7 +112,7 @@ impl Observer {
     }
 }
 
-impl ClusterQuery for Observer {
+impl ClusterStateSource for Observer {
     fn leader(&self, partition: &PartitionArg) -> Option<Option<BrokerId>> {
         Some(self.find_partition(partition)?.leader(&self.liveness))
     }
@@ -152,7 +152,7 @@ impl ClusterQuery for Observer {
         let counts = || self.ledger.as_ref().filter(|_| self.unknown_since_ms.is_none()).map(|report| report.counts);
         Some(match count {
             ClusterMetric::Alive => self.serving_broker_count() as u64,
-            ClusterMetric::UnderReplicated => u64::from(self.partitions.under_replicated()),
+            ClusterMetric::UnderReplicated => u64::from(self.partitions.under_replicated_count()),
             ClusterMetric::Leaderless => u64::from(totals.no_leader),
             ClusterMetric::Faults => self.faults.len() as u64,
             ClusterMetric::QuorumEpoch => {
@@ -167,9 +167,9 @@ impl ClusterQuery for Observer {
         })
     }
 
-    fn applications(&self, access: TopicAccessKind, topic: &str) -> Option<Vec<String>> {
+    fn topic_applications(&self, access: TopicAccessKind, topic: &str) -> Option<Vec<String>> {
         self.image.topic_by_name(topic)?;
-        Some(self.pipelines(0).applications_of(access, topic))
+        Some(self.pipeline_graph(0).applications_of(access, topic))
     }
 
     fn group_metrics(&self, group: &str) -> Option<GroupMetrics> {
@@ -178,7 +178,7 @@ impl ClusterQuery for Observer {
             let known = self.partitions.by_name(topic, partition)?;
             known.leader(&self.liveness).and(known.high_watermark)
         };
-        let stats = self.groups.stats(group, &self.group_context(), end)?;
+        let stats = self.groups.stats(group, &self.group_data_source(), end)?;
         let is_awaited = self.is_attached && self.group_lag(group) == GroupLag::Pending;
         let stats = GroupMetrics { lag: stats.lag.filter(|_| !is_awaited), ..stats };
         Some(stats.with_share_stats(self.share_group_stats(group)))

@@ -12,11 +12,11 @@ use crate::cluster_api::{
     partition_state_name,
 };
 use crate::view::{BrokerState, GroupDetail, GroupPartitionView, PartitionName, TimelineEvent, to_wall_ms};
-use kafkarium_engine::observe::SnapshotScope;
+use kafkarium_engine::observe::BrokerSnapshotScope;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use std::sync::Arc;
 
-fn ids(brokers: &[BrokerId]) -> Vec<i32> {
+fn raw_broker_ids(brokers: &[BrokerId]) -> Vec<i32> {
     brokers.iter().map(|broker| broker.0).collect()
 }
 
@@ -34,7 +34,7 @@ impl Observer {
             NameFilter::One(group) => vec![Arc::from(group.as_str())],
             NameFilter::None => Vec::new(),
         };
-        let groups = groups.iter().filter_map(|name| self.groups.detail(name, &self.group_context()));
+        let groups = groups.iter().filter_map(|name| self.groups.detail(name, &self.group_data_source()));
         ClusterReport {
             at_ms: self.time.at_ms,
             controller: self.controller.map(|broker| broker.0),
@@ -51,7 +51,7 @@ impl Observer {
     }
 
     /// The required content of a broker's snapshot. The lag of a group needs the ends of the partitions that it reads.
-    pub fn snapshot_scope(&self, scope: &ReportScope) -> SnapshotScope {
+    pub fn snapshot_scope(&self, scope: &ReportScope) -> BrokerSnapshotScope {
         let of_topic = |name: &String| {
             let topic = self.image.topic_by_name(name)?;
             Some(topic.partitions.keys().map(|number| PartitionId::new(topic.id, *number)).collect())
@@ -69,7 +69,7 @@ impl Observer {
             NameFilter::One(topic) => of_topic(topic),
             NameFilter::None => Some(Vec::new()),
         };
-        SnapshotScope {
+        BrokerSnapshotScope {
             partitions: read
                 .zip(requested)
                 .map(|(read, requested)| [read, requested].concat())
@@ -121,7 +121,7 @@ impl Observer {
             state: partition_state_name(&row),
             leader: row.leader.map(|leader| leader.0),
             leader_epoch: row.leader_epoch,
-            isr: ids(&row.isr),
+            isr: raw_broker_ids(&row.isr),
             under_replicated: row.is_under_replicated,
             // An attached cluster does not report the effective value.
             min_isr: (!self.is_attached).then_some(row.min_isr),

@@ -112,7 +112,7 @@ impl<K: Ord + Clone, V: Clone> CowMap<K, V> {
         Some((at, index))
     }
 
-    fn shared<Q: Ord + ?Sized>(&self, key: &Q) -> Option<&Arc<V>>
+    fn get_arc<Q: Ord + ?Sized>(&self, key: &Q) -> Option<&Arc<V>>
     where
         K: Borrow<Q>,
     {
@@ -124,7 +124,7 @@ impl<K: Ord + Clone, V: Clone> CowMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        self.shared(key).map(|value| &**value)
+        self.get_arc(key).map(|value| &**value)
     }
 
     /// The value of a key, for a change. Copies no longer share it.
@@ -201,7 +201,7 @@ impl<K: Ord + Clone, V: Clone> CowMap<K, V> {
         let own = self.chunks.iter().filter(|chunk| theirs.binary_search(&Arc::as_ptr(chunk)).is_err());
         let of_chunk = |chunk: &Arc<CowMapChunk<K, V>>| {
             let is_own =
-                |(key, value): &&(K, Arc<V>)| !other.shared(key).is_some_and(|known| Arc::ptr_eq(known, value));
+                |(key, value): &&(K, Arc<V>)| !other.get_arc(key).is_some_and(|known| Arc::ptr_eq(known, value));
             let values: usize = chunk.iter().filter(is_own).map(|(_, value)| 16 + bytes_of(value)).sum();
             chunk.capacity() * size_of::<(K, Arc<V>)>() + values
         };

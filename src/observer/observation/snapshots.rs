@@ -63,7 +63,7 @@ impl Observer {
         for replica in &snapshot.replicas {
             bytes += replica.size_bytes;
             let partition = replica.partition;
-            if let Some(update) = self.partitions.replica_update(at_ms, id, replica) {
+            if let Some(update) = self.partitions.compute_replica_update(at_ms, id, replica) {
                 self.update_partition(partition, |partition| {
                     partition.apply_update(update);
                     Some(())

@@ -99,7 +99,7 @@ impl ClientTopicTraffic {
     }
 
     /// Records that have passed since the first report.
-    pub fn records(&self) -> u64 {
+    pub fn record_count(&self) -> u64 {
         self.records
     }
 
@@ -128,8 +128,8 @@ impl ClientTopicTraffic {
     }
 
     fn is_idle(&self) -> bool {
-        self.records_rate.is_unchanged(self.records)
-            && self.bytes_rate.is_unchanged(self.bytes)
+        self.records_rate.is_redundant_sample(self.records)
+            && self.bytes_rate.is_redundant_sample(self.bytes)
             && self.rate_history.all_equal(0)
     }
 
@@ -142,7 +142,7 @@ impl ClientTopicTraffic {
 
 impl ObservedClient {
     /// The longest recent time between a response with records and the next fetch, in milliseconds.
-    pub fn pause_ms(&self) -> u64 {
+    pub fn fetch_gap_ms(&self) -> u64 {
         self.pause.map_or(0, |(_, pause_ms)| pause_ms)
     }
 

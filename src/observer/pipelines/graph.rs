@@ -120,11 +120,11 @@ struct ClientApplication {
 }
 
 impl ClientApplication {
-    fn certain(name: &Arc<str>) -> ClientApplication {
+    fn from_known_name(name: &Arc<str>) -> ClientApplication {
         ClientApplication { name: Arc::clone(name), kind: ApplicationFramework::Clients, guessed: None }
     }
 
-    fn from_name(named: DetectedApplication) -> ClientApplication {
+    fn from_detected(named: DetectedApplication) -> ClientApplication {
         ClientApplication { name: Arc::from(named.name), kind: named.kind, guessed: None }
     }
 }
@@ -151,7 +151,7 @@ pub fn build_pipelines(input: &PipelineGraphInput) -> PipelineGraph {
         application_of_group: BTreeMap::new(),
         of_process: BTreeMap::new(),
         instances: BTreeMap::new(),
-        workers: workers(input.flows),
+        workers: connect_workers(input.flows),
         connect_topics: BTreeSet::new(),
         applications: BTreeMap::new(),
     };
@@ -171,9 +171,9 @@ pub fn build_pipelines(input: &PipelineGraphInput) -> PipelineGraph {
 }
 
 /// Workers of Kafka Connect: they have a client each for configurations, offsets and statuses.
-fn workers(flows: &ObservedClients) -> BTreeSet<&str> {
+fn connect_workers(flows: &ObservedClients) -> BTreeSet<&str> {
     let mut internal: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
-    for (worker, what) in flows.clients().filter_map(|(key, _)| names::connect_worker(&key.client_id)) {
+    for (worker, what) in flows.clients().filter_map(|(key, _)| names::parse_connect_client_id(&key.client_id)) {
         internal.entry(worker).or_default().insert(what);
     }
     let is_complete =
@@ -267,14 +267,14 @@ impl<'a> PipelineGraphBuilder<'a> {
         let groups = self.client_groups(key, client);
         for ((id, direction), stream) in &client.streams {
             let Some(topic) = self.topic_name(*id) else { continue };
-            if self.worker_of(key).is_some() {
+            if self.connect_worker_of(key).is_some() {
                 self.connect_topics.insert(Arc::clone(&topic));
             }
             let is_recent =
                 stream.last_transfer_ms().is_some_and(|at_ms| at_ms + CLIENT_EXPIRY_MS >= self.input.moment.at_ms);
             match direction {
                 TrafficDirection::Writes if is_recent => {
-                    let owner = self.writer_owner(key, client, &groups);
+                    let owner = self.application_of_producer(key, client, &groups);
                     let samples = self.input.samples;
                     self.builder_for(owner, key, client).add_write(&topic, stream, samples);
                 }
@@ -303,50 +303,50 @@ impl<'a> PipelineGraphBuilder<'a> {
         }
         let (share, samples) = (readers.len().max(1) as u64, self.input.samples);
         for group in &readers {
-            let owner = ClientApplication::certain(&self.application_of_group[group]);
+            let owner = ClientApplication::from_known_name(&self.application_of_group[group]);
             self.builder_for(owner, key, client).add_read(topic, stream, share, samples);
         }
         if readers.is_empty() && !names::is_observer_client(&key.client_id) {
-            let owner = self.owner_by_name(key, client);
+            let owner = self.application_by_name(key, client);
             self.builder_for(owner, key, client).add_read(topic, stream, 1, samples);
         }
     }
 
     /// The worker of Kafka Connect that a client belongs to.
-    fn worker_of(&self, key: &'a ObservedClientKey) -> Option<&'a str> {
-        let (worker, _) = names::connect_worker(&key.client_id)?;
+    fn connect_worker_of(&self, key: &'a ObservedClientKey) -> Option<&'a str> {
+        let (worker, _) = names::parse_connect_client_id(&key.client_id)?;
         self.workers.contains(worker).then_some(worker)
     }
 
     /// The application of a client by a client id that its framework generated.
-    fn owner_by_framework(&self, key: &'a ObservedClientKey) -> Option<ClientApplication> {
+    fn application_by_framework(&self, key: &'a ObservedClientKey) -> Option<ClientApplication> {
         if let Some(instance) = names::streams_instance(&key.client_id) {
             let name = self.instances.get(instance).cloned();
             if let Some(name) = name {
                 return Some(ClientApplication {
                     kind: ApplicationFramework::Streams,
-                    ..ClientApplication::certain(&name)
+                    ..ClientApplication::from_known_name(&name)
                 });
             }
         }
-        if let Some(worker) = self.worker_of(key) {
+        if let Some(worker) = self.connect_worker_of(key) {
             return Some(ClientApplication {
                 kind: ApplicationFramework::Connect,
-                ..ClientApplication::certain(&Arc::from(worker))
+                ..ClientApplication::from_known_name(&Arc::from(worker))
             });
         }
-        names::application_of_client(&key.client_id).map(ClientApplication::from_name)
+        names::application_of_client(&key.client_id).map(ClientApplication::from_detected)
     }
 
     /// The application of a client that writes.
-    fn writer_owner(
+    fn application_of_producer(
         &self,
         key: &'a ObservedClientKey,
         client: &ObservedClient,
         groups: &BTreeSet<Arc<str>>,
     ) -> ClientApplication {
-        let named = self.owner_by_framework(key).or_else(|| {
-            names::application_of_transactional_id(&key.transactional_id).map(ClientApplication::from_name)
+        let named = self.application_by_framework(key).or_else(|| {
+            names::application_of_transactional_id(&key.transactional_id).map(ClientApplication::from_detected)
         });
         if let Some(owner) = named {
             return owner;
@@ -360,31 +360,31 @@ impl<'a> PipelineGraphBuilder<'a> {
         if let Some(name) =
             only(&read_for).filter(|_| !key.transactional_id.is_empty() || !names::is_shared_client_id(&key.client_id))
         {
-            return ClientApplication::certain(&name);
+            return ClientApplication::from_known_name(&name);
         }
         let beside =
             key.process.as_ref().and_then(|process| Some((process, only(self.of_process.get(&process.pid)?)?)));
         match beside {
             Some((process, name)) => ClientApplication {
                 guessed: Some(format!("it reads and writes in one process, {} ({})", process.name, process.pid)),
-                ..ClientApplication::certain(&name)
+                ..ClientApplication::from_known_name(&name)
             },
-            None => self.owner_by_name(key, client),
+            None => self.application_by_name(key, client),
         }
     }
 
     /// The application of a client that only its name identifies.
-    fn owner_by_name(&self, key: &'a ObservedClientKey, client: &ObservedClient) -> ClientApplication {
-        if let Some(owner) = self.owner_by_framework(key) {
+    fn application_by_name(&self, key: &'a ObservedClientKey, client: &ObservedClient) -> ClientApplication {
+        if let Some(owner) = self.application_by_framework(key) {
             return owner;
         }
-        let default = names::default_name(&key.client_id);
+        let default = names::default_client_id(&key.client_id);
         // A Java producer without a client id gets one from its transactional id.
         let is_unnamed = default.is_some() || key.client_id.strip_prefix("producer-") == Some(&*key.transactional_id);
         if is_unnamed && !key.transactional_id.is_empty() {
-            return ClientApplication::certain(&Arc::from(names::strip_counters(&key.transactional_id)));
+            return ClientApplication::from_known_name(&Arc::from(names::strip_counters(&key.transactional_id)));
         }
-        let Some(default) = default else { return ClientApplication::certain(&key.client_id) };
+        let Some(default) = default else { return ClientApplication::from_known_name(&key.client_id) };
         let name = match &key.process {
             Some(process) => Arc::clone(&process.name),
             None if default.is_empty() && !client.software.is_empty() => Arc::clone(&client.software),
@@ -393,7 +393,7 @@ impl<'a> PipelineGraphBuilder<'a> {
         };
         ClientApplication {
             guessed: Some("its clients have no name of their own".to_owned()),
-            ..ClientApplication::certain(&name)
+            ..ClientApplication::from_known_name(&name)
         }
     }
 
@@ -415,7 +415,7 @@ impl<'a> PipelineGraphBuilder<'a> {
         if let Some(process) = key.process.as_ref().filter(|process| !draft.processes.contains(*process)) {
             draft.processes.insert(process.clone());
         }
-        draft.pause_ms = draft.pause_ms.max(client.pause_ms());
+        draft.pause_ms = draft.pause_ms.max(client.fetch_gap_ms());
         draft.throttle_ms = draft.throttle_ms.max(client.throttle_ms());
         draft.measured = draft.measured.worst_of(measured);
         draft
@@ -491,7 +491,7 @@ impl<'a> ApplicationBuilder<'a> {
             let last = of_topic.filter_map(|(_, stream)| stream.transfer_before(u64::MAX)).max();
             PipelineEdge {
                 records_per_s: rate,
-                age_ms: last.and_then(|mark| age_ms(input.moment, mark.0, mark.1)),
+                age_ms: last.and_then(|mark| record_age_ms(input.moment, mark.0, mark.1)),
                 ..edge
             }
         };
@@ -500,7 +500,7 @@ impl<'a> ApplicationBuilder<'a> {
             let at_ms = written_ms.get(&edge.topic).copied().unwrap_or(0);
             let last = inputs.iter().filter_map(|(_, stream)| stream.transfer_before(at_ms)).max();
             PipelineEdge {
-                age_ms: last.and_then(|(_, timestamp_ms)| age_ms(input.moment, at_ms, timestamp_ms)),
+                age_ms: last.and_then(|(_, timestamp_ms)| record_age_ms(input.moment, at_ms, timestamp_ms)),
                 ..edge
             }
         };
@@ -547,7 +547,7 @@ fn add_history(history: &mut Vec<u64>, stream: &ClientTopicTraffic, share: u64, 
 }
 
 /// The age of a record at a moment, by its timestamp; `None` if the timestamp is not plausible.
-fn age_ms(now: ClusterTime, at_ms: u64, timestamp_ms: i64) -> Option<u64> {
+fn record_age_ms(now: ClusterTime, at_ms: u64, timestamp_ms: i64) -> Option<u64> {
     let wall_ms = now.wall_ms - i64::try_from(now.at_ms.saturating_sub(at_ms)).ok()?;
     u64::try_from(wall_ms - timestamp_ms).ok().filter(|_| timestamp_ms > 0)
 }

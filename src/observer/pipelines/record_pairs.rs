@@ -93,17 +93,17 @@ pub struct RecordPairing {
 
 impl RecordPairing {
     /// The newest pairs, the newest first. Inputs without output are included unless they are the majority: an aggregate has many inputs.
-    pub fn newest(self, max: usize) -> Vec<InputOutputPair> {
+    pub fn into_newest_pairs(self, max: usize) -> Vec<InputOutputPair> {
         let RecordPairing { mut pairs, unpaired, .. } = self;
         if unpaired.len() <= pairs.len() {
             pairs.extend(unpaired.into_iter().map(|before| InputOutputPair { before: Some(before), after: None }));
         }
-        newest(pairs, max)
+        newest_pairs(pairs, max)
     }
 }
 
 /// The newest `max` pairs, the newest first.
-pub fn newest(mut pairs: Vec<InputOutputPair>, max: usize) -> Vec<InputOutputPair> {
+pub fn newest_pairs(mut pairs: Vec<InputOutputPair>, max: usize) -> Vec<InputOutputPair> {
     pairs.sort_by_key(|record_pair| Reverse(record_pair.at_ms()));
     pairs.truncate(max);
     pairs
@@ -191,13 +191,13 @@ mod tests {
         ];
         let written = [record("big", 0, 150, "a"), record("big", 1, 350, "a"), record("big", 2, 300, "c")];
         let pairs = pair_records(read, &written, 0);
-        assert_eq!(describe(&newest(pairs.pairs.clone(), 9)), ["orders@2 > big@1", "orders@0 > big@0"]);
+        assert_eq!(describe(&newest_pairs(pairs.pairs.clone(), 9)), ["orders@2 > big@1", "orders@0 > big@0"]);
         assert_eq!(
             pairs.unpaired.iter().map(|record| record.offset).collect::<Vec<_>>(),
             [1],
             "3 may still lead to one"
         );
-        assert_eq!(describe(&pairs.newest(2)), ["orders@2 > big@1", "orders@1 > -"]);
+        assert_eq!(describe(&pairs.into_newest_pairs(2)), ["orders@2 > big@1", "orders@1 > -"]);
     }
 
     #[test]
@@ -236,6 +236,6 @@ mod tests {
         let written = [record("sums", 0, 0, "a"), record("sums", 1, 190, "a")];
         let pairs = pair_records(read, &written, 0);
         assert_eq!(pairs.unpaired.len(), 18);
-        assert_eq!(describe(&pairs.newest(9)), ["orders@19 > sums@1", "orders@0 > sums@0"]);
+        assert_eq!(describe(&pairs.into_newest_pairs(9)), ["orders@19 > sums@1", "orders@0 > sums@0"]);
     }
 }

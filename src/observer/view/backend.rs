@@ -39,10 +39,10 @@ pub trait ConsoleBackend {
     fn predict_effect(&self, line: &str) -> Option<PredictedEffect>;
 
     /// The line that undoes it, if there is one: `start 3` for `kill 3`.
-    fn undo_command(&self, line: &str) -> Option<String>;
+    fn inverse_command(&self, line: &str) -> Option<String>;
 
     /// What the line would send to an attached cluster. `None`: it needs no confirmation.
-    fn preview(&self, _line: &str) -> Option<DeletionPreview> {
+    fn preview_deletion(&self, _line: &str) -> Option<DeletionPreview> {
         None
     }
 
@@ -53,7 +53,7 @@ pub trait ConsoleBackend {
     fn complete(&self, line: &str) -> LineCompletion;
 
     /// All commands, in the order of the manual.
-    fn commands(&self) -> &[CommandDoc];
+    fn command_docs(&self) -> &[CommandDoc];
 
     /// The commands that were run so far, to be saved as a lesson.
     ///
@@ -67,7 +67,7 @@ pub trait ConsoleBackend {
     ///
     /// # Errors
     /// If nothing is recorded.
-    fn recording(&self) -> Result<Vec<u8>, String> {
+    fn export_recording(&self) -> Result<Vec<u8>, String> {
         Err("nothing is recorded of this cluster".to_owned())
     }
 
@@ -117,7 +117,7 @@ pub trait ConsoleBackend {
 
     /// Handles an action of a lesson's reader. It concerns the lesson and not the cluster, so it is no command. Hosts without a lesson
     /// ([`ClusterView::lesson`]) ignore it.
-    fn lesson_action(&mut self, _action: LessonAction) {}
+    fn apply_lesson_action(&mut self, _action: LessonAction) {}
 }
 
 /// A user's password, new or changed.

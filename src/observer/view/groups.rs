@@ -223,7 +223,7 @@ impl GroupMember {
         let is_of_broker = self.id.strip_prefix(&*self.client).is_some_and(|id| id.starts_with('-'));
         // A member that chooses its own id takes a UUID, or a name.
         let is_name = !is_of_broker && self.id.len() < ENCODED_UUID;
-        let own = if is_name { self.id.to_string() } else { short_id(&self.id) };
+        let own = if is_name { self.id.to_string() } else { short_member_id(&self.id) };
         if self.client.is_empty() { own } else { format!("{} {own}", self.client) }
     }
 }
@@ -231,7 +231,7 @@ impl GroupMember {
 /// The length of a UUID in base 64.
 const ENCODED_UUID: usize = 22;
 
-fn short_id(id: &str) -> String {
+fn short_member_id(id: &str) -> String {
     id.rsplit('-').next().unwrap_or(id).chars().take(4).collect()
 }
 
@@ -244,9 +244,9 @@ pub fn shorten_member_ids(text: &str) -> String {
         let is_id = id.split('-').map(str::len).eq([8, 4, 4, 4, 12]);
         if client.is_empty() && is_id {
             // The ids of members in KIP-848 do not contain the client id.
-            return Some(format!("member {}", short_id(id)));
+            return Some(format!("member {}", short_member_id(id)));
         }
-        Some(format!("{} {}", client.strip_suffix('-').filter(|_| is_id)?, short_id(id)))
+        Some(format!("{} {}", client.strip_suffix('-').filter(|_| is_id)?, short_member_id(id)))
     };
     let words = text.split(' ').map(|word| shortened(word).unwrap_or_else(|| word.to_owned()));
     words.collect::<Vec<_>>().join(" ")

@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 /// The messages that the console requests.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct MessagesViewRequest {
+pub struct NetworkMessagesRequest {
     /// The message to show in detail; the newest if it does not exist.
     pub selected: Option<u64>,
     /// Include heartbeats and fetches without records.
@@ -24,17 +24,17 @@ pub struct MessagesViewRequest {
 
 /// The sender or receiver of a message. Clients come before brokers.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum MessageEndpoint {
+pub enum NetworkEndpoint {
     /// A client, by its client id.
     Client(Arc<str>),
     Broker(BrokerId),
 }
 
-impl fmt::Display for MessageEndpoint {
+impl fmt::Display for NetworkEndpoint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            MessageEndpoint::Client(name) => f.write_str(name),
-            MessageEndpoint::Broker(id) => write!(f, "broker {id}"),
+            NetworkEndpoint::Client(name) => f.write_str(name),
+            NetworkEndpoint::Broker(id) => write!(f, "broker {id}"),
         }
     }
 }
@@ -49,7 +49,7 @@ pub fn short_client_id(client_id: &str) -> &str {
 
 /// The state of a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum MessageDelivery {
+pub enum NetworkMessageState {
     /// It is in flight; with the expected time of its arrival, in microseconds of the host's time, if that is known.
     InFlight(Option<u64>),
     /// A link holds it.
@@ -60,21 +60,21 @@ pub enum MessageDelivery {
     Dropped(u64, &'static str),
 }
 
-impl MessageDelivery {
+impl NetworkMessageState {
     /// Whether it may still arrive.
     pub fn is_in_flight(self) -> bool {
-        matches!(self, MessageDelivery::InFlight(_) | MessageDelivery::Held)
+        matches!(self, NetworkMessageState::InFlight(_) | NetworkMessageState::Held)
     }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct MessageRow {
+pub struct NetworkMessageRow {
     /// Rises with the time of sending.
     pub id: u64,
     /// When it was sent, in microseconds of the host's time.
     pub sent_us: u64,
-    pub from: MessageEndpoint,
-    pub to: MessageEndpoint,
+    pub from: NetworkEndpoint,
+    pub to: NetworkEndpoint,
     /// Kafka's name of the API.
     pub api: &'static str,
     /// The API's version; `None` between brokers, whose messages are typed.
@@ -89,14 +89,14 @@ pub struct MessageRow {
     pub summary: Arc<str>,
     /// Kafka's name of the first error in it.
     pub error: Option<&'static str>,
-    pub state: MessageDelivery,
+    pub state: NetworkMessageState,
     /// How many messages before it are not shown.
     pub hidden_before: u32,
 }
 
 /// One field of a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct MessageField {
+pub struct NetworkMessageField {
     pub name: String,
     /// Its value; empty if it has fields of its own.
     pub value: String,
@@ -110,10 +110,10 @@ pub struct MessageField {
 
 /// A message's contents.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct MessageDetail {
+pub struct NetworkMessageDetail {
     pub id: u64,
     /// Its fields, the header first, limited to what a console can show.
-    pub fields: Vec<MessageField>,
+    pub fields: Vec<NetworkMessageField>,
     /// How many fields were left out.
     pub left_out: usize,
     /// Its first bytes; empty if it was never encoded.
@@ -124,35 +124,35 @@ pub struct MessageDetail {
 
 /// The messages at one moment.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct MessagesView {
+pub struct NetworkMessagesView {
     /// The moment, in microseconds of the host's time.
     pub at_us: u64,
     /// The messages that match the request, oldest first.
-    pub messages: Vec<MessageRow>,
+    pub messages: Vec<NetworkMessageRow>,
     /// How many messages the ring buffer holds.
     pub recorded: usize,
     /// How many were not recorded, because the buffer filled up between two reads.
     pub lost: u64,
     /// The contents of the selected message.
-    pub detail: Option<MessageDetail>,
+    pub detail: Option<NetworkMessageDetail>,
     /// What will be sent next if nothing else fails, from a copy of the simulated cluster; only while it is paused.
-    pub following: Vec<MessageRow>,
+    pub following: Vec<NetworkMessageRow>,
     /// The APIs whose messages pause the cluster.
     pub breaks: Vec<&'static str>,
 }
 
-impl MessagesView {
+impl NetworkMessagesView {
     /// Goes back to a moment of the past, in microseconds: only what was sent and had arrived by then remains.
     pub fn rewind_to(&mut self, at_us: u64) {
         self.at_us = at_us;
         self.messages.retain(|message| message.sent_us <= at_us);
         for message in &mut self.messages {
             match message.state {
-                MessageDelivery::Delivered(then_us) if then_us > at_us => {
-                    message.state = MessageDelivery::InFlight(Some(then_us))
+                NetworkMessageState::Delivered(then_us) if then_us > at_us => {
+                    message.state = NetworkMessageState::InFlight(Some(then_us))
                 }
-                MessageDelivery::Dropped(then_us, _) if then_us > at_us => {
-                    message.state = MessageDelivery::InFlight(None)
+                NetworkMessageState::Dropped(then_us, _) if then_us > at_us => {
+                    message.state = NetworkMessageState::InFlight(None)
                 }
                 _ => {}
             }

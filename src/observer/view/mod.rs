@@ -41,8 +41,8 @@ pub use groups::{
 pub use kafkarium_protocol::ids::BrokerId;
 pub use lesson::{LessonAction, LessonPage, LessonState, LessonView};
 pub use messages::{
-    MessageDelivery, MessageDetail, MessageEndpoint, MessageField, MessageRow, MessagesView, MessagesViewRequest,
-    short_client_id,
+    NetworkEndpoint, NetworkMessageDetail, NetworkMessageField, NetworkMessageRow, NetworkMessageState,
+    NetworkMessagesRequest, NetworkMessagesView, short_client_id,
 };
 pub use partition_detail::{
     FollowerFetchConsumer, PartitionDetailRequest, PartitionDetailView, ProducerDetailView, ReplicaLogView,
@@ -108,7 +108,7 @@ pub struct ViewRequest {
     /// Include the metadata quorum.
     pub quorum: bool,
     /// Include messages.
-    pub wire: Option<MessagesViewRequest>,
+    pub wire: Option<NetworkMessagesRequest>,
     /// Include the replicas of this partition and the groups that read it.
     pub partition: Option<PartitionName>,
     /// Include the details of a partition.
@@ -203,7 +203,7 @@ pub struct ClusterView {
     /// The metadata quorum, if it was requested.
     pub quorum: Option<Box<QuorumView>>,
     /// Messages, if they were requested and the host records them.
-    pub wire: Option<MessagesView>,
+    pub wire: Option<NetworkMessagesView>,
     /// The partition requested in [`ViewRequest::partition`].
     pub partition: Option<PartitionView>,
     /// The details of a partition, if they were requested and it exists.
@@ -237,7 +237,7 @@ pub struct HostInfo {
 
 impl HostInfo {
     /// Whether this is only a recording: it can be viewed at any recorded time, and there is no cluster behind it.
-    pub fn is_recording(&self) -> bool {
+    pub fn is_replay(&self) -> bool {
         self.can.recall && !self.can.pause
     }
 
@@ -249,8 +249,8 @@ impl HostInfo {
     }
 
     /// Whether commands and forms may change the cluster.
-    pub fn may_change(&self) -> bool {
-        !self.is_recording() && self.attached.as_ref().is_none_or(|attached| attached.may_change)
+    pub fn may_change_cluster(&self) -> bool {
+        !self.is_replay() && self.attached.as_ref().is_none_or(|attached| attached.may_change)
     }
 }
 

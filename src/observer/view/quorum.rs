@@ -131,7 +131,7 @@ impl QuorumMemberView {
     }
 
     /// Records of its log that are not committed.
-    pub fn uncommitted_records(&self, committed: i64) -> u64 {
+    pub fn uncommitted_record_count(&self, committed: i64) -> u64 {
         u64::try_from(self.log_end - committed).unwrap_or(0)
     }
 

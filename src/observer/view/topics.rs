@@ -108,7 +108,7 @@ pub struct TopicDetail {
 
 impl TopicDetail {
     /// The value of a setting; `None` for null and for unknown names.
-    pub fn value(&self, name: &str) -> Option<&str> {
+    pub fn setting_value(&self, name: &str) -> Option<&str> {
         self.settings.iter().find(|setting| setting.name == name)?.value.as_deref()
     }
 }

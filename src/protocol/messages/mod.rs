@@ -69,7 +69,7 @@ impl<T: NullableField> WireField for Option<T> {
 }
 
 /// A text as a field of a message.
-pub fn text(text: &str) -> StrBytes {
+pub fn to_str_bytes(text: &str) -> StrBytes {
     StrBytes::from_string(text.to_owned())
 }
 
@@ -109,7 +109,7 @@ impl WireField for bool {
 }
 
 fn take_varint(from: &mut Bytes) -> Result<u32, String> {
-    varint::take_from(from, varint::take_u32).map_err(|error| match error {
+    varint::take_with(from, varint::take_u32).map_err(|error| match error {
         VarintError::Truncated => truncated_error(error),
         VarintError::TooLong => "a number of more than five bytes".to_owned(),
     })

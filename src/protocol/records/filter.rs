@@ -4,7 +4,7 @@
 //! state of producers do not change. A remaining record keeps its bytes, except its timestamp delta. Unlike in Kafka, a
 //! batch is compressed again with the codec's default level.
 
-use super::{Record, RecordError, decode_record, iter_records, put_length, put_varint, take_nullable, take_varint};
+use super::{BatchBodyError, Record, decode_record, iter_records, put_length, put_varint, take_nullable, take_varint};
 use crate::batch::Batch;
 use bytes::{Buf, BufMut, BytesMut};
 
@@ -30,21 +30,21 @@ pub fn filter_batch(
     batch: &Batch,
     delete_horizon_ms: Option<i64>,
     mut should_retain: impl FnMut(&Record) -> bool,
-) -> Result<BatchFilterResult, RecordError> {
+) -> Result<BatchFilterResult, BatchBodyError> {
     let mut header = batch.header;
     let base_timestamp = delete_horizon_ms.unwrap_or(header.base_timestamp);
     let mut records = iter_records(batch)?;
     let mut body = BytesMut::with_capacity(records.bytes.len());
     let (mut count, mut max_timestamp) = (0, -1);
     for _ in 0..header.record_count.max(0) {
-        let mut bytes = take_nullable(&mut records.bytes)?.ok_or(RecordError::Malformed)?;
+        let mut bytes = take_nullable(&mut records.bytes)?.ok_or(BatchBodyError::Malformed)?;
         let record = decode_record(&batch.header, bytes.clone())?;
         if !should_retain(&record) {
             continue;
         }
         count += 1;
         max_timestamp = max_timestamp.max(record.timestamp);
-        let attributes = bytes.try_get_u8().map_err(|_| RecordError::Malformed)?;
+        let attributes = bytes.try_get_u8().map_err(|_| BatchBodyError::Malformed)?;
         let delta = take_varint(&mut bytes)?;
         let timestamp = header.base_timestamp.wrapping_add(delta);
         let mut start = BytesMut::with_capacity(12);
@@ -68,7 +68,7 @@ pub fn filter_batch(
     if !header.is_log_append_time() {
         header.max_timestamp = max_timestamp;
     }
-    let codec = Compression::from_number(header.compression()).expect("the batch was unpacked with it");
+    let codec = Compression::from_number(header.compression_number()).expect("the batch was unpacked with it");
     Ok(BatchFilterResult::Partial(Batch::from_parts(header, codec.compress(body.freeze())?)))
 }
 
@@ -79,7 +79,11 @@ mod tests {
     use crate::records::{BatchBuilder, decode};
 
     fn batch(codec: Compression) -> Batch {
-        let mut builder = BatchBuilder::new().base_offset(10).leader_epoch(3).producer(5, 1, 7).compression(codec);
+        let mut builder = BatchBuilder::new()
+            .with_base_offset(10)
+            .with_leader_epoch(3)
+            .with_producer(5, 1, 7)
+            .with_compression(codec);
         for (timestamp, key) in [(1_000, b"a"), (1_500, b"b"), (900, b"c")] {
             builder.push(timestamp, Some(key), Some(b"v"), &[("h".to_owned(), None)]);
         }

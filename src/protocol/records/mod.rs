@@ -10,7 +10,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 mod filter;
 mod scan;
 
-pub use crate::compression::{Compression, RecordError};
+pub use crate::compression::{BatchBodyError, Compression};
 pub use filter::{BatchFilterResult, filter_batch};
 pub use scan::{ScannedRecord, renumber_offsets, scan_records};
 
@@ -62,18 +62,18 @@ impl BatchBuilder {
     }
 
     /// The offset of the first record.
-    pub fn base_offset(mut self, offset: i64) -> BatchBuilder {
+    pub fn with_base_offset(mut self, offset: i64) -> BatchBuilder {
         self.header.base_offset = offset;
         self
     }
 
-    pub fn leader_epoch(mut self, epoch: i32) -> BatchBuilder {
+    pub fn with_leader_epoch(mut self, epoch: i32) -> BatchBuilder {
         self.header.leader_epoch = epoch;
         self
     }
 
     /// An idempotent producer, and the sequence number of the first record.
-    pub fn producer(mut self, id: i64, epoch: i16, base_sequence: i32) -> BatchBuilder {
+    pub fn with_producer(mut self, id: i64, epoch: i16, base_sequence: i32) -> BatchBuilder {
         self.header.producer_id = id;
         self.header.producer_epoch = epoch;
         self.header.base_sequence = base_sequence;
@@ -81,20 +81,20 @@ impl BatchBuilder {
     }
 
     /// The codec.
-    pub fn compression(mut self, compression: Compression) -> BatchBuilder {
+    pub fn with_compression(mut self, compression: Compression) -> BatchBuilder {
         self.compression = compression;
         self.header.attributes = (self.header.attributes & !0x07) | compression.number();
         self
     }
 
     /// Marks it as part of a transaction.
-    pub fn transactional(mut self) -> BatchBuilder {
+    pub fn mark_transactional(mut self) -> BatchBuilder {
         self.header.attributes |= 0x10;
         self
     }
 
     /// Marks it as a batch of control records.
-    pub fn control(mut self) -> BatchBuilder {
+    pub fn mark_control(mut self) -> BatchBuilder {
         self.header.attributes |= 0x20;
         self
     }
@@ -130,7 +130,7 @@ impl BatchBuilder {
     }
 
     /// Adds a record without a key.
-    pub fn with_value(mut self, timestamp: i64, value: &[u8]) -> BatchBuilder {
+    pub fn with_keyless_record(mut self, timestamp: i64, value: &[u8]) -> BatchBuilder {
         self.push(timestamp, None, Some(value), &[]);
         self
     }
@@ -156,7 +156,7 @@ impl BatchBuilder {
     ///
     /// # Panics
     /// If there is no record.
-    pub fn build(self) -> Result<Batch, RecordError> {
+    pub fn build(self) -> Result<Batch, BatchBodyError> {
         assert!(!self.is_empty(), "a batch holds at least one record");
         Ok(Batch::from_parts(self.header, self.compression.compress(self.records.freeze())?))
     }
@@ -166,7 +166,7 @@ impl BatchBuilder {
 ///
 /// # Errors
 /// If the body does not match the header.
-pub fn decode(batch: &Batch) -> Result<Vec<Record>, RecordError> {
+pub fn decode(batch: &Batch) -> Result<Vec<Record>, BatchBodyError> {
     iter_records(batch)?.collect()
 }
 
@@ -174,9 +174,9 @@ pub fn decode(batch: &Batch) -> Result<Vec<Record>, RecordError> {
 ///
 /// # Errors
 /// If the body cannot be decompressed.
-pub fn iter_records(batch: &Batch) -> Result<RecordIter, RecordError> {
-    let codec = batch.header.compression();
-    let compression = Compression::from_number(codec).ok_or(RecordError::UnknownCompression(codec))?;
+pub fn iter_records(batch: &Batch) -> Result<RecordIter, BatchBodyError> {
+    let codec = batch.header.compression_number();
+    let compression = Compression::from_number(codec).ok_or(BatchBodyError::UnknownCompression(codec))?;
     Ok(RecordIter {
         header: batch.header,
         remaining: batch.header.record_count.max(0),
@@ -193,7 +193,7 @@ pub struct RecordIter {
 }
 
 impl Iterator for RecordIter {
-    type Item = Result<Record, RecordError>;
+    type Item = Result<Record, BatchBodyError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         if self.remaining == 0 {
@@ -201,7 +201,7 @@ impl Iterator for RecordIter {
         }
         self.remaining -= 1;
         let record = take_nullable(&mut self.bytes)
-            .and_then(|bytes| bytes.ok_or(RecordError::Malformed))
+            .and_then(|bytes| bytes.ok_or(BatchBodyError::Malformed))
             .and_then(|bytes| decode_record(&self.header, bytes));
         if record.is_err() {
             self.remaining = 0;
@@ -210,17 +210,17 @@ impl Iterator for RecordIter {
     }
 }
 
-fn decode_record(header: &BatchHeader, mut bytes: Bytes) -> Result<Record, RecordError> {
-    bytes.try_get_u8().map_err(|_| RecordError::Malformed)?;
+fn decode_record(header: &BatchHeader, mut bytes: Bytes) -> Result<Record, BatchBodyError> {
+    bytes.try_get_u8().map_err(|_| BatchBodyError::Malformed)?;
     let timestamp_delta = take_varint(&mut bytes)?;
     let offset_delta = take_varint(&mut bytes)?;
     let key = take_nullable(&mut bytes)?;
     let value = take_nullable(&mut bytes)?;
-    let count = take_length(&mut bytes)?.ok_or(RecordError::Malformed)?;
+    let count = take_length(&mut bytes)?.ok_or(BatchBodyError::Malformed)?;
     // Limits the preallocation, because the count may be wrong.
     let mut headers = Vec::with_capacity(count.min(8));
     for _ in 0..count {
-        let name = take_nullable(&mut bytes)?.ok_or(RecordError::Malformed)?;
+        let name = take_nullable(&mut bytes)?.ok_or(BatchBodyError::Malformed)?;
         headers.push((String::from_utf8_lossy(&name).into_owned(), take_nullable(&mut bytes)?));
     }
     let timestamp = match header.is_log_append_time() {
@@ -244,22 +244,22 @@ fn put_nullable(to: &mut BytesMut, bytes: Option<&[u8]>) {
     }
 }
 
-fn take_varint(from: &mut Bytes) -> Result<i64, RecordError> {
-    varint::take_from(from, |rest| varint::take_i64(rest, varint::MAX_BYTES_64)).map_err(|_| RecordError::Malformed)
+fn take_varint(from: &mut Bytes) -> Result<i64, BatchBodyError> {
+    varint::take_with(from, |rest| varint::take_i64(rest, varint::MAX_BYTES_64)).map_err(|_| BatchBodyError::Malformed)
 }
 
 /// A length; `None` for −1.
-fn take_length(from: &mut Bytes) -> Result<Option<usize>, RecordError> {
+fn take_length(from: &mut Bytes) -> Result<Option<usize>, BatchBodyError> {
     match take_varint(from)? {
         -1 => Ok(None),
-        length => usize::try_from(length).map(Some).map_err(|_| RecordError::Malformed),
+        length => usize::try_from(length).map(Some).map_err(|_| BatchBodyError::Malformed),
     }
 }
 
-fn take_nullable(from: &mut Bytes) -> Result<Option<Bytes>, RecordError> {
+fn take_nullable(from: &mut Bytes) -> Result<Option<Bytes>, BatchBodyError> {
     let Some(length) = take_length(from)? else { return Ok(None) };
     if from.len() < length {
-        return Err(RecordError::Malformed);
+        return Err(BatchBodyError::Malformed);
     }
     Ok(Some(from.split_to(length)))
 }
@@ -287,8 +287,11 @@ mod tests {
     use super::*;
 
     fn build_batch(compression: Compression) -> Batch {
-        let mut builder =
-            BatchBuilder::new().base_offset(10).leader_epoch(3).producer(5, 0, 2).compression(compression);
+        let mut builder = BatchBuilder::new()
+            .with_base_offset(10)
+            .with_leader_epoch(3)
+            .with_producer(5, 0, 2)
+            .with_compression(compression);
         builder.push(1_000, Some(b"k"), Some(b"v"), &[("h".to_owned(), Some(Bytes::from_static(b"x")))]);
         builder.push(999, None, None, &[("n".to_owned(), None)]);
         builder.push(1_500, Some(b""), Some(&[7; 300]), &[]);
@@ -325,8 +328,11 @@ mod tests {
         }
         let mut header = batch.header;
         header.record_count = i32::MAX;
-        assert_eq!(decode(&Batch::from_parts(header, batch.body().clone())), Err(RecordError::Malformed));
+        assert_eq!(decode(&Batch::from_parts(header, batch.body().clone())), Err(BatchBodyError::Malformed));
         header.attributes = 6;
-        assert_eq!(decode(&Batch::from_parts(header, batch.body().clone())), Err(RecordError::UnknownCompression(6)));
+        assert_eq!(
+            decode(&Batch::from_parts(header, batch.body().clone())),
+            Err(BatchBodyError::UnknownCompression(6))
+        );
     }
 }

@@ -7,7 +7,7 @@
 //!
 //! The order of fields is that of `DefaultRecord`; lengths, counts and offsets have 32 bits there, times 64.
 
-use super::{Compression, RecordError, iter_records, put_length, put_varint, take_nullable, take_varint};
+use super::{BatchBodyError, Compression, iter_records, put_length, put_varint, take_nullable, take_varint};
 use crate::batch::{Batch, BatchHeader};
 use crate::varint;
 use bytes::{Buf, BufMut, BytesMut};
@@ -28,9 +28,9 @@ pub struct ScannedRecord {
 ///
 /// # Errors
 /// If the body cannot be decompressed, or does not have exactly the header's number of readable records.
-pub fn scan_records(batch: &Batch, visit: impl FnMut(ScannedRecord) -> ControlFlow<()>) -> Result<(), RecordError> {
-    let codec = batch.header.compression();
-    let compression = Compression::from_number(codec).ok_or(RecordError::UnknownCompression(codec))?;
+pub fn scan_records(batch: &Batch, visit: impl FnMut(ScannedRecord) -> ControlFlow<()>) -> Result<(), BatchBodyError> {
+    let codec = batch.header.compression_number();
+    let compression = Compression::from_number(codec).ok_or(BatchBodyError::UnknownCompression(codec))?;
     compression.with_decompressed(batch.body(), |plain| scan_body(&batch.header, plain, visit))?
 }
 
@@ -39,13 +39,13 @@ pub fn scan_records(batch: &Batch, visit: impl FnMut(ScannedRecord) -> ControlFl
 ///
 /// # Errors
 /// If the body does not match the header, or the codec fails.
-pub fn renumber_offsets(batch: &Batch) -> Result<Batch, RecordError> {
+pub fn renumber_offsets(batch: &Batch) -> Result<Batch, BatchBodyError> {
     let mut records = iter_records(batch)?.bytes;
     let mut body = BytesMut::with_capacity(records.len());
     for offset_delta in 0..batch.header.record_count {
-        let mut rest = take_nullable(&mut records)?.ok_or(RecordError::Malformed)?;
+        let mut rest = take_nullable(&mut records)?.ok_or(BatchBodyError::Malformed)?;
         let mut start = BytesMut::with_capacity(16);
-        start.put_u8(rest.try_get_u8().map_err(|_| RecordError::Malformed)?);
+        start.put_u8(rest.try_get_u8().map_err(|_| BatchBodyError::Malformed)?);
         put_varint(&mut start, take_varint(&mut rest)?);
         take_varint(&mut rest)?;
         put_varint(&mut start, i64::from(offset_delta));
@@ -53,7 +53,7 @@ pub fn renumber_offsets(batch: &Batch) -> Result<Batch, RecordError> {
         body.put_slice(&start);
         body.put_slice(&rest);
     }
-    let codec = Compression::from_number(batch.header.compression()).expect("the batch was unpacked with it");
+    let codec = Compression::from_number(batch.header.compression_number()).expect("the batch was unpacked with it");
     Ok(Batch::from_parts(batch.header, codec.compress(body.freeze())?))
 }
 
@@ -61,70 +61,74 @@ fn scan_body(
     header: &BatchHeader,
     plain: &[u8],
     mut visit: impl FnMut(ScannedRecord) -> ControlFlow<()>,
-) -> Result<(), RecordError> {
-    let mut rest = ByteReader(plain);
+) -> Result<(), BatchBodyError> {
+    let mut rest = RecordScanReader(plain);
     for _ in 0..header.record_count {
-        let length = rest.read_length()?.ok_or(RecordError::Malformed)?;
-        let summary = scan_record(header.base_timestamp, ByteReader(rest.read_bytes(length)?))?;
+        let length = rest.read_length()?.ok_or(BatchBodyError::Malformed)?;
+        let summary = scan_record(header.base_timestamp, RecordScanReader(rest.read_bytes(length)?))?;
         if visit(summary).is_break() {
             return Ok(());
         }
     }
-    if rest.0.is_empty() { Ok(()) } else { Err(RecordError::TrailingBytes(rest.0.len())) }
+    if rest.0.is_empty() { Ok(()) } else { Err(BatchBodyError::TrailingBytes(rest.0.len())) }
 }
 
-// `scan_body` is compiled in the crate that calls it, which could not inline this and the methods of `ByteReader` otherwise.
+// `scan_body` is compiled in the crate that calls it, which could not inline this and the methods of `RecordScanReader` otherwise.
 #[inline]
-fn scan_record(base_timestamp: i64, mut rest: ByteReader<'_>) -> Result<ScannedRecord, RecordError> {
+fn scan_record(base_timestamp: i64, mut rest: RecordScanReader<'_>) -> Result<ScannedRecord, BatchBodyError> {
     rest.read_bytes(1)?;
     let timestamp =
-        base_timestamp.checked_add(rest.read_varint(varint::MAX_BYTES_64)?).ok_or(RecordError::Malformed)?;
-    let offset_delta = rest.read_i32()?;
+        base_timestamp.checked_add(rest.read_varint(varint::MAX_BYTES_64)?).ok_or(BatchBodyError::Malformed)?;
+    let offset_delta = rest.read_varint_i32()?;
     let has_key = rest.skip_nullable()?;
     rest.skip_nullable()?;
-    for _ in 0..rest.read_length()?.ok_or(RecordError::Malformed)? {
+    for _ in 0..rest.read_length()?.ok_or(BatchBodyError::Malformed)? {
         if !rest.skip_nullable()? {
-            return Err(RecordError::Malformed);
+            return Err(BatchBodyError::Malformed);
         }
         rest.skip_nullable()?;
     }
-    if rest.0.is_empty() { Ok(ScannedRecord { timestamp, offset_delta, has_key }) } else { Err(RecordError::Malformed) }
+    if rest.0.is_empty() {
+        Ok(ScannedRecord { timestamp, offset_delta, has_key })
+    } else {
+        Err(BatchBodyError::Malformed)
+    }
 }
 
 /// Reads the fields of a record from a slice.
-struct ByteReader<'a>(&'a [u8]);
+struct RecordScanReader<'a>(&'a [u8]);
 
-impl<'a> ByteReader<'a> {
+impl<'a> RecordScanReader<'a> {
     #[inline]
-    fn read_bytes(&mut self, length: usize) -> Result<&'a [u8], RecordError> {
-        let (taken, rest) = self.0.split_at_checked(length).ok_or(RecordError::Malformed)?;
+    fn read_bytes(&mut self, length: usize) -> Result<&'a [u8], BatchBodyError> {
+        let (taken, rest) = self.0.split_at_checked(length).ok_or(BatchBodyError::Malformed)?;
         self.0 = rest;
         Ok(taken)
     }
 
     /// A zigzag-encoded number with a maximum number of bytes.
     #[inline]
-    fn read_varint(&mut self, bytes_max: usize) -> Result<i64, RecordError> {
-        varint::take_i64(&mut self.0, bytes_max).map_err(|_| RecordError::Malformed)
+    fn read_varint(&mut self, bytes_max: usize) -> Result<i64, BatchBodyError> {
+        varint::take_i64(&mut self.0, bytes_max).map_err(|_| BatchBodyError::Malformed)
     }
 
     #[inline]
-    fn read_i32(&mut self) -> Result<i32, RecordError> {
-        i32::try_from(self.read_varint(varint::MAX_BYTES_32)?).map_err(|_| RecordError::Malformed)
+    fn read_varint_i32(&mut self) -> Result<i32, BatchBodyError> {
+        i32::try_from(self.read_varint(varint::MAX_BYTES_32)?).map_err(|_| BatchBodyError::Malformed)
     }
 
     /// A length; `None` for −1.
     #[inline]
-    fn read_length(&mut self) -> Result<Option<usize>, RecordError> {
-        match self.read_i32()? {
+    fn read_length(&mut self) -> Result<Option<usize>, BatchBodyError> {
+        match self.read_varint_i32()? {
             -1 => Ok(None),
-            length => usize::try_from(length).map(Some).map_err(|_| RecordError::Malformed),
+            length => usize::try_from(length).map(Some).map_err(|_| BatchBodyError::Malformed),
         }
     }
 
     /// Skips nullable bytes, and returns whether they are not null.
     #[inline]
-    fn skip_nullable(&mut self) -> Result<bool, RecordError> {
+    fn skip_nullable(&mut self) -> Result<bool, BatchBodyError> {
         let Some(length) = self.read_length()? else { return Ok(false) };
         self.read_bytes(length).map(|_| true)
     }
@@ -136,7 +140,7 @@ mod tests {
     use crate::records::{BatchBuilder, decode};
     use bytes::Bytes;
 
-    fn summaries(batch: &Batch) -> Result<Vec<ScannedRecord>, RecordError> {
+    fn summaries(batch: &Batch) -> Result<Vec<ScannedRecord>, BatchBodyError> {
         let mut all = Vec::new();
         scan_records(batch, |summary| {
             all.push(summary);
@@ -146,7 +150,7 @@ mod tests {
     }
 
     fn batch(codec: Compression) -> Batch {
-        let mut builder = BatchBuilder::new().compression(codec);
+        let mut builder = BatchBuilder::new().with_compression(codec);
         builder.push(1_000, Some(b"k"), Some(&[7; 300]), &[("h".to_owned(), Some(Bytes::from_static(b"x")))]);
         builder.push(-1, None, None, &[("n".to_owned(), None)]);
         builder.push(1 << 40, Some(b""), Some(b"v"), &[]);
@@ -155,8 +159,10 @@ mod tests {
 
     /// A batch of one uncompressed record, from the length on.
     fn raw_batch(record: &[u8], base_timestamp: i64) -> Batch {
-        let header =
-            BatchHeader { base_timestamp, ..BatchBuilder::new().with_value(0, b"").build().expect("a batch").header };
+        let header = BatchHeader {
+            base_timestamp,
+            ..BatchBuilder::new().with_keyless_record(0, b"").build().expect("a batch").header
+        };
         Batch::from_parts(header, Bytes::copy_from_slice(record))
     }
 
@@ -183,13 +189,13 @@ mod tests {
         for cut in 0..good.body().len() {
             assert_eq!(
                 summaries(&Batch::from_parts(good.header, good.body().slice(..cut))),
-                Err(RecordError::Malformed)
+                Err(BatchBodyError::Malformed)
             );
         }
         let short = BatchHeader { record_count: 2, ..good.header };
         assert!(matches!(
             summaries(&Batch::from_parts(short, good.body().clone())),
-            Err(RecordError::TrailingBytes(_))
+            Err(BatchBodyError::TrailingBytes(_))
         ));
         // Length, attributes, time, offset, key, value, headers.
         assert_eq!(summaries(&raw_batch(&[12, 0, 0, 0, 1, 1, 0], 5)).expect("readable").len(), 1);
@@ -202,11 +208,11 @@ mod tests {
             ("an offset in six bytes", &[22, 0, 0, 0x80, 0x80, 0x80, 0x80, 0x80, 0, 1, 1, 0]),
         ];
         for (what, record) in odd {
-            assert_eq!(summaries(&raw_batch(record, 5)), Err(RecordError::Malformed), "{what}");
+            assert_eq!(summaries(&raw_batch(record, 5)), Err(BatchBodyError::Malformed), "{what}");
         }
         assert_eq!(
             summaries(&raw_batch(&[12, 0, 2, 0, 1, 1, 0], i64::MAX)),
-            Err(RecordError::Malformed),
+            Err(BatchBodyError::Malformed),
             "past the end of time"
         );
     }

@@ -5,8 +5,8 @@
 //!
 //! Invariant: the length of the text and the depth of the stack are bounded for any input.
 
-use super::super::SchemaError;
-use super::super::json::quote;
+use super::super::SchemaMismatchError;
+use super::super::json::write_quoted;
 use super::logical_type::{AvroLogicalType, format_decimal};
 use super::{AvroNamedKind, AvroSchema, AvroType};
 use kafkarium_command::values::pluralize;
@@ -23,14 +23,14 @@ impl AvroSchema {
     ///
     /// # Errors
     /// What does not fit, and why.
-    pub fn decode(&self, bytes: &[u8]) -> Result<String, SchemaError> {
+    pub fn decode(&self, bytes: &[u8]) -> Result<String, SchemaMismatchError> {
         let text_max = TEXT_MAX.0 + TEXT_MAX.1 * bytes.len();
         let mut reader =
             AvroDecoder { avro: self, rest: bytes, text: String::with_capacity(bytes.len() * 2), text_max, depth: 0 };
         reader.decode_value(&self.root)?;
         match reader.rest.len() {
             0 => Ok(reader.text),
-            left => Err(SchemaError::new(format!("{left} bytes are left after its end"))),
+            left => Err(SchemaMismatchError::new(format!("{left} bytes are left after its end"))),
         }
     }
 }
@@ -43,17 +43,17 @@ struct AvroDecoder<'a> {
     depth: usize,
 }
 
-type DecodeResult = Result<(), SchemaError>;
+type DecodeResult = Result<(), SchemaMismatchError>;
 
 /// Bytes as text, one character each, as in Avro's own JSON.
 fn quote_bytes(bytes: &[u8], text: &mut String) {
-    quote(&bytes.iter().map(|byte| char::from(*byte)).collect::<String>(), text);
+    write_quoted(&bytes.iter().map(|byte| char::from(*byte)).collect::<String>(), text);
 }
 
 impl<'a> AvroDecoder<'a> {
-    fn read_exact(&mut self, length: usize) -> Result<&'a [u8], SchemaError> {
+    fn read_exact(&mut self, length: usize) -> Result<&'a [u8], SchemaMismatchError> {
         let Some((taken, rest)) = self.rest.split_at_checked(length) else {
-            return Err(SchemaError::new(format!(
+            return Err(SchemaMismatchError::new(format!(
                 "it needs {}, and {} are left",
                 pluralize(length, "byte"),
                 self.rest.len()
@@ -64,64 +64,65 @@ impl<'a> AvroDecoder<'a> {
     }
 
     /// An int or a long: seven bits per byte, the lowest first, in zigzag encoding.
-    fn read_long(&mut self) -> Result<i64, SchemaError> {
+    fn read_long(&mut self) -> Result<i64, SchemaMismatchError> {
         varint::take_i64(&mut self.rest, varint::MAX_BYTES_64).map_err(|error| match error {
-            VarintError::Truncated => SchemaError::new("it needs 1 byte, and 0 are left".to_owned()),
-            VarintError::TooLong => SchemaError::new("a number has no end".to_owned()),
+            VarintError::Truncated => SchemaMismatchError::new("it needs 1 byte, and 0 are left".to_owned()),
+            VarintError::TooLong => SchemaMismatchError::new("a number has no end".to_owned()),
         })
     }
 
-    fn read_int(&mut self) -> Result<i64, SchemaError> {
+    fn read_int(&mut self) -> Result<i64, SchemaMismatchError> {
         let value = self.read_long()?;
-        i32::try_from(value).map_or_else(|_| Err(SchemaError::new(format!("{value} is no int"))), |_| Ok(value))
+        i32::try_from(value).map_or_else(|_| Err(SchemaMismatchError::new(format!("{value} is no int"))), |_| Ok(value))
     }
 
-    fn read_bytes(&mut self) -> Result<&'a [u8], SchemaError> {
+    fn read_bytes(&mut self) -> Result<&'a [u8], SchemaMismatchError> {
         let length = self.read_long()?;
-        let length = usize::try_from(length).map_err(|_| SchemaError::new(format!("{length} is no length")))?;
+        let length = usize::try_from(length).map_err(|_| SchemaMismatchError::new(format!("{length} is no length")))?;
         self.read_exact(length)
     }
 
-    fn read_string(&mut self) -> Result<&'a str, SchemaError> {
-        std::str::from_utf8(self.read_bytes()?).map_err(|_| SchemaError::new("a string is no UTF-8 text".to_owned()))
+    fn read_string(&mut self) -> Result<&'a str, SchemaMismatchError> {
+        std::str::from_utf8(self.read_bytes()?)
+            .map_err(|_| SchemaMismatchError::new("a string is no UTF-8 text".to_owned()))
     }
 
-    fn write_float(&mut self, value: f64, shown: String) {
+    fn write_json_float(&mut self, value: f64, shown: String) {
         // JSON has no numbers for these: they are text.
-        if value.is_finite() { self.text.push_str(&shown) } else { quote(&shown, &mut self.text) }
+        if value.is_finite() { self.text.push_str(&shown) } else { write_quoted(&shown, &mut self.text) }
     }
 
     fn decode_value(&mut self, kind: &AvroType) -> DecodeResult {
         self.depth += 1;
         if self.depth > DEPTH_MAX {
-            return Err(SchemaError::new(format!("values stand in values deeper than {DEPTH_MAX} times")));
+            return Err(SchemaMismatchError::new(format!("values stand in values deeper than {DEPTH_MAX} times")));
         }
         if self.text.len() > self.text_max {
-            return Err(SchemaError::new("it would be too long as text".to_owned()));
+            return Err(SchemaMismatchError::new("it would be too long as text".to_owned()));
         }
         match kind {
             AvroType::Null => self.text.push_str("null"),
             AvroType::Boolean => match self.read_exact(1)?[0] {
                 0 => self.text.push_str("false"),
                 1 => self.text.push_str("true"),
-                other => return Err(SchemaError::new(format!("{other} is no truth value"))),
+                other => return Err(SchemaMismatchError::new(format!("{other} is no truth value"))),
             },
             AvroType::Int => self.decode_integer(|reader| reader.read_int())?,
             AvroType::Long => self.decode_integer(|reader| reader.read_long())?,
             AvroType::Float => {
                 let value = f32::from_le_bytes(self.read_exact(4)?.try_into().expect("four bytes"));
-                self.write_float(value.into(), format!("{value:?}"));
+                self.write_json_float(value.into(), format!("{value:?}"));
             }
             AvroType::Double => {
                 let value = f64::from_le_bytes(self.read_exact(8)?.try_into().expect("eight bytes"));
-                self.write_float(value, format!("{value:?}"));
+                self.write_json_float(value, format!("{value:?}"));
             }
             AvroType::Bytes => quote_bytes(self.read_bytes()?, &mut self.text),
-            AvroType::String => quote(self.read_string()?, &mut self.text),
+            AvroType::String => write_quoted(self.read_string()?, &mut self.text),
             AvroType::Array(items) => self.decode_blocks(['[', ']'], |reader| reader.decode_value(items))?,
             AvroType::Map(values) => self.decode_blocks(['{', '}'], |reader| {
                 let key = reader.read_string()?;
-                quote(key, &mut reader.text);
+                write_quoted(key, &mut reader.text);
                 reader.text.push(':');
                 reader.decode_value(values).map_err(|error| error.in_field(key))
             })?,
@@ -133,7 +134,7 @@ impl<'a> AvroDecoder<'a> {
         Ok(())
     }
 
-    fn decode_integer(&mut self, read: impl FnOnce(&mut Self) -> Result<i64, SchemaError>) -> DecodeResult {
+    fn decode_integer(&mut self, read: impl FnOnce(&mut Self) -> Result<i64, SchemaMismatchError>) -> DecodeResult {
         let value = read(self)?;
         let _ = write!(self.text, "{value}");
         Ok(())
@@ -150,7 +151,7 @@ impl<'a> AvroDecoder<'a> {
             }
             if count < 0 {
                 self.read_long()?;
-                count = count.checked_neg().ok_or_else(|| SchemaError::new(format!("{count} is no count")))?;
+                count = count.checked_neg().ok_or_else(|| SchemaMismatchError::new(format!("{count} is no count")))?;
             }
             for _ in 0..count {
                 if index > 0 {
@@ -167,13 +168,13 @@ impl<'a> AvroDecoder<'a> {
     fn decode_union(&mut self, branches: &[AvroType]) -> DecodeResult {
         let chosen = self.read_long()?;
         let branch = usize::try_from(chosen).ok().and_then(|chosen| branches.get(chosen));
-        let branch =
-            branch.ok_or_else(|| SchemaError::new(format!("type {chosen} of a union that has {}", branches.len())))?;
-        if *branch == AvroType::Null || !self.avro.is_ambiguous(branches) {
+        let branch = branch
+            .ok_or_else(|| SchemaMismatchError::new(format!("type {chosen} of a union that has {}", branches.len())))?;
+        if *branch == AvroType::Null || !self.avro.is_ambiguous_union(branches) {
             return self.decode_value(branch);
         }
         self.text.push('{');
-        quote(self.avro.type_name(branch), &mut self.text);
+        write_quoted(self.avro.type_name(branch), &mut self.text);
         self.text.push(':');
         self.decode_value(branch)?;
         self.text.push('}');
@@ -188,7 +189,7 @@ impl<'a> AvroDecoder<'a> {
                     if index > 0 {
                         self.text.push(',');
                     }
-                    quote(&field.name, &mut self.text);
+                    write_quoted(&field.name, &mut self.text);
                     self.text.push(':');
                     self.decode_value(&field.kind).map_err(|error| error.in_field(&field.name))?;
                 }
@@ -197,13 +198,14 @@ impl<'a> AvroDecoder<'a> {
             AvroNamedKind::Enum { symbols, .. } => {
                 let chosen = self.read_long()?;
                 let symbol = usize::try_from(chosen).ok().and_then(|chosen| symbols.get(chosen));
-                let symbol = symbol.ok_or_else(|| SchemaError::new(format!("symbol {chosen} of {}", symbols.len())))?;
-                quote(symbol, &mut self.text);
+                let symbol =
+                    symbol.ok_or_else(|| SchemaMismatchError::new(format!("symbol {chosen} of {}", symbols.len())))?;
+                write_quoted(symbol, &mut self.text);
             }
             AvroNamedKind::Fixed { size, logical_type } => {
                 let bytes = self.read_exact(*size)?;
                 match logical_type.format(bytes) {
-                    Some(text) => quote(&text, &mut self.text),
+                    Some(text) => write_quoted(&text, &mut self.text),
                     None => quote_bytes(bytes, &mut self.text),
                 }
             }
@@ -215,14 +217,14 @@ impl<'a> AvroDecoder<'a> {
         if let AvroLogicalType::Decimal { scale } = logical {
             let bytes = self.read_bytes()?;
             match format_decimal(bytes, scale) {
-                Some(digits) => quote(&digits, &mut self.text),
+                Some(digits) => write_quoted(&digits, &mut self.text),
                 None => quote_bytes(bytes, &mut self.text),
             }
             return Ok(());
         }
         let value = if *logical.underlying_type() == AvroType::Int { self.read_int()? } else { self.read_long()? };
         match logical.format(value) {
-            Some(shown) => quote(&shown, &mut self.text),
+            Some(shown) => write_quoted(&shown, &mut self.text),
             None => {
                 let _ = write!(self.text, "{value}");
             }

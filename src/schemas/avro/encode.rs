@@ -3,7 +3,7 @@
 //!
 //! Invariant: the cost depends only on the value: the type of a union is chosen without trying the others.
 
-use super::super::SchemaError;
+use super::super::SchemaMismatchError;
 use super::super::json::Json;
 use super::logical_type::{AvroLogicalType, parse_decimal};
 use super::{AvroField, AvroNamedKind, AvroSchema, AvroType};
@@ -19,7 +19,7 @@ impl AvroSchema {
     ///
     /// # Errors
     /// What does not fit, and why.
-    pub fn encode(&self, value: &Json) -> Result<Vec<u8>, SchemaError> {
+    pub fn encode(&self, value: &Json) -> Result<Vec<u8>, SchemaMismatchError> {
         let mut writer = AvroEncoder { avro: self, bytes: BytesMut::new(), depth: 0, is_default: false };
         writer.encode_value(&self.root, value)?;
         Ok(writer.bytes.into())
@@ -49,11 +49,11 @@ struct AvroEncoder<'a> {
     is_default: bool,
 }
 
-type EncodeResult = Result<(), SchemaError>;
+type EncodeResult = Result<(), SchemaMismatchError>;
 
 /// Checks that each field is there once: otherwise a value would be lost.
 fn check_unique_fields(value: &Json) -> EncodeResult {
-    value.find_duplicate_key().map_or(Ok(()), |name| Err(SchemaError::new(format!("{name} is there twice"))))
+    value.find_duplicate_key().map_or(Ok(()), |name| Err(SchemaMismatchError::new(format!("{name} is there twice"))))
 }
 
 /// The bytes of a text with one character for each byte.
@@ -119,10 +119,10 @@ impl AvroEncoder<'_> {
     }
 
     fn encode_value(&mut self, kind: &AvroType, value: &Json) -> EncodeResult {
-        let error = || SchemaError::new(format!("{} is no {}", value.type_name(), self.avro.type_name(kind)));
+        let error = || SchemaMismatchError::new(format!("{} is no {}", value.type_name(), self.avro.type_name(kind)));
         self.depth += 1;
         if self.depth > DEPTH_MAX {
-            return Err(SchemaError::new(format!("values stand in values deeper than {DEPTH_MAX} times")));
+            return Err(SchemaMismatchError::new(format!("values stand in values deeper than {DEPTH_MAX} times")));
         }
         match (kind, value) {
             (AvroType::Null, Json::Null) => {}
@@ -146,7 +146,7 @@ impl AvroEncoder<'_> {
             }
             (AvroType::Bytes, Json::Text(text)) => {
                 let bytes = latin1_bytes(text)
-                    .ok_or_else(|| SchemaError::new("bytes have characters up to ÿ alone".to_owned()))?;
+                    .ok_or_else(|| SchemaMismatchError::new("bytes have characters up to ÿ alone".to_owned()))?;
                 self.write_bytes(&bytes);
             }
             (AvroType::String, Json::Text(text)) => self.write_bytes(text.as_bytes()),
@@ -197,7 +197,7 @@ impl AvroEncoder<'_> {
         });
         let Some(index) = index else {
             let names: Vec<&str> = branches.iter().map(|branch| self.avro.type_name(branch)).collect();
-            return Err(SchemaError::new(format!("{} is none of {}", value.type_name(), names.join(", "))));
+            return Err(SchemaMismatchError::new(format!("{} is none of {}", value.type_name(), names.join(", "))));
         };
         self.write_count(index);
         self.encode_value(&branches[index], value)
@@ -209,7 +209,7 @@ impl AvroEncoder<'_> {
         match (&named.kind, value) {
             (AvroNamedKind::Record(fields), Json::Object(given)) => {
                 if let Some((name, _)) = given.iter().find(|(name, _)| fields.iter().all(|field| field.name != *name)) {
-                    return Err(SchemaError::new(format!("{} has no field {name}", named.name)));
+                    return Err(SchemaMismatchError::new(format!("{} has no field {name}", named.name)));
                 }
                 check_unique_fields(value)?;
                 for field in fields {
@@ -217,7 +217,10 @@ impl AvroEncoder<'_> {
                         (Some(value), _) => self.encode_value(&field.kind, value),
                         (None, Some(default)) => self.encode_default(field, default),
                         (None, None) => {
-                            return Err(SchemaError::new(format!("{} requires the field {}", named.name, field.name)));
+                            return Err(SchemaMismatchError::new(format!(
+                                "{} requires the field {}",
+                                named.name, field.name
+                            )));
                         }
                     };
                     written.map_err(|error| error.in_field(&field.name))?;
@@ -226,8 +229,8 @@ impl AvroEncoder<'_> {
             }
             (AvroNamedKind::Enum { symbols, .. }, Json::Text(text)) => {
                 let index = symbols.iter().position(|symbol| symbol == text);
-                let index =
-                    index.ok_or_else(|| SchemaError::new(format!("{text} is none of {}", symbols.join(", "))))?;
+                let index = index
+                    .ok_or_else(|| SchemaMismatchError::new(format!("{text} is none of {}", symbols.join(", "))))?;
                 self.write_count(index);
                 Ok(())
             }
@@ -235,7 +238,7 @@ impl AvroEncoder<'_> {
                 let logical = logical_type.parse(text, *size).filter(|_| !self.is_default);
                 let plain = || latin1_bytes(text).filter(|bytes| bytes.len() == *size);
                 let wrong = || {
-                    SchemaError::new(format!(
+                    SchemaMismatchError::new(format!(
                         "{text} is no {}: it has {size} bytes, as {}",
                         named.name,
                         logical_type.description()
@@ -244,7 +247,7 @@ impl AvroEncoder<'_> {
                 self.bytes.extend(logical.or_else(plain).ok_or_else(wrong)?);
                 Ok(())
             }
-            _ => Err(SchemaError::new(format!("{} is no {}", value.type_name(), named.name))),
+            _ => Err(SchemaMismatchError::new(format!("{} is no {}", value.type_name(), named.name))),
         }
     }
 
@@ -269,17 +272,19 @@ impl AvroEncoder<'_> {
                 Some(bytes) => self.write_bytes(&bytes),
                 None => {
                     let reason = format!("{text} is no decimal with up to {scale} digits behind the point");
-                    return Err(SchemaError::new(reason));
+                    return Err(SchemaMismatchError::new(reason));
                 }
             },
             (AvroLogicalType::Decimal { scale }, Json::Number(number)) => match parse_decimal(number.as_str(), scale) {
                 Some(bytes) => self.write_bytes(&bytes),
                 None => {
-                    return Err(SchemaError::new(format!("{number} has more than {scale} digits behind the point")));
+                    return Err(SchemaMismatchError::new(format!(
+                        "{number} has more than {scale} digits behind the point"
+                    )));
                 }
             },
             (_, Json::Text(text)) => {
-                let wrong = || SchemaError::new(format!("{text} is no {}", logical.description()));
+                let wrong = || SchemaMismatchError::new(format!("{text} is no {}", logical.description()));
                 let value = logical.parse(text).ok_or_else(wrong)?;
                 self.write_long(value);
             }

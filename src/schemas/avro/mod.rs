@@ -126,7 +126,7 @@ impl AvroSchema {
     }
 
     /// Whether two types of a union have the same JSON type.
-    fn is_ambiguous(&self, branches: &[AvroType]) -> bool {
+    fn is_ambiguous_union(&self, branches: &[AvroType]) -> bool {
         let json_kind = |branch| self.json_kind(branch);
         branches
             .iter()

@@ -1,11 +1,11 @@
 //! Compatible and invalid schemas, and hostile schemas and records.
 
 use super::*;
-use crate::{CompatibilityLevel, CompatibilityOptions, ParsedSchema, SchemaSource, SchemaType};
+use crate::{CompatibilityLevel, CompatibilityOptions, ParsedSchema, RawSchema, SchemaType};
 use proptest::prelude::*;
 
 fn schema(text: &str) -> ParsedSchema {
-    let mut text = SchemaSource {
+    let mut text = RawSchema {
         kind: SchemaType::Avro,
         schema: text.to_owned(),
         references: Vec::new(),

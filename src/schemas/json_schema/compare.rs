@@ -179,7 +179,8 @@ impl JsonCompatChecker<'_> {
     /// Follows references on both sides, and compares each pair of targets once.
     fn compare_resolved(&mut self, old: SchemaInDocument<'_>, new: SchemaInDocument<'_>, at: &str) {
         let (writer, reader) = (self.writer, self.reader);
-        let (Some(before), Some(after)) = (writer.resolve_refs(old), reader.resolve_refs(new)) else {
+        let (Some(before), Some(after)) = (writer.resolve_reference_chain(old), reader.resolve_reference_chain(new))
+        else {
             return self.add_incompatibility("TYPE_CHANGED", at, "a reference leads nowhere".to_owned());
         };
         let documents = (before.document, after.document);

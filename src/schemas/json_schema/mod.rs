@@ -11,7 +11,7 @@
 mod compare;
 mod validate;
 
-use super::SchemaError;
+use super::SchemaMismatchError;
 use super::json::Json;
 use percent_encoding::percent_decode_str;
 use regex_lite::Regex;
@@ -122,7 +122,7 @@ impl JsonSchema {
     }
 
     /// Follows references to a schema without one.
-    fn resolve_refs<'a>(&'a self, mut located: SchemaInDocument<'a>) -> Option<SchemaInDocument<'a>> {
+    fn resolve_reference_chain<'a>(&'a self, mut located: SchemaInDocument<'a>) -> Option<SchemaInDocument<'a>> {
         for _ in 0..REFERENCE_CHAIN_MAX {
             let Some(reference) = located.schema.get_str("$ref") else { return Some(located) };
             located = self.resolve_reference(reference, located.document)?;
@@ -134,9 +134,10 @@ impl JsonSchema {
     ///
     /// # Errors
     /// What is invalid, and why.
-    pub fn decode(&self, bytes: &[u8]) -> Result<String, SchemaError> {
-        let text = std::str::from_utf8(bytes).map_err(|_| SchemaError::new("it is no UTF-8 text".to_owned()))?;
-        let json = Json::parse(text).map_err(|reason| SchemaError::new(format!("it is no JSON: {reason}")))?;
+    pub fn decode(&self, bytes: &[u8]) -> Result<String, SchemaMismatchError> {
+        let text =
+            std::str::from_utf8(bytes).map_err(|_| SchemaMismatchError::new("it is no UTF-8 text".to_owned()))?;
+        let json = Json::parse(text).map_err(|reason| SchemaMismatchError::new(format!("it is no JSON: {reason}")))?;
         self.validate(&json)?;
         Ok(text.to_owned())
     }
@@ -145,7 +146,7 @@ impl JsonSchema {
     ///
     /// # Errors
     /// What is invalid, and why.
-    pub fn encode(&self, value: &Json) -> Result<Vec<u8>, SchemaError> {
+    pub fn encode(&self, value: &Json) -> Result<Vec<u8>, SchemaMismatchError> {
         self.validate(value)?;
         Ok(value.to_string().into_bytes())
     }

@@ -3,7 +3,7 @@
 //! The crates `jsonschema` and `boon` do not fit. They validate the values of `serde_json`, which round decimals unless its feature
 //! `arbitrary_precision` changes numbers in the whole program. They have no limit on the steps for one value, and they have other messages.
 
-use super::super::SchemaError;
+use super::super::SchemaMismatchError;
 use super::super::json::Json;
 use super::{JsonSchema, SchemaInDocument, declared_types};
 use kafkarium_command::decimal::Decimal;
@@ -21,10 +21,10 @@ struct JsonValidator<'a> {
     steps: usize,
 }
 
-type ValidationResult = Result<(), SchemaError>;
+type ValidationResult = Result<(), SchemaMismatchError>;
 
-fn invalid(reason: String) -> ValidationResult {
-    Err(SchemaError::new(reason))
+fn validation_error(reason: String) -> ValidationResult {
+    Err(SchemaMismatchError::new(reason))
 }
 
 /// Whether a value is of a type.
@@ -73,11 +73,11 @@ impl<'a> JsonValidator<'a> {
     fn validate_value(&mut self, located: SchemaInDocument<'a>, value: &Json) -> ValidationResult {
         self.steps += 1;
         if self.steps > STEPS_MAX || self.depth > DEPTH_MAX {
-            return invalid("its schema leads into itself too often to check it".to_owned());
+            return validation_error("its schema leads into itself too often to check it".to_owned());
         }
         match located.schema {
             Json::Bool(true) => return Ok(()),
-            Json::Bool(false) => return invalid("there may be nothing here".to_owned()),
+            Json::Bool(false) => return validation_error("there may be nothing here".to_owned()),
             _ => {}
         }
         self.depth += 1;
@@ -90,20 +90,23 @@ impl<'a> JsonValidator<'a> {
         let schema = located.schema;
         if let Some(reference) = schema.get_str("$ref") {
             let found = self.schema.resolve_reference(reference, located.document);
-            self.validate_value(found.ok_or_else(|| SchemaError::new(format!("{reference} leads nowhere")))?, value)?;
+            self.validate_value(
+                found.ok_or_else(|| SchemaMismatchError::new(format!("{reference} leads nowhere")))?,
+                value,
+            )?;
         }
         let types = declared_types(schema);
         if !types.is_empty() && !types.iter().filter_map(Json::as_str).any(|name| has_type(value, name)) {
             let names: Vec<&str> = types.iter().filter_map(Json::as_str).collect();
-            return invalid(format!("{} is no {}", value.type_name(), names.join(" or ")));
+            return validation_error(format!("{} is no {}", value.type_name(), names.join(" or ")));
         }
         if schema.get("const").is_some_and(|expected| !json_equals(expected, value)) {
-            return invalid(format!("it is not {}", schema.get("const").expect("there is one")));
+            return validation_error(format!("it is not {}", schema.get("const").expect("there is one")));
         }
         if let Some(Json::List(values)) = schema.get("enum")
             && !values.iter().any(|expected| json_equals(expected, value))
         {
-            return invalid(format!("{value} is none of {}", Json::List(values.clone())));
+            return validation_error(format!("{value} is none of {}", Json::List(values.clone())));
         }
         match value {
             Json::Number(value) => validate_number(schema, value)?,
@@ -124,16 +127,16 @@ impl<'a> JsonValidator<'a> {
         if let Some(any) = parts("anyOf")
             && !any.iter().any(|part| self.is_valid(located.subschema(part), value))
         {
-            return invalid("it fits none of the schemas in anyOf".to_owned());
+            return validation_error("it fits none of the schemas in anyOf".to_owned());
         }
         if let Some(one) = parts("oneOf") {
             let fitting = one.iter().filter(|part| self.is_valid(located.subschema(part), value)).count();
             if fitting != 1 {
-                return invalid(format!("it fits {fitting} of the schemas in oneOf, and should fit one"));
+                return validation_error(format!("it fits {fitting} of the schemas in oneOf, and should fit one"));
             }
         }
         if schema.get("not").is_some_and(|not| self.is_valid(located.subschema(not), value)) {
-            return invalid("it fits what it must not".to_owned());
+            return validation_error("it fits what it must not".to_owned());
         }
         if let Some(condition) = schema.get("if") {
             let name = if self.is_valid(located.subschema(condition), value) { "then" } else { "else" };
@@ -151,7 +154,7 @@ impl<'a> JsonValidator<'a> {
         if let Some(regex) = pattern.and_then(|pattern| self.schema.patterns.get(pattern))
             && !regex.is_match(text)
         {
-            return invalid(format!("{text:?} does not match {}", pattern.unwrap_or_default()));
+            return validation_error(format!("{text:?} does not match {}", pattern.unwrap_or_default()));
         }
         Ok(())
     }
@@ -174,13 +177,13 @@ impl<'a> JsonValidator<'a> {
             let found = items.iter().filter(|item| self.is_valid(located.subschema(expected), item)).count();
             let is_none = found == 0 && schema.get("minContains").is_none();
             if is_none || validate_count(schema, "minContains", "maxContains", found, "items").is_err() {
-                return invalid(format!("{found} items are as `contains` wants them"));
+                return validation_error(format!("{found} items are as `contains` wants them"));
             }
         }
         if schema.get("uniqueItems") == Some(&Json::Bool(true)) {
             let mut seen = HashSet::new();
             if let Some(item) = items.iter().find(|item| !seen.insert(item.with_sorted_keys().to_string())) {
-                return invalid(format!("{item} is there twice"));
+                return validation_error(format!("{item} is there twice"));
             }
         }
         Ok(())
@@ -196,7 +199,7 @@ impl<'a> JsonValidator<'a> {
         validate_count(schema, "minProperties", "maxProperties", fields.len(), "fields")?;
         let required = schema.get("required").map_or(&[][..], Json::items).iter().filter_map(Json::as_str);
         if let Some(missing) = required.into_iter().find(|name| value.get(name).is_none()) {
-            return invalid(format!("the field {missing} is missing"));
+            return validation_error(format!("the field {missing} is missing"));
         }
         let patterns = schema.get("patternProperties").map_or(&[][..], Json::fields);
         let own = schema.get("properties");
@@ -211,7 +214,7 @@ impl<'a> JsonValidator<'a> {
                 self.validate_value(located.subschema(expected), field).map_err(|error| error.in_field(name))?;
             }
             match schema.get("additionalProperties") {
-                Some(Json::Bool(false)) if !is_known => return invalid(format!("there is no field {name}")),
+                Some(Json::Bool(false)) if !is_known => return validation_error(format!("there is no field {name}")),
                 Some(rest) if !is_known => {
                     self.validate_value(located.subschema(rest), field).map_err(|error| error.in_field(name))?;
                 }
@@ -229,7 +232,7 @@ impl<'a> JsonValidator<'a> {
         {
             if let Json::List(names) = expected {
                 if let Some(missing) = names.iter().filter_map(Json::as_str).find(|name| value.get(name).is_none()) {
-                    return invalid(format!("{name} needs the field {missing}"));
+                    return validation_error(format!("{name} needs the field {missing}"));
                 }
             } else {
                 self.validate_value(located.subschema(expected), value)?;
@@ -244,8 +247,12 @@ fn validate_count(schema: &Json, min_keyword: &str, max_keyword: &str, count: us
     let number = Decimal::from(i64::try_from(count).unwrap_or(i64::MAX));
     let order = |name: &str| schema.get(name).and_then(Json::as_number).map(|limit| (number.compare(limit), limit));
     match (order(min_keyword), order(max_keyword)) {
-        (Some((Ordering::Less, min_keyword)), _) => invalid(format!("{count} {what} are fewer than {min_keyword}")),
-        (_, Some((Ordering::Greater, max_keyword))) => invalid(format!("{count} {what} are more than {max_keyword}")),
+        (Some((Ordering::Less, min_keyword)), _) => {
+            validation_error(format!("{count} {what} are fewer than {min_keyword}"))
+        }
+        (_, Some((Ordering::Greater, max_keyword))) => {
+            validation_error(format!("{count} {what} are more than {max_keyword}"))
+        }
         _ => Ok(()),
     }
 }
@@ -260,10 +267,10 @@ fn validate_number(schema: &Json, value: &Decimal) -> ValidationResult {
         || order("exclusiveMaximum").is_some_and(Ordering::is_ge);
     let step = schema.get("multipleOf").and_then(Json::as_number);
     match (is_low, is_high, step) {
-        (true, ..) => invalid(format!("{value} is too small")),
-        (_, true, _) => invalid(format!("{value} is too large")),
+        (true, ..) => validation_error(format!("{value} is too small")),
+        (_, true, _) => validation_error(format!("{value} is too large")),
         (.., Some(step)) if value.is_multiple_of(step) == Some(false) => {
-            invalid(format!("{value} is no multiple of {step}"))
+            validation_error(format!("{value} is no multiple of {step}"))
         }
         _ => Ok(()),
     }

@@ -2,7 +2,7 @@
 //!
 //! Invariant: no part of a value is ignored: an unknown or repeated field is an error.
 
-use super::super::SchemaError;
+use super::super::SchemaMismatchError;
 use super::super::json::Json;
 use super::{is_valid_duration, is_valid_timestamp, type_name_from_url};
 use base64::Engine;
@@ -14,10 +14,10 @@ use prost_reflect::prost_types::{Duration, Timestamp};
 use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, MapKey, MessageDescriptor, Value};
 use std::collections::{HashMap, HashSet};
 
-type ParseResult<T> = Result<T, SchemaError>;
+type ParseResult<T> = Result<T, SchemaMismatchError>;
 
 fn invalid<T>(reason: String) -> ParseResult<T> {
-    Err(SchemaError::new(reason))
+    Err(SchemaMismatchError::new(reason))
 }
 
 /// Converts a message.
@@ -31,12 +31,14 @@ pub(super) fn parse_message(descriptor: &MessageDescriptor, json: &Json) -> Pars
         ("Any", Json::Object(fields)) => parse_any(&mut message, fields)?,
         ("Timestamp", Json::Text(text)) => {
             let time = text.parse::<Timestamp>().ok().filter(is_valid_timestamp);
-            let time = time.ok_or_else(|| SchemaError::new(format!("{text} is no time, as 2026-01-31T12:00:00Z")))?;
+            let time =
+                time.ok_or_else(|| SchemaMismatchError::new(format!("{text} is no time, as 2026-01-31T12:00:00Z")))?;
             message.transcode_from(&time).expect("both are times");
         }
         ("Duration", Json::Text(text)) => {
             let duration = text.parse::<Duration>().ok().filter(is_valid_duration);
-            let duration = duration.ok_or_else(|| SchemaError::new(format!("{text} is no duration, as 1.5s")))?;
+            let duration =
+                duration.ok_or_else(|| SchemaMismatchError::new(format!("{text} is no duration, as 1.5s")))?;
             message.transcode_from(&duration).expect("both are durations");
         }
         ("FieldMask", Json::Text(text)) => {
@@ -152,7 +154,7 @@ fn decode_base64(text: &str) -> ParseResult<Bytes> {
         .with_decode_padding_mode(DecodePaddingMode::Indifferent);
     let alphabet = if text.contains(['-', '_']) { URL_SAFE } else { STANDARD };
     let decoded = GeneralPurpose::new(&alphabet, CONFIG).decode(text);
-    decoded.map(Bytes::from).map_err(|error| SchemaError::new(format!("bytes stand in Base64: {error}")))
+    decoded.map(Bytes::from).map_err(|error| SchemaMismatchError::new(format!("bytes stand in Base64: {error}")))
 }
 
 fn parse_list(kind: &Kind, json: &Json) -> ParseResult<Value> {
@@ -176,7 +178,7 @@ fn parse_field(field: &FieldDescriptor, json: &Json) -> ParseResult<Value> {
     let (keys, values) = (entry.map_entry_key_field().kind(), entry.map_entry_value_field().kind());
     let mut entries = HashMap::with_capacity(members.len());
     for (name, json) in members {
-        let inside = |error: SchemaError| error.in_field(name);
+        let inside = |error: SchemaMismatchError| error.in_field(name);
         let key = match (&keys, name.as_str()) {
             (Kind::Bool, "true" | "false") => MapKey::Bool(name == "true"),
             (_, name) => {
@@ -238,5 +240,5 @@ fn parse_singular_value(kind: &Kind, json: &Json) -> ParseResult<Value> {
         (Kind::Message(inner), json) => Some(Value::Message(parse_message(inner, json)?)),
         _ => None,
     };
-    value.ok_or_else(|| SchemaError::new(format!("{} is no {kind:?}", json.type_name())))
+    value.ok_or_else(|| SchemaMismatchError::new(format!("{} is no {kind:?}", json.type_name())))
 }

@@ -14,7 +14,7 @@ mod parser;
 mod print;
 mod to_json;
 
-use super::{Json, SchemaError};
+use super::{Json, SchemaMismatchError};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use kafkarium_protocol::varint;
@@ -128,7 +128,7 @@ impl ProtobufSchema {
         if declared + file.public_dependencies().len() == 0 {
             return Err("there is no message in it".to_owned());
         }
-        let source = decode_descriptor(text).and_then(|_| round_trip_source(&file, before));
+        let source = decode_descriptor(text).and_then(|_| verified_source(&file, before));
         Ok((ProtobufSchema { file }, source.unwrap_or_else(|| text.to_owned())))
     }
 
@@ -152,10 +152,10 @@ impl ProtobufSchema {
     }
 
     /// The message type of a record, and the rest of the record.
-    fn read_message_type<'b>(&self, mut bytes: &'b [u8]) -> Result<(MessageDescriptor, &'b [u8]), SchemaError> {
+    fn read_message_type<'b>(&self, mut bytes: &'b [u8]) -> Result<(MessageDescriptor, &'b [u8]), SchemaMismatchError> {
         let count = read_message_index(&mut bytes)?;
         if count > DEPTH_MAX {
-            return Err(SchemaError::new(format!("a message does not stand in {count} others")));
+            return Err(SchemaMismatchError::new(format!("a message does not stand in {count} others")));
         }
         let mut indexes = vec![0; usize::from(count == 0)];
         for _ in 0..count {
@@ -173,7 +173,8 @@ impl ProtobufSchema {
                     .filter(|inner| !inner.is_map_entry())
                     .or_else(|| outer.child_messages().filter(|inner| !inner.is_map_entry()).nth(index)),
             };
-            found = Some(next.ok_or_else(|| SchemaError::new(format!("its schema has no message {indexes:?}")))?);
+            found =
+                Some(next.ok_or_else(|| SchemaMismatchError::new(format!("its schema has no message {indexes:?}")))?);
         }
         Ok((found.expect("there is a place at least"), bytes))
     }
@@ -182,12 +183,12 @@ impl ProtobufSchema {
     ///
     /// # Errors
     /// Why it does not fit.
-    pub fn decode(&self, bytes: &[u8]) -> Result<String, SchemaError> {
+    pub fn decode(&self, bytes: &[u8]) -> Result<String, SchemaMismatchError> {
         let (message, bytes) = self.read_message_type(bytes)?;
         let name = message.full_name().to_owned();
         let message = DynamicMessage::decode(message, bytes);
-        let message =
-            message.map_err(|error| SchemaError::new(format!("it is no {name}: {}", format_error_chain(&error))))?;
+        let message = message
+            .map_err(|error| SchemaMismatchError::new(format!("it is no {name}: {}", format_error_chain(&error))))?;
         Ok(to_json::to_json(&message, bytes.len()))
     }
 
@@ -195,9 +196,9 @@ impl ProtobufSchema {
     ///
     /// # Errors
     /// Why it does not fit.
-    pub fn encode(&self, value: &Json) -> Result<Vec<u8>, SchemaError> {
+    pub fn encode(&self, value: &Json) -> Result<Vec<u8>, SchemaMismatchError> {
         let message = self.file_with_messages().messages().next();
-        let message = message.ok_or_else(|| SchemaError::new("its schema has no message".to_owned()))?;
+        let message = message.ok_or_else(|| SchemaMismatchError::new("its schema has no message".to_owned()))?;
         let message = from_json::parse_message(&message, value)?;
         // The first message is so common that its path is a single byte.
         Ok([vec![0], message.encode_to_vec()].concat())
@@ -205,17 +206,18 @@ impl ProtobufSchema {
 }
 
 /// The source of a file, if it gives the same file when parsed.
-fn round_trip_source(file: &FileDescriptor, mut pool: DescriptorPool) -> Option<String> {
+fn verified_source(file: &FileDescriptor, mut pool: DescriptorPool) -> Option<String> {
     let text = print::print_file(file);
     add_file(&mut pool, MAIN_FILE_NAME, &text).ok()?;
     (pool.get_file_by_name(MAIN_FILE_NAME)?.encode_to_vec() == file.encode_to_vec()).then_some(text)
 }
 
 /// An index in zigzag encoding. It is never negative.
-fn read_message_index(bytes: &mut &[u8]) -> Result<u64, SchemaError> {
+fn read_message_index(bytes: &mut &[u8]) -> Result<u64, SchemaMismatchError> {
     // Nine bytes have 63 bits, so no bit is dropped.
-    let index = varint::take_i64(bytes, 9).map_err(|_| SchemaError::new("it does not name its message".to_owned()))?;
-    u64::try_from(index).map_err(|_| SchemaError::new("its message has no place".to_owned()))
+    let index =
+        varint::take_i64(bytes, 9).map_err(|_| SchemaMismatchError::new("it does not name its message".to_owned()))?;
+    u64::try_from(index).map_err(|_| SchemaMismatchError::new("its message has no place".to_owned()))
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ fn schema(text: &str) -> ProtobufSchema {
     ProtobufSchema::parse(text, &[]).unwrap_or_else(|reason| panic!("{text}: {reason}")).0
 }
 
-fn encoded(schema: &ProtobufSchema, text: &str) -> Result<Vec<u8>, SchemaError> {
+fn encoded(schema: &ProtobufSchema, text: &str) -> Result<Vec<u8>, SchemaMismatchError> {
     schema.encode(&Json::parse(text).expect("JSON"))
 }
 

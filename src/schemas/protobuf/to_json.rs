@@ -4,7 +4,7 @@
 //! Invariant: every message has a text. A value that the mapping cannot express, such as a time after the year 9999 or
 //! an `Any` of an unknown type, is written by its fields, and read as the same value.
 
-use super::super::json::quote;
+use super::super::json::write_quoted;
 use super::{is_valid_duration, is_valid_timestamp, type_name_from_url};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -43,7 +43,7 @@ fn write_fields(message: &DynamicMessage, mut needs_comma: bool, out: &mut Proto
         if std::mem::replace(&mut needs_comma, true) {
             out.text.push(',');
         }
-        quote(name, &mut out.text);
+        write_quoted(name, &mut out.text);
         out.text.push(':');
     };
     for field in message.descriptor().fields().filter(|field| !field.supports_presence() || message.has_field(field)) {
@@ -63,18 +63,18 @@ fn write_well_known(message: &DynamicMessage, out: &mut ProtoJsonWriter) -> bool
     match name {
         "Any" => return write_any(message, out),
         "Timestamp" => match message.transcode_to::<Timestamp>() {
-            Ok(time) if is_valid_timestamp(&time) => quote(&time.to_string(), &mut out.text),
+            Ok(time) if is_valid_timestamp(&time) => write_quoted(&time.to_string(), &mut out.text),
             _ => return false,
         },
         "Duration" => match message.transcode_to::<Duration>() {
-            Ok(duration) if is_valid_duration(&duration) => quote(&duration.to_string(), &mut out.text),
+            Ok(duration) if is_valid_duration(&duration) => write_quoted(&duration.to_string(), &mut out.text),
             _ => return false,
         },
         "FieldMask" => {
             let paths = message.get_field_by_name("paths");
             let paths = paths.as_deref().and_then(Value::as_list).unwrap_or_default().iter().filter_map(Value::as_str);
             let Some(paths) = paths.map(to_camel_case).collect::<Option<Vec<String>>>() else { return false };
-            quote(&paths.join(","), &mut out.text);
+            write_quoted(&paths.join(","), &mut out.text);
         }
         "Struct" | "ListValue" | "DoubleValue" | "FloatValue" | "Int64Value" | "UInt64Value" | "Int32Value"
         | "UInt32Value" | "BoolValue" | "StringValue" | "BytesValue" => {
@@ -99,7 +99,7 @@ fn write_any(message: &DynamicMessage, out: &mut ProtoJsonWriter) -> bool {
         return true;
     }
     out.text.push_str("{\"@type\":");
-    quote(url, &mut out.text);
+    write_quoted(url, &mut out.text);
     let known = message.descriptor().parent_pool().get_message_by_name(type_name_from_url(url));
     out.any_depth += 1;
     match known
@@ -154,11 +154,11 @@ fn write_value(found: &Value, kind: &Kind, out: &mut ProtoJsonWriter) {
         Value::U64(value) => write!(out.text, "{value}"),
         Value::F32(value) => return write_float((*value).into(), &format!("{value:?}"), out),
         Value::F64(value) => return write_float(*value, &format!("{value:?}"), out),
-        Value::String(text) => return quote(text, &mut out.text),
+        Value::String(text) => return write_quoted(text, &mut out.text),
         Value::Bytes(bytes) => write!(out.text, "\"{}\"", BASE64_STANDARD.encode(bytes)),
         Value::EnumNumber(number) => match kind.as_enum().and_then(|kind| Some((kind, kind.get_value(*number)?))) {
             Some((kind, _)) if kind.full_name() == "google.protobuf.NullValue" => write!(out.text, "null"),
-            Some((_, known)) => return quote(known.name(), &mut out.text),
+            Some((_, known)) => return write_quoted(known.name(), &mut out.text),
             None => write!(out.text, "{number}"),
         },
         Value::Message(inner) => return write_message(inner, out),
@@ -186,7 +186,7 @@ fn write_value(found: &Value, kind: &Kind, out: &mut ProtoJsonWriter) {
             out.text.push('{');
             for (index, (key, item)) in entries.into_iter().enumerate() {
                 out.text.push_str(if index > 0 { "," } else { "" });
-                quote(&name(key), &mut out.text);
+                write_quoted(&name(key), &mut out.text);
                 out.text.push(':');
                 write_value(item, &inner, out);
             }

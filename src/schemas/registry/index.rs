@@ -2,7 +2,7 @@
 //!
 //! Invariant: a query for one subject or schema does not depend on the number of others.
 
-use super::super::{SchemaFingerprint, SchemaSource};
+use super::super::{RawSchema, SchemaFingerprint};
 use super::records::SchemaVersion;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Bound;
@@ -13,7 +13,7 @@ type SubjectVersion = (String, i32);
 /// A schema, and the versions that have it.
 #[derive(Debug)]
 struct IndexedSchema {
-    source: Arc<SchemaSource>,
+    source: Arc<RawSchema>,
     fingerprint: SchemaFingerprint,
     versions: BTreeSet<SubjectVersion>,
 }
@@ -97,7 +97,7 @@ impl SchemaIndex {
     }
 
     /// The schema with an id.
-    pub fn schema_by_id(&self, id: i32) -> Option<&Arc<SchemaSource>> {
+    pub fn schema_by_id(&self, id: i32) -> Option<&Arc<RawSchema>> {
         self.schemas.get(&id).map(|known| &known.source)
     }
 
@@ -117,7 +117,7 @@ impl SchemaIndex {
     }
 
     /// The subjects and versions with the schema of an id.
-    pub fn versions_of(&self, id: i32, deleted: bool) -> impl Iterator<Item = (&str, i32)> {
+    pub fn versions_by_id(&self, id: i32, deleted: bool) -> impl Iterator<Item = (&str, i32)> {
         let keys = self.schemas.get(&id).into_iter().flat_map(|known| &known.versions);
         let is_included = move |key: &&SubjectVersion| deleted || self.version(key).is_some_and(|it| !it.is_deleted);
         keys.filter(is_included).map(|(subject, version)| (subject.as_str(), *version))

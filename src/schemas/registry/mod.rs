@@ -16,7 +16,7 @@ mod topic_client;
 pub use error::RegistryError;
 pub use records::{SchemaVersion, SchemasTopicKey, SchemasTopicRecord};
 pub use request::{RegisterSchemaRequest, SoftDeleteFilter};
-pub use state::{LENIENT, RegistryMode, RegistryState, RegistryUpdate, SubjectConfig, policy_name};
+pub use state::{LENIENT, RegistryMode, RegistryState, RegistryUpdate, SubjectConfig, compatibility_policy_name};
 
 use error::registry_error;
 use std::io;
@@ -30,7 +30,7 @@ const STORE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The state that was read from the topic.
 #[derive(Default)]
-struct RegistryReplay {
+struct ReplayedRegistry {
     state: RegistryState,
     /// The next record's offset.
     next_offset: i64,
@@ -43,12 +43,12 @@ struct RegistryReplay {
 /// The state that the threads share.
 #[derive(Default)]
 struct RegistryShared {
-    replayed: Mutex<RegistryReplay>,
+    replayed: Mutex<ReplayedRegistry>,
     changed: Condvar,
 }
 
 impl RegistryShared {
-    fn lock(&self) -> MutexGuard<'_, RegistryReplay> {
+    fn lock(&self) -> MutexGuard<'_, ReplayedRegistry> {
         // Consistent after every record, even after a panic.
         self.replayed.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -56,8 +56,8 @@ impl RegistryShared {
     /// Waits for a condition.
     fn wait_until(
         &self,
-        condition: impl Fn(&RegistryReplay) -> bool,
-    ) -> Result<MutexGuard<'_, RegistryReplay>, RegistryError> {
+        condition: impl Fn(&ReplayedRegistry) -> bool,
+    ) -> Result<MutexGuard<'_, ReplayedRegistry>, RegistryError> {
         let until = Instant::now() + STORE_TIMEOUT;
         let mut replayed = self.lock();
         while !condition(&replayed) {
@@ -97,7 +97,7 @@ impl SchemaRegistry {
     /// # Errors
     /// If no broker responds.
     pub fn cluster_id(&self) -> Result<String, RegistryError> {
-        topic_client::cluster_id(&self.servers).map_err(|reason| registry_error(50002, reason))
+        topic_client::fetch_cluster_id(&self.servers).map_err(|reason| registry_error(50002, reason))
     }
 
     /// Runs a query on the current state.

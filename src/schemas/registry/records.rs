@@ -1,6 +1,6 @@
 //! The records of `_schemas`, in the format of Confluent's registry: either registry can use the topic of the other.
 
-use super::super::{Json, SchemaReference, SchemaSource, SchemaType};
+use super::super::{Json, RawSchema, SchemaReference, SchemaType};
 use super::error::registry_error;
 use std::sync::Arc;
 
@@ -76,19 +76,19 @@ fn parse_references(json: &Json) -> Option<Vec<SchemaReference>> {
     json.get("references").map_or(&[][..], Json::items).iter().map(read).collect()
 }
 
-impl SchemaSource {
+impl RawSchema {
     /// Reads the fields of a schema from a record or a response.
     ///
     /// # Errors
     /// If there is none, or its language is unknown.
-    pub(crate) fn from_json(json: &Json) -> Result<SchemaSource, super::RegistryError> {
-        SchemaSource::from_partial_json(json).and_then(|text| {
+    pub(crate) fn from_json(json: &Json) -> Result<RawSchema, super::RegistryError> {
+        RawSchema::from_partial_json(json).and_then(|text| {
             if text.schema.is_empty() { Err(registry_error(42201, "there is no schema in it")) } else { Ok(text) }
         })
     }
 
     /// The same for a request, which may omit the schema to keep the last one: then it is empty.
-    pub(super) fn from_partial_json(json: &Json) -> Result<SchemaSource, super::RegistryError> {
+    pub(super) fn from_partial_json(json: &Json) -> Result<RawSchema, super::RegistryError> {
         let name = json.get_str("schemaType").unwrap_or(SchemaType::Avro.name());
         let kind = SchemaType::from_name(name)
             .ok_or_else(|| registry_error(42201, format!("there are no schemas of type {name}")))?;
@@ -98,7 +98,7 @@ impl SchemaSource {
         let wrong = || registry_error(42201, "a reference has a name, a subject and a version");
         let references = parse_references(json).ok_or_else(wrong)?;
         let optional = |name| json.get(name).filter(|json| **json != Json::Null).cloned();
-        Ok(SchemaSource { kind, schema, references, metadata: optional("metadata"), rule_set: optional("ruleSet") })
+        Ok(RawSchema { kind, schema, references, metadata: optional("metadata"), rule_set: optional("ruleSet") })
     }
 
     /// The same fields as JSON. Avro is the default type.
@@ -129,7 +129,7 @@ impl SchemaSource {
 pub struct SchemaVersion {
     /// The schema's id.
     pub id: i32,
-    pub source: Arc<SchemaSource>,
+    pub source: Arc<RawSchema>,
     /// Whether it is marked as deleted: it is found by its id, and otherwise only on request.
     pub is_deleted: bool,
 }
@@ -139,7 +139,7 @@ impl SchemaVersion {
     pub(super) fn from_json(json: &Json) -> Option<SchemaVersion> {
         let id = i32::try_from(json.get("id")?.as_i64()?).ok()?;
         let is_deleted = json.get("deleted") == Some(&Json::Bool(true));
-        Some(SchemaVersion { id, source: SchemaSource::from_json(json).ok()?.into(), is_deleted })
+        Some(SchemaVersion { id, source: RawSchema::from_json(json).ok()?.into(), is_deleted })
     }
 
     /// The record of a subject's version.

@@ -1,6 +1,6 @@
 //! The requests of a registry.
 
-use super::super::{Json, SchemaSource};
+use super::super::{Json, RawSchema};
 use super::error::{RegistryError, registry_error};
 
 /// Which versions a request includes.
@@ -29,7 +29,7 @@ impl SoftDeleteFilter {
 /// A schema to register or to find.
 #[derive(Debug, Clone, PartialEq)]
 pub struct RegisterSchemaRequest {
-    pub source: SchemaSource,
+    pub source: RawSchema,
     /// Its id, if it comes from another registry.
     pub id: Option<i32>,
     pub version: Option<i32>,
@@ -52,7 +52,7 @@ impl RegisterSchemaRequest {
                 .ok_or_else(|| registry_error(42201, format!("`{name}` is no positive number"))),
         };
         Ok(RegisterSchemaRequest {
-            source: SchemaSource::from_partial_json(body)?,
+            source: RawSchema::from_partial_json(body)?,
             id: number("id")?,
             version: number("version")?,
             normalize,
@@ -63,7 +63,7 @@ impl RegisterSchemaRequest {
     ///
     /// # Errors
     /// If neither has a schema.
-    pub fn inherit_from(mut self, last: Option<&SchemaSource>) -> Result<RegisterSchemaRequest, RegistryError> {
+    pub fn inherit_from(mut self, last: Option<&RawSchema>) -> Result<RegisterSchemaRequest, RegistryError> {
         let text = &mut self.source;
         if text.schema.is_empty() {
             let last = last.ok_or_else(|| registry_error(42201, "there is no schema in it"))?;

@@ -4,7 +4,7 @@
 //! every reader of the topic has the same state. A schema keeps its id as long as a subject uses it.
 
 use super::super::{
-    CompatibilityLevel, Json, ParsedSchema, ResolvedReferences, SchemaReference, SchemaSource, SchemaType,
+    CompatibilityLevel, Json, ParsedSchema, RawSchema, ResolvedReferences, SchemaReference, SchemaType,
 };
 use super::error::{RegistryError, registry_error};
 use super::index::SchemaIndex;
@@ -53,7 +53,7 @@ pub struct SubjectConfig {
 }
 
 /// The name of a policy.
-pub fn policy_name(is_lenient: bool) -> &'static str {
+pub fn compatibility_policy_name(is_lenient: bool) -> &'static str {
     if is_lenient { LENIENT } else { "STRICT" }
 }
 
@@ -118,7 +118,7 @@ impl RegistryState {
     }
 
     /// The schema with an id.
-    pub fn schema(&self, id: i32) -> Result<&Arc<SchemaSource>, RegistryError> {
+    pub fn schema(&self, id: i32) -> Result<&Arc<RawSchema>, RegistryError> {
         self.index.schema_by_id(id).ok_or_else(|| registry_error(40403, format!("there is no schema {id}")))
     }
 
@@ -128,8 +128,8 @@ impl RegistryState {
     }
 
     /// The subjects and versions with the schema of an id.
-    pub fn versions_of(&self, id: i32, deleted: bool) -> impl Iterator<Item = (&str, i32)> {
-        self.index.versions_of(id, deleted)
+    pub fn versions_by_id(&self, id: i32, deleted: bool) -> impl Iterator<Item = (&str, i32)> {
+        self.index.versions_by_id(id, deleted)
     }
 
     /// The subjects with a prefix that have an included version.
@@ -229,13 +229,13 @@ impl RegistryState {
     }
 
     /// Parses a schema, and replaces its text by the canonical form.
-    pub fn parse_schema(&self, schema: &mut SchemaSource, normalize: bool) -> Result<ParsedSchema, RegistryError> {
+    pub fn parse_schema(&self, schema: &mut RawSchema, normalize: bool) -> Result<ParsedSchema, RegistryError> {
         let others = self.resolve_references(schema)?;
         ParsedSchema::parse(schema, &others, normalize)
             .map_err(|reason| registry_error(42201, format!("this is no {} schema: {reason}", schema.kind.name())))
     }
 
-    fn resolve_references(&self, schema: &SchemaSource) -> Result<ResolvedReferences, RegistryError> {
+    fn resolve_references(&self, schema: &RawSchema) -> Result<ResolvedReferences, RegistryError> {
         let find = |reference: &SchemaReference| {
             let version = Some(reference.version).filter(|version| *version != LATEST);
             let found = self.version(&reference.subject, version, version.is_some());
@@ -247,15 +247,15 @@ impl RegistryState {
     /// A schema in the requested format. `serialized`: for clients without a parser; other formats change nothing.
     pub fn format_schema(
         &self,
-        schema: &Arc<SchemaSource>,
+        schema: &Arc<RawSchema>,
         format: Option<&str>,
-    ) -> Result<Arc<SchemaSource>, RegistryError> {
+    ) -> Result<Arc<RawSchema>, RegistryError> {
         if schema.kind != SchemaType::Protobuf || format != Some("serialized") {
             return Ok(Arc::clone(schema));
         }
-        let mut text = SchemaSource::clone(schema);
+        let mut text = RawSchema::clone(schema);
         let parsed = self.parse_schema(&mut text, false)?;
-        Ok(Arc::new(SchemaSource { schema: parsed.descriptor_base64().unwrap_or(text.schema), ..text }))
+        Ok(Arc::new(RawSchema { schema: parsed.descriptor_base64().unwrap_or(text.schema), ..text }))
     }
 
     /// The incompatibilities of a schema with a subject's versions, or with `only` one.
@@ -275,7 +275,7 @@ impl RegistryState {
         }
         let mut found = Vec::new();
         for (version, old) in versions.into_iter().rev() {
-            let old = self.parse_schema(&mut SchemaSource::clone(&old.source), false)?;
+            let old = self.parse_schema(&mut RawSchema::clone(&old.source), false)?;
             let differences = level.check(new, &old, &format!("version {version}"), is_lenient);
             found.extend(differences.iter().map(ToString::to_string));
         }
@@ -288,7 +288,7 @@ impl RegistryState {
     /// The version of a subject with this schema, in the form of [`parse`](RegistryState::parse_schema). It also finds
     /// one with references if this schema contains
     /// their targets.
-    pub fn find_version(&self, subject: &str, schema: &SchemaSource, deleted: bool) -> Option<(i32, &SchemaVersion)> {
+    pub fn find_version(&self, subject: &str, schema: &RawSchema, deleted: bool) -> Option<(i32, &SchemaVersion)> {
         let candidates = || self.index.versions(subject).rev().filter(|(_, it)| deleted || !it.is_deleted);
         let fingerprint = schema.fingerprint();
         let same = candidates().find(|(_, it)| self.index.fingerprint(it.id) == Some(&fingerprint));
@@ -302,7 +302,7 @@ impl RegistryState {
     }
 
     /// Whether a schema with references equals another one without them, or with other references to the same versions.
-    fn is_equivalent(&self, known: &SchemaSource, schema: &SchemaSource) -> bool {
+    fn is_equivalent(&self, known: &RawSchema, schema: &RawSchema) -> bool {
         if schema.references.is_empty() {
             let resolved = self
                 .resolve_references(known)
@@ -317,10 +317,8 @@ impl RegistryState {
                 ..reference.clone()
             }
         };
-        let pinned = |text: &SchemaSource| SchemaSource {
-            references: text.references.iter().map(number).collect(),
-            ..text.clone()
-        };
+        let pinned =
+            |text: &RawSchema| RawSchema { references: text.references.iter().map(number).collect(), ..text.clone() };
         pinned(known).fingerprint() == pinned(schema).fingerprint()
     }
 
@@ -332,7 +330,7 @@ impl RegistryState {
     }
 
     /// Registers a subject's next schema. An existing one changes nothing.
-    pub fn register(
+    pub fn plan_register(
         &self,
         subject: &str,
         requested: RegisterSchemaRequest,
@@ -404,7 +402,7 @@ impl RegistryState {
     }
 
     /// Marks a version as deleted, or removes one that is marked.
-    pub fn delete_version(
+    pub fn plan_delete_version(
         &self,
         subject: &str,
         version: Option<i32>,
@@ -443,7 +441,11 @@ impl RegistryState {
     }
 
     /// Marks all versions of a subject as deleted, or removes those that are marked.
-    pub fn delete_subject(&self, subject: &str, is_permanent: bool) -> Result<RegistryUpdate<Vec<i32>>, RegistryError> {
+    pub fn plan_delete_subject(
+        &self,
+        subject: &str,
+        is_permanent: bool,
+    ) -> Result<RegistryUpdate<Vec<i32>>, RegistryError> {
         self.check_writable(subject)?;
         let all = self.versions(subject, SoftDeleteFilter::Include)?;
         let live: Vec<i32> = all.iter().filter(|(_, it)| !it.is_deleted).map(|(version, _)| *version).collect();
@@ -454,7 +456,7 @@ impl RegistryState {
             return Err(registry_error(40405, format!("{subject} has to be deleted before it is removed for good")));
         }
         let versions = if is_permanent { all.iter().map(|(version, _)| *version).collect() } else { live };
-        let own = |id: &i32| self.versions_of(*id, true).all(|(other, _)| other == subject);
+        let own = |id: &i32| self.versions_by_id(*id, true).all(|(other, _)| other == subject);
         for version in &versions {
             if self.referencing_ids(subject, *version, is_permanent).iter().any(|id| !own(id)) {
                 self.check_unreferenced(subject, *version, is_permanent)?;
@@ -473,7 +475,7 @@ impl RegistryState {
     }
 
     /// Changes the given settings, and keeps the others.
-    pub fn set_config(&self, subject: &str, requested: SubjectConfig) -> RegistryUpdate<SubjectConfig> {
+    pub fn plan_set_config(&self, subject: &str, requested: SubjectConfig) -> RegistryUpdate<SubjectConfig> {
         let old = self.config(subject).unwrap_or_default();
         let config = SubjectConfig {
             compatibility: requested.compatibility.or(old.compatibility),
@@ -484,14 +486,18 @@ impl RegistryState {
         fields.extend((!subject.is_empty()).then(|| json_field("subject", subject)));
         fields.extend(config.normalize.map(|normalize| json_field("normalize", normalize)));
         fields.extend(config.compatibility.map(|level| json_field("compatibilityLevel", level.name())));
-        fields.extend(config.is_lenient.map(|is_lenient| json_field("compatibilityPolicy", policy_name(is_lenient))));
+        fields.extend(
+            config
+                .is_lenient
+                .map(|is_lenient| json_field("compatibilityPolicy", compatibility_policy_name(is_lenient))),
+        );
         let entry =
             SchemasTopicRecord { key: SchemasTopicKey::Config(subject.to_owned()), value: Some(Json::Object(fields)) };
         RegistryUpdate { records: vec![entry], response: requested }
     }
 
     /// Removes the settings of a subject, or of all. Returns the old ones.
-    pub fn delete_config(&self, subject: &str) -> Result<RegistryUpdate<SubjectConfig>, RegistryError> {
+    pub fn plan_delete_config(&self, subject: &str) -> Result<RegistryUpdate<SubjectConfig>, RegistryError> {
         let old = match self.config(subject) {
             None if !subject.is_empty() => return Err(registry_error(40401, format!("nothing is set for {subject}"))),
             old => old.unwrap_or_default(),
@@ -503,7 +509,7 @@ impl RegistryState {
     }
 
     /// Sets the mode of a subject, or of all.
-    pub fn set_mode(
+    pub fn plan_set_mode(
         &self,
         subject: &str,
         name: &str,
@@ -530,7 +536,7 @@ impl RegistryState {
     }
 
     /// Removes the mode of a subject, or of all. Returns the old one.
-    pub fn delete_mode(&self, subject: &str) -> Result<RegistryUpdate<RegistryMode>, RegistryError> {
+    pub fn plan_delete_mode(&self, subject: &str) -> Result<RegistryUpdate<RegistryMode>, RegistryError> {
         let old = match self.mode(subject) {
             None if !subject.is_empty() => {
                 return Err(registry_error(40409, format!("{subject} has no mode of its own")));

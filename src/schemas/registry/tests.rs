@@ -1,7 +1,7 @@
 //! The decisions of a registry, read back from the records that it writes.
 
 use super::*;
-use crate::{Json, SchemaSource};
+use crate::{Json, RawSchema};
 
 const ID: &str = r#"{"name":"id","type":"long"}"#;
 const NOTE: &str = r#"{"name":"note","type":"string"}"#;
@@ -25,14 +25,14 @@ fn apply_update<T>(state: &mut RegistryState, change: Result<RegistryUpdate<T>, 
 
 fn register(state: &mut RegistryState, subject: &str, body: &Json) -> Result<(i32, i32), u32> {
     let options = RegisterSchemaRequest::from_json(body, false).map_err(|error| error.code)?;
-    let change = state.register(subject, options);
+    let change = state.plan_register(subject, options);
     apply_update(state, change).map(|(version, it)| (version, it.id))
 }
 
 fn set_compatibility(state: &mut RegistryState, subject: &str, level: &str) {
     let compatibility = crate::CompatibilityLevel::from_name(level);
     assert!(compatibility.is_some(), "{level}");
-    let change = Ok(state.set_config(subject, SubjectConfig { compatibility, ..SubjectConfig::default() }));
+    let change = Ok(state.plan_set_config(subject, SubjectConfig { compatibility, ..SubjectConfig::default() }));
     apply_update(state, change).expect("it is set");
 }
 
@@ -43,7 +43,7 @@ fn the_same_schema_has_one_id_and_one_version_per_subject() {
     assert_eq!(register(state, "a", &order(&[ID])), Ok((1, 1)), "again");
     assert_eq!(register(state, "b", &order(&[ID])), Ok((1, 1)), "elsewhere");
     assert_eq!(register(state, "a", &order(&[ID, NOTE_OR_NONE])), Ok((2, 2)));
-    assert_eq!(state.versions_of(1, false).collect::<Vec<_>>(), [("a", 1), ("b", 1)]);
+    assert_eq!(state.versions_by_id(1, false).collect::<Vec<_>>(), [("a", 1), ("b", 1)]);
     assert_eq!(state.version("a", None, false).map(|(version, it)| (version, it.id)), Ok((2, 2)));
 }
 
@@ -94,7 +94,7 @@ fn a_permanent_delete_follows_a_soft_delete() {
     register(state, "a", &order(&[ID])).expect("the first");
     register(state, "a", &order(&[ID, NOTE_OR_NONE])).expect("the second");
     let delete = |state: &mut RegistryState, version, is_final| {
-        let change = state.delete_version("a", version, is_final);
+        let change = state.plan_delete_version("a", version, is_final);
         apply_update(state, change)
     };
     assert_eq!(delete(state, Some(1), true), Err(40407));
@@ -105,7 +105,7 @@ fn a_permanent_delete_follows_a_soft_delete() {
     assert_eq!(delete(state, Some(1), true), Ok(1));
     assert!(state.schema(1).is_err());
     let delete = |state: &mut RegistryState, is_final| {
-        let change = state.delete_subject("a", is_final);
+        let change = state.plan_delete_subject("a", is_final);
         apply_update(state, change)
     };
     assert_eq!(delete(state, true), Err(40405));
@@ -136,11 +136,14 @@ fn a_referenced_schema_cannot_be_deleted() {
     assert_eq!(register(state, "order", &reference(2)), Err(42201), "there is no such version");
     assert_eq!(register(state, "order", &reference(1)), Ok((1, 2)));
     assert_eq!(state.referencing_ids("customer", 1, false), [2]);
-    assert_eq!(state.delete_version("customer", Some(1), false).map(|_| ()).map_err(|error| error.code), Err(42206));
-    assert_eq!(state.delete_subject("customer", false).map(|_| ()).map_err(|error| error.code), Err(42206));
-    let change = state.delete_subject("order", false);
+    assert_eq!(
+        state.plan_delete_version("customer", Some(1), false).map(|_| ()).map_err(|error| error.code),
+        Err(42206)
+    );
+    assert_eq!(state.plan_delete_subject("customer", false).map(|_| ()).map_err(|error| error.code), Err(42206));
+    let change = state.plan_delete_subject("order", false);
     apply_update(state, change).expect("it has no referrers");
-    assert!(state.delete_subject("customer", false).is_ok());
+    assert!(state.plan_delete_subject("customer", false).is_ok());
 }
 
 #[test]
@@ -169,13 +172,13 @@ fn imported_schemas_keep_their_ids() {
         Json::Object(fields)
     };
     assert_eq!(register(state, "a", &from_elsewhere(70)), Err(42205));
-    let change = state.set_mode("", "IMPORT", false);
+    let change = state.plan_set_mode("", "IMPORT", false);
     assert_eq!(apply_update(state, change), Ok(RegistryMode::Import));
     assert_eq!(register(state, "a", &from_elsewhere(70)), Ok((5, 70)));
-    let change = state.set_mode("", "READONLY", false);
+    let change = state.plan_set_mode("", "READONLY", false);
     assert_eq!(apply_update(state, change), Ok(RegistryMode::ReadOnly));
     assert_eq!(register(state, "a", &order(&[ID, NOTE_OR_NONE])), Err(42205));
-    let change = state.delete_mode("");
+    let change = state.plan_delete_mode("");
     assert_eq!(apply_update(state, change), Ok(RegistryMode::ReadOnly));
     assert_eq!(register(state, "a", &order(&[ID, NOTE_OR_NONE])), Ok((6, 71)));
 }
@@ -233,7 +236,7 @@ fn a_schema_is_found_with_its_references_inlined() {
         Json::list([Json::object([("name", "shop.City".into()), ("subject", "city".into()), ("version", 1.into())])]);
     assert_eq!(register(state, "order", &with_fields(order("\"City\""), &[("references", references)])), Ok((1, 2)));
     assert_eq!(register(state, "order", &order(city)), Ok((1, 2)));
-    let mut text = SchemaSource::from_json(&order(city)).expect("a schema");
+    let mut text = RawSchema::from_json(&order(city)).expect("a schema");
     state.parse_schema(&mut text, false).expect("parsed");
     assert_eq!(state.find_version("order", &text, false).map(|(version, _)| version), Some(1));
 }
@@ -261,11 +264,11 @@ fn a_new_schema_has_right_defaults() {
     let wrong = order(&[r#"{"name":"id","type":"long","default":"none"}"#]);
     assert_eq!(register(state, "a", &wrong), Err(42201));
     // A schema that another registry has accepted stays.
-    let change = state.set_mode("", "IMPORT", false);
+    let change = state.plan_set_mode("", "IMPORT", false);
     apply_update(state, change).expect("it is empty");
     let imported = with_fields(wrong.clone(), &[("id", 7.into())]);
     assert_eq!(register(state, "a", &imported), Ok((1, 7)));
-    let change = state.set_mode("", "READWRITE", false);
+    let change = state.plan_set_mode("", "READWRITE", false);
     apply_update(state, change).expect("set");
     assert_eq!(register(state, "a", &wrong), Ok((1, 7)));
 }

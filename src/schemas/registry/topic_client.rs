@@ -104,7 +104,7 @@ fn create_topic(servers: &str, replicas: i16) -> Result<(), String> {
     }
 }
 
-pub(super) fn cluster_id(servers: &str) -> Result<String, String> {
+pub(super) fn fetch_cluster_id(servers: &str) -> Result<String, String> {
     let mut transport = TcpTransport::new(servers, CLIENT_ID).map_err(|error| error.to_string())?;
     let nothing = MetadataRequest::default().with_topics(Some(Vec::new()));
     match transport.send(RequestTarget::Any, Request::Metadata(nothing))? {

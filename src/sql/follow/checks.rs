@@ -35,7 +35,7 @@ pub struct ReferencedTables {
 ///
 /// # Errors
 /// If it is none.
-pub fn tables(db: &mut Connection, sql: &str) -> rusqlite::Result<ReferencedTables> {
+pub fn referenced_tables(db: &mut Connection, sql: &str) -> rusqlite::Result<ReferencedTables> {
     let found = Arc::new(Mutex::new(ReferencedTables::default()));
     let collected = Arc::clone(&found);
     db.authorizer(Some(move |context: AuthContext<'_>| {
@@ -150,9 +150,11 @@ mod tests {
         let mut db = Connection::open_in_memory().expect("a database");
         db.execute_batch("create table o (key text); create table big (key text); create table c (key text)")
             .expect("tables");
-        let found =
-            tables(&mut db, "with x as (select * from o) insert into big select x.key from x join c using (key)")
-                .expect("a statement");
+        let found = referenced_tables(
+            &mut db,
+            "with x as (select * from o) insert into big select x.key from x join c using (key)",
+        )
+        .expect("a statement");
         let names = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect::<BTreeSet<_>>();
         assert_eq!((found.read, found.written, found.modifies_rows), (names(&["c", "o"]), names(&["big"]), false));
     }

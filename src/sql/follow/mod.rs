@@ -110,7 +110,7 @@ impl SqlSession {
             plan.lookups.iter_mut().try_for_each(|lookup| lookup.apply_updates(&self.db, &self.shared))?;
             let outputs = self.process_batch(&plan.stream, Arc::new(records), statement)?;
             in_flight = outputs.len() as u64;
-            processor.begin_transaction(&outputs)?;
+            processor.write_results(&outputs)?;
         }
     }
 
@@ -145,7 +145,7 @@ impl SqlSession {
         if count != 1 {
             return reject("--follow takes one statement".to_owned());
         }
-        let named = checks::tables(&mut self.db, sql)?;
+        let named = checks::referenced_tables(&mut self.db, sql)?;
         let is_topic = |name: &&String| self.catalog.tables().contains(*name);
         let Some(target) =
             named.written.iter().find(is_topic).filter(|_| named.written.len() == 1 && !named.modifies_rows)
@@ -158,7 +158,7 @@ impl SqlSession {
         if named.read.contains(target) {
             return reject(format!("{target} would be read and written, for ever: insert into another topic"));
         }
-        let settings = topic_copy::settings(&topics, self.catalog.transport()).map_err(QueryError::Query)?;
+        let settings = topic_copy::fetch_all_configs(&topics, self.catalog.transport()).map_err(QueryError::Query)?;
         let is_compacted = |name: &&String| {
             let own = settings.get(*name).map(|settings| settings.overrides.as_slice()).unwrap_or_default();
             own.iter().any(|setting| setting.key == "cleanup.policy" && setting.value.contains("compact"))

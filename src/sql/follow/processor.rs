@@ -37,7 +37,7 @@ const POLL_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// The group membership and the offsets of the open transaction.
 #[derive(Debug)]
-struct TransactionAttempt {
+struct InFlightTransaction {
     member: String,
     generation: i32,
     positions: BTreeMap<TopicPartition, OffsetAndEpoch>,
@@ -64,7 +64,7 @@ pub struct TransactionalProcessor {
     waiting_bytes: usize,
     /// Processed, and not committed yet.
     batch: Vec<ConsumerRecord>,
-    attempt: Option<TransactionAttempt>,
+    attempt: Option<InFlightTransaction>,
     /// Whether partitions of the open transaction were revoked since it began.
     has_lost_partitions: bool,
 }
@@ -248,7 +248,7 @@ impl TransactionalProcessor {
     ///
     /// # Errors
     /// If no batch can be made of it.
-    pub fn begin_transaction(&mut self, records: &[ProducerRecord]) -> Result<(), String> {
+    pub fn write_results(&mut self, records: &[ProducerRecord]) -> Result<(), String> {
         let member = self.source.client.member();
         // The group may have removed it meanwhile: then the records come again.
         let Some(generation) = member.valid_generation() else { return Ok(()) };
@@ -256,14 +256,14 @@ impl TransactionalProcessor {
             let position = OffsetAndEpoch { offset: read.record.offset + 1, leader_epoch: read.leader_epoch };
             (read.partition.clone(), position)
         };
-        self.attempt = Some(TransactionAttempt {
+        self.attempt = Some(InFlightTransaction {
             member: member.id().to_owned(),
             generation,
             positions: self.batch.iter().map(next_position).collect(),
             started_at: Instant::now(),
         });
         self.has_lost_partitions = false;
-        self.target.client.begin_batches(build_batches(records)?);
+        self.target.client.begin_with_batches(build_batches(records)?);
         Ok(())
     }
 

@@ -24,7 +24,7 @@ impl ParsedSegment {
     ///
     /// # Errors
     /// The disk's error.
-    pub fn read_heads(
+    pub fn read_sparse(
         path: &Path,
         needs_body: &dyn Fn(LogId, &BatchHeader) -> bool,
     ) -> io::Result<Option<ParsedSegment>> {

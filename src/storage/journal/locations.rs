@@ -15,11 +15,11 @@ use std::sync::{Arc, PoisonError, RwLock};
 /// The file positions of unflushed writes, by the number of each segment's first write.
 #[derive(Debug, Default)]
 pub struct JournalIndex {
-    segments: RwLock<BTreeMap<WriteSeq, SegmentIndex>>,
+    segments: RwLock<BTreeMap<WriteSeq, JournalSegmentIndex>>,
 }
 
 #[derive(Debug)]
-struct SegmentIndex {
+struct JournalSegmentIndex {
     file: Arc<SegmentFile>,
     /// Where the payload of each write begins, in bytes from the file's beginning.
     payload_positions: Vec<u64>,
@@ -31,7 +31,7 @@ impl JournalIndex {
         let mut segments = self.segments.write().unwrap_or_else(PoisonError::into_inner);
         let segment = segments
             .entry(first_op)
-            .or_insert_with(|| SegmentIndex { file: Arc::clone(file), payload_positions: Vec::new() });
+            .or_insert_with(|| JournalSegmentIndex { file: Arc::clone(file), payload_positions: Vec::new() });
         segment.payload_positions.extend_from_slice(payload_positions);
     }
 
@@ -44,7 +44,7 @@ impl JournalIndex {
     ///
     /// # Errors
     /// The disk's error.
-    pub fn read(&self, op: WriteSeq, length: usize) -> io::Result<Option<Bytes>> {
+    pub fn read_payload(&self, op: WriteSeq, length: usize) -> io::Result<Option<Bytes>> {
         let Some((file, at)) = self.find(op) else { return Ok(None) };
         let read = file.get_or_open().and_then(|file| read_exact_at(file.as_file(), at, length));
         // Its file may have been reused meanwhile.

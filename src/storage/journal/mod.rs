@@ -170,23 +170,23 @@ impl JournalEncoder {
             self.arena[from + 4..from + PREFIX_BYTES].copy_from_slice(&crc.to_le_bytes());
             match body {
                 Some(body) if body.len() > COPY_LIMIT => {
-                    self.push_arena(from);
+                    self.push_arena_chunk(from);
                     self.chunks.push(WriteChunk::Shared(body.clone()));
                 }
                 Some(body) => {
                     self.arena.put_slice(body);
-                    self.push_arena(from);
+                    self.push_arena_chunk(from);
                 }
-                None => self.push_arena(from),
+                None => self.push_arena_chunk(from),
             }
         }
         let from = self.arena.len();
         self.arena.put_slice(&seed.end_mark(first_op + ops.len() as u64));
-        self.push_arena(from);
+        self.push_arena_chunk(from);
         bytes as u64
     }
 
-    fn push_arena(&mut self, from: usize) {
+    fn push_arena_chunk(&mut self, from: usize) {
         let to = self.arena.len();
         match self.chunks.last_mut() {
             Some(WriteChunk::Arena(range)) if range.end == from => range.end = to,

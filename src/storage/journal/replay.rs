@@ -171,12 +171,12 @@ impl ParsedSegment {
             Some((format, seed, first_op)) => (format, seed, Some(first_op)),
             // The name has no salt: the file is new and has no header yet, or the first format has retired it by zeros.
             None if format == JournalFormat::V1 && head.iter().all(|byte| *byte == 0) => return Ok(None),
-            None => match unknown_format(head) {
+            None => match unknown_format_version(head) {
                 Some(unknown) => return Err(SegmentReadError::UnknownFormat(unknown)),
                 None => (format, from_name, None),
             },
         };
-        Ok(Some(SegmentParser { bytes, format, seed, expected: first_op, checks_batches }.replay(path, first_op)))
+        Ok(Some(SegmentParser { bytes, format, seed, expected: first_op, checks_batches }.parse_frames(path, first_op)))
     }
 
     /// Whether nothing was ever written to it.
@@ -197,12 +197,12 @@ impl ParsedSegment {
 }
 
 impl SegmentParser<'_> {
-    fn replay(mut self, path: &Path, first_op: Option<WriteSeq>) -> ParsedSegment {
+    fn parse_frames(mut self, path: &Path, first_op: Option<WriteSeq>) -> ParsedSegment {
         let mut at = SEGMENT_HEADER.min(self.bytes.len());
         let (mut records, mut damage) = (Vec::new(), Vec::new());
         loop {
             let frame = self.frame_at(at).or_else(|| self.torn_end_mark(at)).or_else(|| {
-                let found = self.next_frame(at)?;
+                let found = self.next_valid_frame(at)?;
                 damage.extend(self.gap_before(at, SegmentParser::op_number(&found.1)));
                 at = found.0;
                 Some(found.1)
@@ -249,7 +249,7 @@ impl SegmentParser<'_> {
         if replaced > 4 {
             let length = (&found[..4]).get_u32_le();
             let (payload, _) = self.payload(at, length, FIXED_BYTES)?;
-            let crc = self.seed.crc(length, crc_covered(payload[FIXED_BYTES - 1], payload, FIXED_BYTES)?);
+            let crc = self.seed.crc(length, crc_covered_bytes(payload[FIXED_BYTES - 1], payload, FIXED_BYTES)?);
             torn[4..replaced].copy_from_slice(&crc.to_le_bytes()[..replaced - 4]);
         }
         (found == torn).then_some(JournalFrame::End(number))
@@ -270,7 +270,7 @@ impl SegmentParser<'_> {
     }
 
     /// The next valid record or end mark after a damaged place.
-    fn next_frame(&self, at: usize) -> Option<(usize, JournalFrame)> {
+    fn next_valid_frame(&self, at: usize) -> Option<(usize, JournalFrame)> {
         let length = self.bytes.get(at..at + 4).map(|mut length| length.get_u32_le() as usize);
         let expected =
             length.and_then(|length| at.checked_add(PREFIX_BYTES)?.checked_add(length)).filter(|next| *next > at);
@@ -365,7 +365,7 @@ impl SegmentParser<'_> {
     }
 
     fn is_crc_valid(&self, length: u32, crc: u32, kind: u8, payload: &[u8], fixed: usize) -> bool {
-        let Some(crc_covered) = crc_covered(kind, payload, fixed) else { return false };
+        let Some(crc_covered) = crc_covered_bytes(kind, payload, fixed) else { return false };
         crc == match self.format {
             JournalFormat::Current => self.seed.crc(length, crc_covered),
             JournalFormat::V1 => v1_crc(self.seed.generation, length, crc_covered),
@@ -374,7 +374,7 @@ impl SegmentParser<'_> {
 }
 
 /// The part of a record that its checksum covers; `None` if its kind is unknown.
-fn crc_covered(kind: u8, payload: &[u8], fixed: usize) -> Option<&[u8]> {
+fn crc_covered_bytes(kind: u8, payload: &[u8], fixed: usize) -> Option<&[u8]> {
     let crc_covered = if kind == APPEND { payload.get(..fixed + HEADER_SIZE) } else { Some(payload) };
     crc_covered.filter(|_| (1..=LAST_KIND).contains(&kind))
 }
@@ -404,7 +404,7 @@ pub(super) fn parse_header(head: &[u8]) -> Option<(JournalFormat, CrcSeed, Write
 }
 
 /// The format that a header claims, if it is none of ours.
-fn unknown_format(head: &[u8]) -> Option<String> {
+fn unknown_format_version(head: &[u8]) -> Option<String> {
     let mark = head.get(..MAGIC.len()).filter(|mark| mark.starts_with(MAGIC_PREFIX))?;
     let digits = &mark[MAGIC_PREFIX.len()..];
     let is_known = mark == MAGIC || mark == V1_MAGIC;

@@ -72,7 +72,7 @@ fn reading_heads_matches_a_full_read_and_rejects_damage() {
     let (_directory, segment) = write_segment(&ops);
     let (full, heads) = (
         read(segment.path()),
-        ParsedSegment::read_heads(segment.path(), &|_, _| false).expect("readable").expect("sound"),
+        ParsedSegment::read_sparse(segment.path(), &|_, _| false).expect("readable").expect("sound"),
     );
     assert_eq!((heads.first_op, heads.next_op(), heads.end), (full.first_op, full.next_op(), full.end));
     for (head, full) in heads.records.iter().zip(&full.records) {
@@ -102,7 +102,7 @@ fn reading_heads_matches_a_full_read_and_rejects_damage() {
         .collect();
     for at in 0..full.end + END_MARK {
         file.write_all_at(&[bytes[at] ^ 0x10], at as u64).expect("written");
-        let is_taken = ParsedSegment::read_heads(segment.path(), &|_, _| false).expect("readable").is_some();
+        let is_taken = ParsedSegment::read_sparse(segment.path(), &|_, _| false).expect("readable").is_some();
         file.write_all_at(&bytes[at..=at], at as u64).expect("written");
         // The checksum identifies the mark.
         assert_eq!(is_taken, at < MAGIC.len() || bodies.iter().any(|body| body.contains(&at)), "byte {at}");

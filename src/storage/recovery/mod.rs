@@ -93,13 +93,13 @@ pub fn recover(directory: &Path, options: &StoreOptions) -> Result<RecoveredStor
     };
     let DatabaseMetadata { mut rows, meta, flushed: mut flushed_op } = contents;
     let begin = |meta| {
-        let logs = rows.iter().map(|(id, row)| (*id, CachedLog::uncached(row.partition, &row.topic, row.bounds)));
+        let logs = rows.iter().map(|(id, row)| (*id, CachedLog::new_uncached(row.partition, &row.topic, row.bounds)));
         let mut repair = JournalRepair::new(StoreCache::with_eviction(logs.collect(), meta), flushed_op, lost.clone());
         repair.record_holes(&tables.first_holes());
         repair
     };
     let spare = if older > 0 { meta.clone() } else { BTreeMap::new() };
-    let (mut repair, mut journal) = match RecoveredSegments::from_heads(options, begin(meta), &heads[..older])? {
+    let (mut repair, mut journal) = match RecoveredSegments::from_headers(options, begin(meta), &heads[..older])? {
         Some(replayed) => replayed,
         None => (begin(spare), RecoveredSegments::new(options, flushed_op)),
     };
@@ -171,20 +171,20 @@ impl RecoveredSegments<'_> {
     }
 
     /// Adds the oldest segments without the bodies of their batches. `None` if the bodies are needed too.
-    fn from_heads<'a>(
+    fn from_headers<'a>(
         options: &'a StoreOptions,
         mut repair: JournalRepair,
         heads: &[SegmentHeader],
     ) -> Result<Option<(JournalRepair, RecoveredSegments<'a>)>, StoreError> {
         let mut journal = RecoveredSegments::new(options, repair.last_op);
         for head in heads {
-            let replay = ParsedSegment::read_heads(&head.path, &|_, _| false).map_err(io_error_at(&head.path))?;
+            let replay = ParsedSegment::read_sparse(&head.path, &|_, _| false).map_err(io_error_at(&head.path))?;
             let Some(replay) = replay else { return Ok(None) };
             let next = replay.next_op();
             journal.add_segment(&mut repair, replay, Some(next))?;
             // Batches without bodies must not stay in memory for readers.
             repair.cache.evict(0, journal.flushed, repair.last_op);
-            if !repair.is_intact() || repair.cache.hot_bytes() > 0 {
+            if !repair.is_intact() || repair.cache.cached_bytes() > 0 {
                 return Ok(None);
             }
         }

@@ -133,7 +133,7 @@ impl JournalRepair {
             // Newer values of the broker always count; those of a log count only with its records.
             StorageOp::PutMeta { .. } | StorageOp::DeleteMeta { .. } if log == LogId::METADATA => {}
             StorageOp::DeleteLog { .. } => _ = self.broken.remove(&log),
-            _ if self.broken.contains(&log) => return self.skip_op(log, &op),
+            _ if self.broken.contains(&log) => return self.extend_loss_end(log, &op),
             StorageOp::CreateLog { .. } if self.cache.log(log).is_some() => return,
             StorageOp::CreateLog { .. } => {}
             _ if self.cache.log(log).is_none() && !self.gaps.is_empty() => {
@@ -189,7 +189,7 @@ impl JournalRepair {
     }
 
     /// The omitted writes show how far the log went.
-    fn skip_op(&mut self, log: LogId, op: &StorageOp) {
+    fn extend_loss_end(&mut self, log: LogId, op: &StorageOp) {
         let partition = self.cache.log(log).map(|log| log.partition);
         if let StorageOp::Append { batch, .. } = op
             && let Some(loss) = partition.and_then(|partition| self.lost.partitions.get_mut(&partition))

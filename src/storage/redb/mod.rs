@@ -156,7 +156,7 @@ impl LogDatabase {
         let temp_path = path.with_extension(TEMP_EXTENSION);
         // An open database has checksums, so only an interrupted `put_in_place` leaves these files.
         if path.exists() && !checksums_path(path).exists() && checksums_path(&temp_path).exists() {
-            tables.install(&temp_path)?;
+            tables.move_into_place(&temp_path)?;
         }
         match std::fs::metadata(path) {
             Ok(found) if found.len() == 0 => return Err(DatabaseError::Damaged("the file is empty".to_owned())),
@@ -207,12 +207,12 @@ impl LogDatabase {
         let temp_path = self.path.with_extension(TEMP_EXTENSION);
         files::remove_file(&temp_path).map_err(io_error)?;
         let database = self.open_at(&temp_path)?;
-        self.install(&temp_path)?;
+        self.move_into_place(&temp_path)?;
         Ok(database)
     }
 
     /// Gives a complete database its name. Its checksums follow last: beside another database they would make that one seem damaged.
-    fn install(&self, temp_path: &Path) -> Result<()> {
+    fn move_into_place(&self, temp_path: &Path) -> Result<()> {
         files::remove_file(&checksums_path(&self.path))
             .and_then(|()| if temp_path.exists() { files::rename(temp_path, &self.path) } else { Ok(()) })
             .and_then(|()| files::rename(&checksums_path(temp_path), &checksums_path(&self.path)))
@@ -272,7 +272,7 @@ impl LogDatabase {
             Ok(is_complete) => Ok(is_complete && is_all),
             Err(DatabaseError::Damaged(_)) => {
                 into.truncate(before);
-                Ok(self.read_in_parts(log, intact, max_bytes, into)? && is_all)
+                Ok(self.read_damaged(log, intact, max_bytes, into)? && is_all)
             }
             Err(error) => Err(error),
         }
@@ -337,7 +337,7 @@ impl LogDatabase {
     ///
     /// # Errors
     /// The disk's error, or [`DatabaseError::Hole`] at the first offset that cannot be read.
-    pub fn scan(
+    pub fn scan_headers(
         &self,
         log: LogId,
         within: Range<i64>,
@@ -355,10 +355,10 @@ impl LogDatabase {
             })
         });
         match scanned {
-            Ok(ControlFlow::Continue(())) if !is_all => self.scan(log, intact.end..within.end, visit),
+            Ok(ControlFlow::Continue(())) if !is_all => self.scan_headers(log, intact.end..within.end, visit),
             Err(DatabaseError::Damaged(reason)) => {
                 assert!(!is_visiting, "{reason}");
-                self.scan_in_parts(log, next..within.end, visit)
+                self.scan_damaged(log, next..within.end, visit)
             }
             scanned => scanned,
         }
@@ -371,7 +371,7 @@ impl LogDatabase {
         visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
     ) -> Result<ControlFlow<()>> {
         let Some(database) = self.database() else { return Ok(ControlFlow::Continue(())) };
-        self.snapshot.get_or_open(&database)?.scan(log, within, visit)
+        self.snapshot.get_or_open(&database)?.scan_headers(log, within, visit)
     }
 
     /// Applies a flush in one synced transaction, and updates `rows`, the database's logs. If the file is damaged where

@@ -41,7 +41,7 @@ pub struct OpenedDatabase {
 }
 
 /// A part of a damaged log: readable batches, or a range of unreadable offsets.
-enum SalvagedPart {
+enum SalvagedLogRange {
     Intact(Vec<Batch>),
     Hole(Range<i64>),
 }
@@ -81,7 +81,7 @@ pub fn open(path: &Path, cache_bytes: usize) -> Result<OpenedDatabase> {
 
 impl LogDatabase {
     /// [`LogDatabase::read`] for a damaged log.
-    pub(super) fn read_in_parts(
+    pub(super) fn read_damaged(
         &self,
         log: LogId,
         within: Range<i64>,
@@ -100,8 +100,8 @@ impl LogDatabase {
         }
     }
 
-    /// [`LogDatabase::scan`] for a damaged log.
-    pub(super) fn scan_in_parts(
+    /// [`LogDatabase::scan_headers`] for a damaged log.
+    pub(super) fn scan_damaged(
         &self,
         log: LogId,
         within: Range<i64>,
@@ -126,13 +126,13 @@ impl LogDatabase {
         let mut found: Option<Range<i64>> = None;
         self.visit_parts(log, within, &mut |part| {
             Ok(match (part, &mut found) {
-                (SalvagedPart::Intact(batches), None) => visit(&batches),
-                (SalvagedPart::Intact(_), Some(_)) => false,
-                (SalvagedPart::Hole(hole), None) => {
+                (SalvagedLogRange::Intact(batches), None) => visit(&batches),
+                (SalvagedLogRange::Intact(_), Some(_)) => false,
+                (SalvagedLogRange::Hole(hole), None) => {
                     found = Some(hole);
                     true
                 }
-                (SalvagedPart::Hole(hole), Some(found)) => {
+                (SalvagedLogRange::Hole(hole), Some(found)) => {
                     found.end = hole.end;
                     true
                 }
@@ -149,7 +149,7 @@ impl LogDatabase {
         &self,
         log: LogId,
         within: Range<i64>,
-        visit: &mut dyn FnMut(SalvagedPart) -> Result<bool>,
+        visit: &mut dyn FnMut(SalvagedLogRange) -> Result<bool>,
     ) -> Result<()> {
         let mut at = within.start;
         while at < within.end {
@@ -164,10 +164,10 @@ impl LogDatabase {
                 Err(error) => return Err(error),
             };
             at = hole.end;
-            if !batches.is_empty() && !visit(SalvagedPart::Intact(batches))? {
+            if !batches.is_empty() && !visit(SalvagedLogRange::Intact(batches))? {
                 return Ok(());
             }
-            if !hole.is_empty() && !visit(SalvagedPart::Hole(hole))? {
+            if !hole.is_empty() && !visit(SalvagedLogRange::Hole(hole))? {
                 return Ok(());
             }
         }
@@ -239,11 +239,11 @@ impl LogDatabase {
             Ok(flushed) => contents.flushed = flushed.unwrap_or(0),
             Err(_) => lost.everything = Some(reason.to_owned()),
         }
-        if !salvage_rows(&read, &mut contents.rows) {
+        if !salvage_log_infos(&read, &mut contents.rows) {
             lost.everything = Some(reason.to_owned());
         }
         let logs: Vec<LogId> = contents.rows.keys().copied().collect();
-        if !salvage_values(&read, &logs, &mut contents.meta) {
+        if !salvage_meta(&read, &logs, &mut contents.meta) {
             lost.values = Some(reason.to_owned());
         }
         Ok((contents, lost))
@@ -279,7 +279,7 @@ impl LogDatabase {
         }
         let holes = lock_unpoisoned(&new.holes).clone();
         let database = new.database();
-        self.install(&temp_path)?;
+        self.move_into_place(&temp_path)?;
         let old = std::mem::replace(&mut *self.database.write().unwrap_or_else(PoisonError::into_inner), database);
         self.snapshot.clear();
         super::close(old);
@@ -305,8 +305,8 @@ impl LogDatabase {
         };
         self.visit_parts(log, row.bounds.start..row.bounds.end, &mut |part| {
             match part {
-                SalvagedPart::Hole(hole) => lock_unpoisoned(&new.holes).add(log, hole),
-                SalvagedPart::Intact(batches) => {
+                SalvagedLogRange::Hole(hole) => lock_unpoisoned(&new.holes).add(log, hole),
+                SalvagedLogRange::Intact(batches) => {
                     bytes += batches.iter().map(batch_bytes).sum::<u64>();
                     waiting.bounds.end = batches.last().map_or(waiting.bounds.end, |last| last.header.next_offset());
                     waiting.appends.extend(batches);
@@ -352,7 +352,7 @@ fn first_key<V: redb::Value + 'static>(
 }
 
 /// Copies the rows of all readable logs. Returns whether none is missing.
-fn salvage_rows(read: &ReadTransaction, into: &mut BTreeMap<LogId, StoredLogInfo>) -> bool {
+fn salvage_log_infos(read: &ReadTransaction, into: &mut BTreeMap<LogId, StoredLogInfo>) -> bool {
     let at = |from: u64| {
         catch_redb_panic(|| {
             let found = read.open_table(LOGS)?.range(from..)?.next().transpose()?;
@@ -390,7 +390,7 @@ fn salvage_rows(read: &ReadTransaction, into: &mut BTreeMap<LogId, StoredLogInfo
 }
 
 /// Copies all readable named values: by the logs they belong to, and by first letter. Returns whether none is missing.
-fn salvage_values(read: &ReadTransaction, logs: &[LogId], into: &mut BTreeMap<String, Bytes>) -> bool {
+fn salvage_meta(read: &ReadTransaction, logs: &[LogId], into: &mut BTreeMap<String, Bytes>) -> bool {
     let mut take = |from: &str, to: &str| {
         catch_redb_panic(|| {
             for entry in read.open_table(META)?.range(from..to)? {

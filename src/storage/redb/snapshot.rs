@@ -50,8 +50,8 @@ impl DbReadSnapshot {
         read_stream(self, log, from..within.end, max_bytes, into)
     }
 
-    /// [`LogDatabase::scan`](super::LogDatabase::scan) where nothing is damaged.
-    pub(super) fn scan(
+    /// [`LogDatabase::scan_headers`](super::LogDatabase::scan_headers) where nothing is damaged.
+    pub(super) fn scan_headers(
         &self,
         log: LogId,
         within: Range<i64>,

@@ -10,7 +10,7 @@ use std::ops::{ControlFlow, Range};
 /// A read allocates at most so much ahead; more only as it is filled.
 const MAX_READ_BYTES: usize = 8 * 1024 * 1024;
 
-/// [`DbReadSnapshot::scan`] for the stream alone.
+/// [`DbReadSnapshot::scan_headers`] for the stream alone.
 pub(super) fn scan_stream(
     tables: &DbReadSnapshot,
     log: LogId,

@@ -30,7 +30,7 @@ pub(super) fn broker_down_since_attach(view: &ClusterView) -> Option<StatusHeadl
             vec![subject, plain(". No response since this console connected. "), follows],
         ],
     );
-    Some(result.subject(ExplainSubject::Broker(broker)))
+    Some(result.with_subject(ExplainSubject::Broker(broker)))
 }
 
 /// No broker has responded for a while.

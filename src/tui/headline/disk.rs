@@ -1,6 +1,6 @@
 //! Headlines about records that a disk has lost: for good, or until they are fetched again.
 
-use super::sentence::{HeadlineSeverity, StatusHeadline, bad, headline, plain, strong, waiting};
+use super::sentence::{HeadlineSeverity, StatusHeadline, bad, headline, plain, strong, waiting_span};
 use crate::numbers::format_offset;
 use kafkarium_observer::view::{ClusterView, DiskLoss};
 
@@ -13,7 +13,7 @@ fn format_offsets(loss: &DiskLoss) -> String {
 }
 
 /// No replica has them.
-pub(super) fn permanent_loss(view: &ClusterView) -> Option<StatusHeadline> {
+pub(super) fn permanent_loss_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let loss = view.health.disk.as_ref().filter(|loss| loss.is_permanent)?;
     let (broker, name, offsets) = (loss.broker, &loss.name, format_offsets(loss));
     let (lacks, chip) = if loss.is_certain { ("lacks", "RECORDS LOST") } else { ("may lack", "DISK DAMAGED") };
@@ -32,10 +32,10 @@ pub(super) fn permanent_loss(view: &ClusterView) -> Option<StatusHeadline> {
 }
 
 /// A replica has them.
-pub(super) fn repairable_loss(view: &ClusterView) -> Option<StatusHeadline> {
+pub(super) fn repairable_loss_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let loss = view.health.disk.as_ref().filter(|loss| !loss.is_permanent)?;
     let (broker, name) = (strong(loss.broker.to_string()), &loss.name);
-    let fetches = |text: String| vec![broker.clone(), waiting(" fetches again"), plain(text)];
+    let fetches = |text: String| vec![broker.clone(), waiting_span(" fetches again"), plain(text)];
     Some(headline(
         "DISK DAMAGED",
         HeadlineSeverity::Notice,

@@ -22,7 +22,8 @@ use kafkarium_observer::view::{
     UnhealthyPartition,
 };
 use sentence::{
-    HeadlineSeverity, StatusHeadline, StyledSentence, TextEmphasis, bad, headline, keys, plain, strong, waiting,
+    HeadlineSeverity, StatusHeadline, StyledSentence, TextEmphasis, bad, headline, key_hint_span, plain, strong,
+    waiting_span,
 };
 
 /// How long the failure of a broker counts as recent, and is shown as a failover.
@@ -39,29 +40,32 @@ pub fn cluster_headline(view: &ClusterView) -> StatusHeadline {
 }
 
 fn select_headline(view: &ClusterView) -> StatusHeadline {
-    let with_subject =
-        |candidate: Option<StatusHeadline>, about: ExplainSubject| candidate.map(|candidate| candidate.subject(about));
+    let with_subject = |candidate: Option<StatusHeadline>, about: ExplainSubject| {
+        candidate.map(|candidate| candidate.with_subject(about))
+    };
     let of_quorum = |candidate| with_subject(candidate, ExplainSubject::Quorum);
     attached::cluster_unreachable(view)
         .or_else(|| all_brokers_down(view))
         .or_else(|| invariant_violated(view))
         .or_else(|| records_lost(view))
-        .or_else(|| disk::permanent_loss(view))
-        .or_else(|| with_subject(wire::paused(view), ExplainSubject::Clock))
+        .or_else(|| disk::permanent_loss_headline(view))
+        .or_else(|| with_subject(wire::paused_headline(view), ExplainSubject::Clock))
         .or_else(|| groups::for_selected_group(view))
         .or_else(|| of_quorum(quorum::problem_headline(view)))
         .or_else(|| of_quorum(quorum::new_controller_headline(view)))
-        .or_else(|| quorum::no_spare_voter(view))
+        .or_else(|| quorum::no_spare_voter_headline(view))
         .or_else(|| attached::broker_down_since_attach(view))
         .or_else(|| broker_down(view))
         .or_else(|| with_subject(leaderless_partitions(view), worst_partition(view, PartitionSeverity::NoLeader)))
         .or_else(|| with_subject(replicas_catching_up(view), worst_partition(view, PartitionSeverity::MissingCopy)))
-        .or_else(|| with_subject(stalled(view), worst_partition(view, PartitionSeverity::Stalled)))
+        .or_else(|| with_subject(stalled_headline(view), worst_partition(view, PartitionSeverity::Stalled)))
         .or_else(|| groups::find_stuck_headline(view))
-        .or_else(|| disk::repairable_loss(view))
-        .or_else(|| reassigning(view))
-        .or_else(|| with_subject(under_replicated(view), worst_partition(view, PartitionSeverity::MissingCopy)))
-        .or_else(|| empty_cluster(view))
+        .or_else(|| disk::repairable_loss_headline(view))
+        .or_else(|| reassignment_headline(view))
+        .or_else(|| {
+            with_subject(under_replicated_headline(view), worst_partition(view, PartitionSeverity::MissingCopy))
+        })
+        .or_else(|| empty_cluster_headline(view))
         // In reverse order: the view of a lesson also has messages, and their headline comes last.
         .or_else(|| Screen::ALL.into_iter().rev().find_map(|screen| (screen.spec().headline)(view)))
         .unwrap_or_else(|| cluster::healthy_headline(view))
@@ -107,7 +111,7 @@ fn all_brokers_down(view: &ClusterView) -> Option<StatusHeadline> {
                 ],
             ],
         )
-        .subject(ExplainSubject::Broker(starting.id)));
+        .with_subject(ExplainSubject::Broker(starting.id)));
     }
     let frozen = view.brokers.iter().filter(|card| card.state == BrokerState::Suspended).count();
     let key = match frozen {
@@ -123,20 +127,20 @@ fn all_brokers_down(view: &ClusterView) -> Option<StatusHeadline> {
             "NO BROKER",
             HeadlineSeverity::Bad,
             [
-                vec![bad("No broker answers."), keys(format!(" {key} it."))],
+                vec![bad("No broker answers."), key_hint_span(format!(" {key} it."))],
                 vec![
                     bad("No broker answers"),
                     plain(", so nothing can be read or written."),
-                    keys(format!(" {key} it, u undoes.")),
+                    key_hint_span(format!(" {key} it, u undoes.")),
                 ],
                 vec![
                     bad("No broker answers"),
                     plain(", so no client can produce or consume. Their logs are kept. "),
-                    keys(format!("{key} it, u undoes{}.", if key == "H heals" { "" } else { ", H heals" })),
+                    key_hint_span(format!("{key} it, u undoes{}.", if key == "H heals" { "" } else { ", H heals" })),
                 ],
             ],
         )
-        .subject(last.map_or(ExplainSubject::Headline, |card| ExplainSubject::Broker(card.id))),
+        .with_subject(last.map_or(ExplainSubject::Headline, |card| ExplainSubject::Broker(card.id))),
     )
 }
 
@@ -193,10 +197,10 @@ fn broker_down(view: &ClusterView) -> Option<StatusHeadline> {
     let waiting = view.totals.no_leader > 0 && outage.elected == 0;
     let selected = match outage.fence_at_ms {
         Some(fence_at) if fence_at > view.at_ms && waiting => awaiting_fencing(view, outage, fence_at),
-        _ if ago_ms < RECENT_MS && (outage.elected > 0 || view.totals.no_leader > 0) => failover(view, outage),
+        _ if ago_ms < RECENT_MS && (outage.elected > 0 || view.totals.no_leader > 0) => failover_headline(view, outage),
         _ => broker_still_down(view, outage),
     };
-    Some(selected.subject(ExplainSubject::Broker(outage.broker)))
+    Some(selected.with_subject(ExplainSubject::Broker(outage.broker)))
 }
 
 fn awaiting_fencing(view: &ClusterView, outage: &OutageSummary, fence_at: u64) -> StatusHeadline {
@@ -224,7 +228,7 @@ fn awaiting_fencing(view: &ClusterView, outage: &OutageSummary, fence_at: u64) -
     )
 }
 
-fn failover(view: &ClusterView, outage: &OutageSummary) -> StatusHeadline {
+fn failover_headline(view: &ClusterView, outage: &OutageSummary) -> StatusHeadline {
     let ago = format_duration(view.at_ms.saturating_sub(outage.at_ms));
     let (died, _) = outage_phrases(&outage.state);
     let subject = format!("Broker {} {died} {ago} ago. ", outage.broker);
@@ -282,7 +286,7 @@ fn failover(view: &ClusterView, outage: &OutageSummary) -> StatusHeadline {
         let clause = format_stalled_clause(stalled);
         // With long names the least important fact is left out.
         if cells(&long) + super::pen::width(&clause) <= 135 {
-            long.push(waiting(clause));
+            long.push(waiting_span(clause));
         }
     }
     headline("FAILOVER", HeadlineSeverity::Bad, [short, medium, long])
@@ -321,10 +325,10 @@ fn broker_still_down(view: &ClusterView, outage: &OutageSummary) -> StatusHeadli
         long[1] = plain(format!("{missing} {are} under-replicated. "));
         match worst.severity {
             PartitionSeverity::NoLeader => long.extend(offline_clause(worst, "has no leader")),
-            _ => long.push(waiting(format!("{} ", format_stalled_clause(worst)))),
+            _ => long.push(waiting_span(format!("{} ", format_stalled_clause(worst)))),
         }
     }
-    long.push(keys(format!("{key}.")));
+    long.push(key_hint_span(format!("{key}.")));
     // A worse state than under-replicated replaces it if both do not fit.
     if long.iter().map(|(_, text)| super::pen::width(text)).sum::<u16>() > 135 {
         long.remove(1);
@@ -333,11 +337,11 @@ fn broker_still_down(view: &ClusterView, outage: &OutageSummary) -> StatusHeadli
         format!("BROKER {broker} DOWN"),
         level,
         [
-            vec![strong(format!("Broker {broker} {died} {ago} ago. ")), keys(format!("{key}."))],
+            vec![strong(format!("Broker {broker} {died} {ago} ago. ")), key_hint_span(format!("{key}."))],
             vec![
                 strong(format!("Broker {broker} {has_been} {ago}. ")),
                 plain(format!("{missing} {are} under-replicated.")),
-                keys(format!(" {key}.")),
+                key_hint_span(format!(" {key}.")),
             ],
             long,
         ],
@@ -396,7 +400,7 @@ fn replicas_catching_up(view: &ClusterView) -> Option<StatusHeadline> {
     ))
 }
 
-fn stalled(view: &ClusterView) -> Option<StatusHeadline> {
+fn stalled_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let worst = view.health.worst.iter().find(|worst| worst.severity == PartitionSeverity::Stalled)?;
     let ago = format_duration(view.at_ms.saturating_sub(worst.since_ms));
     let name = &worst.name;
@@ -408,13 +412,13 @@ fn stalled(view: &ClusterView) -> Option<StatusHeadline> {
         "HW STALLED",
         HeadlineSeverity::Notice,
         [
-            vec![waiting(format!("{name} waits for {blocker}."))],
+            vec![waiting_span(format!("{name} waits for {blocker}."))],
             vec![
-                waiting(format!("{name}'s high watermark has stood for {ago}: ")),
+                waiting_span(format!("{name}'s high watermark has stood for {ago}: ")),
                 plain(format!("it waits for {blocker}.{more}")),
             ],
             vec![
-                waiting(format!("{name}'s high watermark has stood for {ago}: ")),
+                waiting_span(format!("{name}'s high watermark has stood for {ago}: ")),
                 plain(format!("{blocker} is in the ISR and does not fetch, so acks=all waits.{more}")),
             ],
         ],
@@ -422,7 +426,7 @@ fn stalled(view: &ClusterView) -> Option<StatusHeadline> {
 }
 
 /// The reassignments, and their progress.
-fn reassigning(view: &ClusterView) -> Option<StatusHeadline> {
+fn reassignment_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let totals = view.totals;
     if totals.moving == 0 {
         return None;
@@ -445,19 +449,19 @@ fn reassigning(view: &ClusterView) -> Option<StatusHeadline> {
             vec![
                 subject(),
                 plain(format!(": {percent} % copied, {progress}. ")),
-                keys(":reassign cancel cancels them."),
+                key_hint_span(":reassign cancel cancels them."),
             ],
         ],
     ))
 }
 
-fn under_replicated(view: &ClusterView) -> Option<StatusHeadline> {
+fn under_replicated_headline(view: &ClusterView) -> Option<StatusHeadline> {
     if view.totals.missing_copy == 0 {
         return None;
     }
     let partitions = pluralize(u64::from(view.totals.missing_copy), "partition");
     let are = if view.totals.missing_copy == 1 { "is" } else { "are" };
-    let (short, long) = match consumer_lag(view) {
+    let (short, long) = match unusual_consumer_lag(view) {
         0 => (
             "They can be written and read.".to_owned(),
             "They can be written and read; one more loss may stop them.".to_owned(),
@@ -474,22 +478,22 @@ fn under_replicated(view: &ClusterView) -> Option<StatusHeadline> {
         "UNDER-REPLICATED",
         HeadlineSeverity::Notice,
         [
-            vec![waiting(format!("{partitions} {are} under-replicated."))],
-            vec![waiting(format!("{partitions} {are} under-replicated. ")), plain(short)],
-            vec![waiting(format!("{partitions} {are} under-replicated. ")), plain(long)],
+            vec![waiting_span(format!("{partitions} {are} under-replicated."))],
+            vec![waiting_span(format!("{partitions} {are} under-replicated. ")), plain(short)],
+            vec![waiting_span(format!("{partitions} {are} under-replicated. ")), plain(long)],
         ],
     ))
 }
 
 /// Acknowledged records that the program's own consumers have not read, if there are more than usual.
-fn consumer_lag(view: &ClusterView) -> u64 {
+fn unusual_consumer_lag(view: &ClusterView) -> u64 {
     /// Records of this time may still be in flight.
     const SECONDS: u64 = 5;
     let behind = view.ledger.map_or(0, |ledger| ledger.acked.saturating_sub(ledger.readable));
     if behind > (view.totals.records_in_per_s * SECONDS).max(100) { behind } else { 0 }
 }
 
-fn empty_cluster(view: &ClusterView) -> Option<StatusHeadline> {
+fn empty_cluster_headline(view: &ClusterView) -> Option<StatusHeadline> {
     if !view.health.no_topics {
         return None;
     }

@@ -48,7 +48,7 @@ pub struct StatusHeadline {
 
 impl StatusHeadline {
     /// The same headline with another subject for `w`.
-    pub(crate) fn subject(self, subject: ExplainSubject) -> StatusHeadline {
+    pub(crate) fn with_subject(self, subject: ExplainSubject) -> StatusHeadline {
         StatusHeadline { subject, ..self }
     }
 
@@ -76,10 +76,10 @@ pub(crate) fn strong(text: impl Into<String>) -> (TextEmphasis, String) {
 pub(crate) fn bad(text: impl Into<String>) -> (TextEmphasis, String) {
     (TextEmphasis::Bad, text.into())
 }
-pub(crate) fn waiting(text: impl Into<String>) -> (TextEmphasis, String) {
+pub(crate) fn waiting_span(text: impl Into<String>) -> (TextEmphasis, String) {
     (TextEmphasis::Waiting, text.into())
 }
-pub(crate) fn keys(text: impl Into<String>) -> (TextEmphasis, String) {
+pub(crate) fn key_hint_span(text: impl Into<String>) -> (TextEmphasis, String) {
     (TextEmphasis::Keys, text.into())
 }
 

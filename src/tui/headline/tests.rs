@@ -138,7 +138,7 @@ fn before_any_election_the_headline_counts_leaderless_partitions() {
         };
         let totals = PartitionTotals { partitions: 28, no_leader, ..PartitionTotals::default() };
         let view = ClusterView { health, totals, ..healthy_view() };
-        let [_, _, long] = failover(&view, view.health.last_outage.as_ref().expect("a loss")).variants;
+        let [_, _, long] = failover_headline(&view, view.health.last_outage.as_ref().expect("a loss")).variants;
         long.iter().map(|(_, text)| &**text).collect::<String>().trim_end().to_owned()
     };
     assert_eq!(of(5, 0), "Broker 2 died 4.7 s ago. 5 partitions have no leader.");

@@ -63,7 +63,7 @@ impl TypeNameToConfirm {
 }
 
 impl ConfirmDialog {
-    pub fn key(&mut self, key: &KeyEvent) -> DialogResponse {
+    pub fn on_key(&mut self, key: &KeyEvent) -> DialogResponse {
         let is_control = key.modifiers.contains(KeyModifiers::CONTROL);
         let leaves = self.is_exit_prompt || self.cmd == Cmd::Quit;
         match key.code {
@@ -116,7 +116,7 @@ impl ConfirmDialog {
         let inside = draw_dialog(pen, area, width, height, ColorRole::Dead, &self.title, &[]);
         let mut y = inside.y + 1;
         for line in &lines {
-            pen.text(inside.x + 1, y, inside.width, line, theme.fg(ColorRole::Text));
+            pen.draw_text(inside.x + 1, y, inside.width, line, theme.fg(ColorRole::Text));
             y += 1;
         }
         y += 1;
@@ -124,7 +124,7 @@ impl ConfirmDialog {
             if y < inside.bottom() {
                 let label = if row == 0 { "Same as  " } else { "         " };
                 let same = [styled(label, theme.fg(ColorRole::Dim)), styled(line.as_str(), theme.fg(ColorRole::Text))];
-                pen.styled_text(inside.x + 1, y, inside.width.saturating_sub(1), &same);
+                pen.draw_styled(inside.x + 1, y, inside.width.saturating_sub(1), &same);
             }
             y += 1;
         }
@@ -139,7 +139,7 @@ impl ConfirmDialog {
             styled(format!("      {confirm_key}"), theme.bold(ColorRole::Dead)),
             styled(format!(" {}", self.verb), theme.fg(ColorRole::Text)),
         ];
-        pen.styled_text(inside.x + 1, inside.bottom(), inside.width, &keys);
+        pen.draw_styled(inside.x + 1, inside.bottom(), inside.width, &keys);
     }
 }
 
@@ -167,13 +167,14 @@ impl ConfirmDialog {
                 break;
             }
             let role = if *label == "Used" { ColorRole::Dead } else { ColorRole::Dim };
-            let from = if label.is_empty() { x } else { pen.text(x, y, LABEL, label, theme.fg(role)).max(x + LABEL) };
-            pen.text(from, y, inside.right().saturating_sub(from), text, theme.fg(ColorRole::Text));
+            let from =
+                if label.is_empty() { x } else { pen.draw_text(x, y, LABEL, label, theme.fg(role)).max(x + LABEL) };
+            pen.draw_text(from, y, inside.right().saturating_sub(from), text, theme.fg(ColorRole::Text));
             y += 1;
         }
-        pen.text(x, last, cells, "Type its name to continue:", theme.fg(ColorRole::Text));
+        pen.draw_text(x, last, cells, "Type its name to continue:", theme.fg(ColorRole::Text));
         let after = super::draw_input(pen, x, last + 1, 40.min(cells / 2), &confirmation.input, true);
-        pen.text(after + 2, last + 1, 24, &confirmation.format_progress(), theme.fg(ColorRole::Dim));
+        pen.draw_text(after + 2, last + 1, 24, &confirmation.format_progress(), theme.fg(ColorRole::Dim));
         let role = if confirmation.is_confirmed() { ColorRole::Dead } else { ColorRole::Faint };
         let keys = [
             styled("Esc", theme.bold(ColorRole::Focus)),
@@ -181,7 +182,7 @@ impl ConfirmDialog {
             styled("      ↵", theme.bold(role)),
             styled(format!(" {}", self.verb), theme.fg(role)),
         ];
-        pen.styled_text(x, inside.bottom(), inside.width, &keys);
+        pen.draw_styled(x, inside.bottom(), inside.width, &keys);
     }
 }
 
@@ -232,12 +233,12 @@ impl CommandOutputDialog {
         // The terminal may have become wider since.
         let first = self.scroll.min(rows.len().saturating_sub(1));
         for (y, row) in (inside.y..inside.y + in_view).zip(&rows[first..]) {
-            pen.text(inside.x, y, inside.width, row, theme.fg(ColorRole::Text));
+            pen.draw_text(inside.x, y, inside.width, row, theme.fg(ColorRole::Text));
         }
         let below = rows.len().saturating_sub(first + usize::from(in_view));
         if below > 0 {
             let text = format!("{} {below} more", glyphs::SHRUNK);
-            pen.text_right(inside.x, inside.right(), inside.bottom(), &text, theme.fg(ColorRole::Dim));
+            pen.draw_text_right(inside.x, inside.right(), inside.bottom(), &text, theme.fg(ColorRole::Dim));
         }
     }
 }

@@ -64,11 +64,11 @@ pub fn draw(pen: &mut Pen<'_>, subject: &ExplainSubject, scroll: usize, view: &C
     let lines = lines(theme, subject, view, page_width(area));
     let height = u16::try_from(lines.len()).unwrap_or(u16::MAX).saturating_add(6);
     let inside = draw_dialog(pen, area, page_width(area), height, ColorRole::Focus, "Why?", &keys);
-    pen.text(inside.x, inside.y, inside.width, &question, theme.bold(ColorRole::Text));
+    pen.draw_text(inside.x, inside.y, inside.width, &question, theme.bold(ColorRole::Text));
     let visible_rows = visible_rows(lines.len(), area);
     let first = scroll.min(lines.len() - visible_rows);
     for (y, line) in (inside.y + 2..).zip(&lines[first..first + visible_rows]) {
-        pen.styled_text(inside.x, y, inside.width, line);
+        pen.draw_styled(inside.x, y, inside.width, line);
     }
     pen.draw_more_line(inside.x, inside.bottom().saturating_sub(1), inside.width, lines.len() - visible_rows - first);
 }

@@ -42,7 +42,7 @@ pub enum FieldValidation {
 
 impl FieldValidation {
     /// The glyph, the message and the colour role of the result.
-    pub(super) fn glyph_text_color(&self) -> (&'static str, &str, ColorRole) {
+    pub(super) fn display_parts(&self) -> (&'static str, &str, ColorRole) {
         match self {
             FieldValidation::Valid => (glyphs::DONE, "", ColorRole::Sync),
             FieldValidation::Info(message) => (glyphs::DONE, message, ColorRole::Sync),
@@ -53,15 +53,15 @@ impl FieldValidation {
 }
 
 impl FormField {
-    pub(super) fn text(label: &'static str, value: impl Into<String>, help: &'static str) -> FormField {
+    pub(super) fn new_text(label: &'static str, value: impl Into<String>, help: &'static str) -> FormField {
         FormField { label, content: FormFieldValue::Text(Input::new(value.into())), help }
     }
 
-    pub(super) fn secret(label: &'static str, help: &'static str) -> FormField {
+    pub(super) fn new_secret(label: &'static str, help: &'static str) -> FormField {
         FormField { label, content: FormFieldValue::Secret(Input::default()), help }
     }
 
-    pub(super) fn choice(
+    pub(super) fn new_choice(
         label: &'static str,
         options: &'static [&'static str],
         index: usize,
@@ -89,7 +89,7 @@ impl FormField {
     ) {
         let theme = *pen.theme;
         let label = if has_focus { theme.bold(ColorRole::Focus) } else { theme.fg(ColorRole::Dim) };
-        pen.text(row.x, row.y, label_cells - 1, self.label, label);
+        pen.draw_text(row.x, row.y, label_cells - 1, self.label, label);
         let x = row.x + label_cells;
         match &self.content {
             FormFieldValue::Text(input) => {
@@ -105,12 +105,12 @@ impl FormField {
                 }
                 let shown = options[*chosen];
                 let shown = if has_focus { format!("‹ {shown} ›") } else { shown.to_owned() };
-                pen.text(x, row.y, cells, &shown, theme.bold(ColorRole::Text));
+                pen.draw_text(x, row.y, cells, &shown, theme.bold(ColorRole::Text));
             }
         }
-        let (glyph, message, role) = validation.glyph_text_color();
+        let (glyph, message, role) = validation.display_parts();
         let at = x + cells + 1;
         let available = row.right().saturating_sub(at);
-        pen.text(at, row.y, available, &truncate_words(&format!("{glyph} {message}"), available), theme.fg(role));
+        pen.draw_text(at, row.y, available, &truncate_words(&format!("{glyph} {message}"), available), theme.fg(role));
     }
 }

@@ -64,7 +64,7 @@ impl ActionMenu {
     }
 
     /// Takes the effect of a line.
-    pub fn forecast(&mut self, forecast: CommandPreview) {
+    pub fn set_preview(&mut self, forecast: CommandPreview) {
         self.forecast = Some(forecast);
     }
 
@@ -117,9 +117,9 @@ impl ActionMenu {
             if index == self.list.index {
                 pen.draw_selection(inside, inside.x, y, BackgroundRole::Selection);
             }
-            pen.text(inside.x + 2, y, 1, item.key.encode_utf8(&mut [0; 4]), theme.bold(ColorRole::Focus));
-            pen.text(inside.x + 5, y, 26, &item.text, theme.fg(ColorRole::Text));
-            pen.text(inside.x + 32, y, inside.width.saturating_sub(32), &item.note, theme.fg(ColorRole::Dim));
+            pen.draw_text(inside.x + 2, y, 1, item.key.encode_utf8(&mut [0; 4]), theme.bold(ColorRole::Focus));
+            pen.draw_text(inside.x + 5, y, 26, &item.text, theme.fg(ColorRole::Text));
+            pen.draw_text(inside.x + 32, y, inside.width.saturating_sub(32), &item.note, theme.fg(ColorRole::Dim));
             y += 1;
         }
         pen.draw_more_line(inside.x + 5, y, inside.width, shown.below);
@@ -134,7 +134,7 @@ impl ActionMenu {
                 styled(glyphs::ENTER, theme.badge(ColorRole::Focus)),
                 styled(format!(" again to {line}"), theme.bold(ColorRole::Text)),
             ];
-            pen.styled_text(inside.x, y + 1, inside.width, &again);
+            pen.draw_styled(inside.x, y + 1, inside.width, &again);
             y += 1;
         }
         let forecast = self.forecast.as_ref().filter(|forecast| forecast.line == line);
@@ -144,7 +144,7 @@ impl ActionMenu {
             let at = y + 1 + row as u16;
             if at < inside.bottom() {
                 let mark = if row == 0 { glyph } else { " " };
-                pen.styled_text(inside.x, at, inside.width, &[styled(format!("{mark} {text}"), theme.fg(role))]);
+                pen.draw_styled(inside.x, at, inside.width, &[styled(format!("{mark} {text}"), theme.fg(role))]);
             }
         }
     }

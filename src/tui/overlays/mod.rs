@@ -76,7 +76,7 @@ impl Dialog {
             Dialog::Form(form) => form.on_key(key),
             Dialog::Fault(form) => form.on_key(key),
             Dialog::Menu(menu) => menu.on_key(key),
-            Dialog::Confirm(confirm) => confirm.key(key),
+            Dialog::Confirm(confirm) => confirm.on_key(key),
             Dialog::Tail(tail) => tail.on_key(key),
             Dialog::Output(output) => output.on_key(key, context.terminal.width),
         }
@@ -136,7 +136,7 @@ pub(crate) fn draw_dialog(
     for (key, label) in keys {
         pieces.extend(theme.key_hint(*key, format!(" {label}   ")));
     }
-    pen.styled_text(inside.x, inside.bottom() - 1, inside.width, &pieces);
+    pen.draw_styled(inside.x, inside.bottom() - 1, inside.width, &pieces);
     Rect { height: inside.height - 1, ..inside }
 }
 
@@ -180,7 +180,7 @@ pub(crate) fn draw_input(pen: &mut Pen<'_>, x: u16, y: u16, cells: u16, input: &
             skip
         })
         .collect();
-    pen.text(x, y, inner, &shown, theme.bold(ColorRole::Text));
+    pen.draw_text(x, y, inner, &shown, theme.bold(ColorRole::Text));
     if focused {
         let at = x + u16::try_from(input.visual_cursor().max(scroll) - scroll).unwrap_or(inner).min(inner);
         let style = theme.fg(ColorRole::Text).add_modifier(ratatui::style::Modifier::REVERSED);

@@ -107,7 +107,7 @@ impl TopicTailDialog {
         if !self.problem.is_empty() {
             head.push(styled(format!("   {} {}", glyphs::ATTENTION, self.problem), theme.fg(ColorRole::Dead)));
         }
-        pen.styled_text(inside.x, inside.y, inside.width, &head);
+        pen.draw_styled(inside.x, inside.y, inside.width, &head);
         let body = Rect { y: inside.y + 1, height: inside.height - 2, ..inside };
         let two = body.width >= 130;
         let (list, detail) = if two {
@@ -120,7 +120,7 @@ impl TopicTailDialog {
         self.draw_list(pen, view, list);
         if two {
             for y in body.y..body.bottom() {
-                pen.text(detail.x - 2, y, 1, "│", theme.fg(ColorRole::Line));
+                pen.draw_text(detail.x - 2, y, 1, "│", theme.fg(ColorRole::Line));
             }
         }
         self.draw_detail(pen, view, detail);
@@ -129,7 +129,7 @@ impl TopicTailDialog {
     fn draw_list(&self, pen: &mut Pen<'_>, view: &ClusterView, area: Rect) {
         let theme = pen.theme;
         let heading = format!("{:>4}  {:>12}  {:<12}  {:<16}  VALUE", "P", "OFFSET", "TIME", "KEY");
-        pen.text(area.x, area.y, area.width, &heading, theme.fg(ColorRole::Faint));
+        pen.draw_text(area.x, area.y, area.width, &heading, theme.fg(ColorRole::Faint));
         let rows = usize::from(area.height.saturating_sub(1));
         let shown = visible_range(0, self.list.index, rows, self.records.len());
         pen.draw_more_line(area.x, area.bottom().saturating_sub(1), area.width, shown.below);
@@ -142,7 +142,7 @@ impl TopicTailDialog {
             let key = record.key.as_deref().unwrap_or("–");
             let key: String = key.chars().take(16).collect();
             let value = record.value.as_deref().unwrap_or("∅");
-            pen.styled_text(
+            pen.draw_styled(
                 area.x,
                 y,
                 area.width,
@@ -157,7 +157,7 @@ impl TopicTailDialog {
         }
         if self.records.is_empty() && area.height > 2 {
             let text = "No record yet. Records appear when they are committed.";
-            pen.text(area.x, area.y + 2, area.width, text, theme.fg(ColorRole::Dim));
+            pen.draw_text(area.x, area.y + 2, area.width, text, theme.fg(ColorRole::Dim));
         }
     }
 
@@ -181,12 +181,12 @@ impl TopicTailDialog {
                     styled(format!("{label:<8}"), theme.fg(ColorRole::Dim)),
                     styled(to_single_line(&text), theme.fg(role)),
                 ];
-                pen.styled_text(area.x, y, area.width, &pieces);
+                pen.draw_styled(area.x, y, area.width, &pieces);
             }
             y += 1;
         }
         let value = record.value.as_deref().unwrap_or("∅ tombstone: deletes this key when the topic is compacted");
-        pen.paragraph(area, y + 1, value, theme.fg(ColorRole::Text));
+        pen.draw_paragraph(area, y + 1, value, theme.fg(ColorRole::Text));
     }
 }
 

@@ -95,7 +95,7 @@ fn draw_toast(pen: &mut Pen<'_>, toast: &Toast, lines: &[(String, bool)], area: 
     let cells = area.width.saturating_sub(4);
     for (y, (line, strong)) in (inside.y..).zip(lines) {
         let style = if *strong { theme.bold(role) } else { theme.fg(ColorRole::Text) };
-        pen.text(inside.x + 1, y, cells, line, style);
+        pen.draw_text(inside.x + 1, y, cells, line, style);
     }
     if has_key_hints(toast) {
         let mut pieces = Vec::new();
@@ -103,6 +103,6 @@ fn draw_toast(pen: &mut Pen<'_>, toast: &Toast, lines: &[(String, bool)], area: 
             pieces.extend(theme.key_hint("'", " go there   "));
         }
         pieces.extend(theme.key_hint("Esc", " dismiss"));
-        pen.styled_text(inside.x + 1, inside.bottom() - 1, cells, &pieces);
+        pen.draw_styled(inside.x + 1, inside.bottom() - 1, cells, &pieces);
     }
 }

@@ -31,13 +31,19 @@ pub(super) fn draw_confirm_hint(pen: &mut Pen<'_>, pending: &PendingKeyConfirm, 
         styled(key, theme.badge(ColorRole::Focus)),
         styled(act, theme.bold(ColorRole::Text)),
     ];
-    let mut at = pen.styled_text(x, y, until.saturating_sub(x), &head);
+    let mut at = pen.draw_styled(x, y, until.saturating_sub(x), &head);
     let available = until.saturating_sub(at);
-    at = pen.text(at, y, available, &truncate_words(&warning, available), theme.fg(role));
+    at = pen.draw_text(at, y, available, &truncate_words(&warning, available), theme.fg(role));
     if pending.branches && severity != EffectSeverity::Refused {
-        at = pen.text(at, y, until.saturating_sub(at), "  begins another line of history", theme.fg(ColorRole::Lead));
+        at = pen.draw_text(
+            at,
+            y,
+            until.saturating_sub(at),
+            "  begins another line of history",
+            theme.fg(ColorRole::Lead),
+        );
     }
     if at + width(&undo) <= until {
-        pen.text(at, y, until - at, &undo, theme.fg(ColorRole::Dim));
+        pen.draw_text(at, y, until - at, &undo, theme.fg(ColorRole::Dim));
     }
 }

@@ -48,7 +48,7 @@ pub(crate) fn draw_too_small(pen: &mut Pen<'_>, area: Rect, can_pause: bool) {
     let height = lines.len() as u16 * spread - (spread - 1);
     let mut y = area.y + area.height.saturating_sub(height) / 2;
     for line in &lines {
-        pen.text_centered(area, y, line);
+        pen.draw_styled_centered(area, y, line);
         y += spread;
     }
 }
@@ -59,7 +59,7 @@ pub fn draw_port_in_use(pen: &mut Pen<'_>, area: Rect, page: &PortInUsePage) {
     let x = area.x + 3.min(area.width / 10);
     let cells = area.right().saturating_sub(x + 1);
     let mut y = area.y + area.height / 8;
-    pen.styled_text(
+    pen.draw_styled(
         x,
         y,
         cells,
@@ -72,7 +72,7 @@ pub fn draw_port_in_use(pen: &mut Pen<'_>, area: Rect, page: &PortInUsePage) {
     let holder = page.holder.as_deref().unwrap_or("a program this user cannot see");
     for (row, line) in wrap(holder, cells.saturating_sub(9)).into_iter().enumerate() {
         let label = if row == 0 { "held by  " } else { "         " };
-        pen.styled_text(
+        pen.draw_styled(
             x,
             y,
             cells,
@@ -88,9 +88,9 @@ pub fn draw_port_in_use(pen: &mut Pen<'_>, area: Rect, page: &PortInUsePage) {
     choices.push(("r", "try again".into(), String::new()));
     choices.push(("q", "quit".into(), String::new()));
     for (key, what, command) in choices {
-        let at = pen.text(x, y, 3, &format!(" {key} "), theme.badge(ColorRole::Focus));
-        let at = pen.text(at + 1, y, cells.saturating_sub(4), &what, theme.fg(ColorRole::Text));
-        pen.text(at + 4, y, area.right().saturating_sub(at + 4), &command, theme.fg(ColorRole::Dim));
+        let at = pen.draw_text(x, y, 3, &format!(" {key} "), theme.badge(ColorRole::Focus));
+        let at = pen.draw_text(at + 1, y, cells.saturating_sub(4), &what, theme.fg(ColorRole::Text));
+        pen.draw_text(at + 4, y, area.right().saturating_sub(at + 4), &command, theme.fg(ColorRole::Dim));
         y += 1;
     }
 }

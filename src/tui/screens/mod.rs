@@ -180,10 +180,12 @@ const DEFAULTS: ScreenSpec = ScreenSpec {
     on_move: |_, _| Vec::new(),
     on_click: |_, _, _| None,
     // The wheel moves the selection, at any place.
-    on_wheel: |model, _, wheel| (model.spec().on_move)(model, wheel.to_move()),
+    on_wheel: |model, _, wheel| (model.screen_spec().on_move)(model, wheel.to_move()),
     headline: |_| None,
     draw: |_, _, _, _| {},
-    draw_hints: |pen, model, _, frame| KeyHintRow::begin(pen, frame).draw_keys(pen, &model.spec().keys.hints(model)),
+    draw_hints: |pen, model, _, frame| {
+        KeyHintRow::draw_global_keys(pen, frame).draw_keys(pen, &model.screen_spec().keys.hints(model))
+    },
 };
 
 /// Opens a screen as it was.

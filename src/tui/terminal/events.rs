@@ -10,16 +10,16 @@ pub fn to_msg(event: Event) -> Option<Msg> {
     let modifiers = |held: ct::KeyModifiers| KeyModifiers::from_bits_retain(held.bits());
     match event {
         Event::Key(key) if key.is_release() => None,
-        Event::Key(key) => Some(Msg::Key(KeyEvent::new(key_code(key.code), modifiers(key.modifiers)))),
+        Event::Key(key) => Some(Msg::Key(KeyEvent::new(to_key_code(key.code), modifiers(key.modifiers)))),
         Event::Mouse(ct::MouseEvent { kind, column, row, modifiers: held }) => {
-            Some(Msg::Mouse(MouseEvent { kind: mouse_kind(kind)?, column, row, modifiers: modifiers(held) }))
+            Some(Msg::Mouse(MouseEvent { kind: to_mouse_kind(kind)?, column, row, modifiers: modifiers(held) }))
         }
         Event::Paste(text) => Some(Msg::Paste(text)),
         Event::Resize(..) | Event::FocusGained | Event::FocusLost => None,
     }
 }
 
-fn key_code(code: ct::KeyCode) -> KeyCode {
+fn to_key_code(code: ct::KeyCode) -> KeyCode {
     match code {
         ct::KeyCode::Char(character) => KeyCode::Char(character),
         ct::KeyCode::F(number) => KeyCode::F(number),
@@ -41,7 +41,7 @@ fn key_code(code: ct::KeyCode) -> KeyCode {
     }
 }
 
-fn mouse_kind(kind: ct::MouseEventKind) -> Option<MouseEventKind> {
+fn to_mouse_kind(kind: ct::MouseEventKind) -> Option<MouseEventKind> {
     match kind {
         ct::MouseEventKind::Down(ct::MouseButton::Left) => Some(MouseEventKind::Down(MouseButton::Left)),
         ct::MouseEventKind::Down(ct::MouseButton::Right) => Some(MouseEventKind::Down(MouseButton::Right)),

@@ -339,7 +339,7 @@ impl ConsoleApp {
             Cmd::Screenshot(path) => self.save_screenshot(&path),
             Cmd::Record(path) => self.toggle_recording(path)?,
             Cmd::SaveRecording(path) => {
-                notice_from_result(backend.recording().and_then(|file| write_new_file(&path, &file)))
+                notice_from_result(backend.export_recording().and_then(|file| write_new_file(&path, &file)))
             }
             Cmd::SaveLesson { name, overwrite } => {
                 notice_from_result(saving::save_lesson(backend, self.replay, Path::new(""), &name, overwrite))
@@ -352,7 +352,7 @@ impl ConsoleApp {
             Cmd::Submit(line) => {
                 // The marker has the time of the key: a simulated cluster may have taken long to run the line.
                 let sent_ms = self.driver.model.now_ms;
-                self.with_recording(|recording, _| recording.record_command(sent_ms, &line));
+                self.write_to_recording(|recording, _| recording.record_command(sent_ms, &line));
                 return Ok(None);
             }
             Cmd::Mouse(on) => return terminal::set_mouse_capture(on).map(|()| None),
@@ -394,7 +394,7 @@ impl ConsoleApp {
     }
 
     /// If the recording cannot be written, it ends with a message, and the console continues.
-    fn with_recording(&mut self, write: impl FnOnce(&mut ScreenRecording, u64) -> io::Result<()>) {
+    fn write_to_recording(&mut self, write: impl FnOnce(&mut ScreenRecording, u64) -> io::Result<()>) {
         let now_ms = self.now_ms();
         let Some(recording) = &mut self.recording else { return };
         if let Err(error) = write(recording, now_ms) {
@@ -435,7 +435,7 @@ impl ConsoleApp {
     fn render(&mut self, backend: &mut impl ConsoleBackend) -> io::Result<()> {
         let Size { width, height } = self.screen.terminal.size()?;
         if (width, height) != (self.driver.model.area.width, self.driver.model.area.height) {
-            self.with_recording(|recording, now_ms| recording.record_resize(now_ms, width, height));
+            self.write_to_recording(|recording, now_ms| recording.record_resize(now_ms, width, height));
             self.driver.dispatch(backend, Msg::Resize(width, height));
         }
         self.driver.refresh_view(backend);
@@ -443,7 +443,7 @@ impl ConsoleApp {
         let model = &self.driver.model;
         self.screen.draw(|area, buffer| draw(model, &model.view, &model.theme, area, buffer))?;
         let view = Arc::clone(&self.driver.model.view);
-        self.with_recording(|recording, now_ms| recording.record_frame(now_ms, &view));
+        self.write_to_recording(|recording, now_ms| recording.record_frame(now_ms, &view));
         self.save_lesson_scores();
         self.driver.on_frame_drawn(self.started_at.elapsed());
         Ok(())
@@ -461,7 +461,7 @@ fn copy(text: &str) -> io::Result<Msg> {
     if text.is_empty() {
         return Ok(notice_from_result(Err("There is nothing to copy".to_owned())));
     }
-    let line = first_line(text);
+    let line = truncate_first_line(text);
     Ok(notice_from_result(match terminal::copy_to_clipboard(text)? {
         ClipboardKind::Terminal => Ok(format!("Copied {line}")),
         ClipboardKind::Tmux => Ok(format!("Copied {line} to tmux: its prefix and ] pastes it")),
@@ -469,7 +469,7 @@ fn copy(text: &str) -> io::Result<Msg> {
     }))
 }
 
-fn first_line(text: &str) -> String {
+fn truncate_first_line(text: &str) -> String {
     let line = text.lines().next().unwrap_or_default();
     if line.chars().count() > 60 { line.chars().take(59).chain(['…']).collect() } else { line.to_string() }
 }

@@ -60,7 +60,7 @@ pub fn run(
     is_ending: &AtomicBool,
     is_interactive: bool,
 ) -> io::Result<bool> {
-    let lines = read_lines(input)?;
+    let lines = spawn_line_reader(input)?;
     let mut session = PlainModeSession {
         backend,
         replay,
@@ -82,7 +82,7 @@ pub fn run(
 }
 
 /// Reads lines on its own thread, because the session waits for the cluster too.
-fn read_lines(mut input: impl BufRead + Send + 'static) -> io::Result<Receiver<String>> {
+fn spawn_line_reader(mut input: impl BufRead + Send + 'static) -> io::Result<Receiver<String>> {
     let (send, lines) = sync_channel(QUEUED_LINES_MAX);
     std::thread::Builder::new().name("lines".to_owned()).spawn(move || {
         loop {
@@ -118,7 +118,7 @@ impl<W: Write> RecordingPrinter<W> {
         }
         self.out.flush()?;
         let text: String = lines.iter().map(|line| format!("{}\r\n", replace_symbols(line))).collect();
-        self.with_recorder(|recorder, now_ms| recorder.write_output(now_ms, &text))
+        self.write_to_recording(|recorder, now_ms| recorder.write_output(now_ms, &text))
     }
 
     fn print_line(&mut self, line: impl Into<String>) -> io::Result<()> {
@@ -126,7 +126,7 @@ impl<W: Write> RecordingPrinter<W> {
     }
 
     /// If the recording cannot be written, it ends, but the session continues.
-    fn with_recorder(
+    fn write_to_recording(
         &mut self,
         write: impl FnOnce(&mut AsciicastWriter<File>, u64) -> io::Result<()>,
     ) -> io::Result<()> {
@@ -263,7 +263,7 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
                 Ok(())
             }
             "help" | "?" => {
-                let help = sentences::format_help(self.backend.commands(), rest);
+                let help = sentences::format_help(self.backend.command_docs(), rest);
                 self.out.print_lines(&help)
             }
             "status" => self.print_view(&plain, sentences::describe_status),
@@ -295,7 +295,7 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
             "screenshot" if !rest.is_empty() => self.save_screenshot(Path::new(rest)),
             "record" => self.on_record_command(rest),
             "keep" if !rest.is_empty() => {
-                let result = self.backend.recording().and_then(|file| write_new_file(Path::new(rest), &file));
+                let result = self.backend.export_recording().and_then(|file| write_new_file(Path::new(rest), &file));
                 self.out.print_line(result.unwrap_or_else(|reason| format!("Failed: {reason}")))
             }
             "save" => self.save_lesson(line),
@@ -352,12 +352,12 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
     fn run_command(&mut self, line: &str) -> io::Result<()> {
         let command = parse_line(line).ok();
         let destructive = command.as_ref().filter(|command| command.is_destructive());
-        let mut preview = self.backend.preview(line);
+        let mut preview = self.backend.preview_deletion(line);
         let needs_confirmation = destructive.is_some() || self.is_interactive && preview.is_some();
         let is_read_only = self.await_preview(command.as_ref().filter(|_| needs_confirmation));
         if needs_confirmation && preview.is_some() {
             // The users of the topic or group are known by now.
-            preview = self.backend.preview(line);
+            preview = self.backend.preview_deletion(line);
         }
         let effect = self.backend.predict_effect(line).filter(|effect| effect.severity > EffectSeverity::Harmless);
         if let Some(effect) = &effect {
@@ -407,7 +407,7 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
     }
 
     fn submit(&mut self, line: &str) -> io::Result<()> {
-        self.out.with_recorder(|recorder, now_ms| recorder.write_marker(now_ms, line))?;
+        self.out.write_to_recording(|recorder, now_ms| recorder.write_marker(now_ms, line))?;
         self.pending_command = Some(self.backend.submit(line));
         Ok(())
     }

@@ -149,9 +149,9 @@ fn run_after_preview(model: &mut Model, line: String) -> Vec<Cmd> {
 /// The effect of a line: it goes to the open dialog, or into the hint row.
 pub(crate) fn on_forecast(model: &mut Model, forecast: CommandPreview) -> Vec<Cmd> {
     match model.overlays.last_mut() {
-        Some(Dialog::Palette(palette)) => palette.forecast(forecast),
-        Some(Dialog::Menu(menu)) => menu.forecast(forecast),
-        Some(Dialog::Fault(form)) => form.forecast(forecast),
+        Some(Dialog::Palette(palette)) => palette.set_preview(forecast),
+        Some(Dialog::Menu(menu)) => menu.set_preview(forecast),
+        Some(Dialog::Fault(form)) => form.set_preview(forecast),
         Some(Dialog::Confirm(ask)) => {
             if let (Cmd::Submit(line), Some(effect)) = (&ask.cmd, &forecast.effect)
                 && *line == forecast.line
@@ -396,7 +396,7 @@ pub(crate) fn open_actions(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Opens a form for a fault or for access, and requests its effect.
-pub(crate) fn open_fault_form(model: &mut Model, form: CommandForm) -> Vec<Cmd> {
+pub(crate) fn open_command_form(model: &mut Model, form: CommandForm) -> Vec<Cmd> {
     let requests = form.preview_requests();
     model.overlays.push(Dialog::Fault(Box::new(form)));
     requests

@@ -46,14 +46,14 @@ pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
         }
         Msg::View(view) => cluster_updates::on_view(model, view),
         Msg::Reply(reply) => {
-            access::on_reply(model, &reply.line);
+            access::on_command_reply(model, &reply.line);
             cluster_updates::on_reply(model, reply);
             Vec::new()
         }
         Msg::Forecast(forecast) => changes::on_forecast(model, forecast),
         Msg::Completion { line, completion } => {
             if let Some(Dialog::Palette(palette)) = model.overlays.last_mut() {
-                palette.completion(&line, completion);
+                palette.set_completion(&line, completion);
             }
             Vec::new()
         }
@@ -64,7 +64,7 @@ pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
         }
         Msg::Topics(topics) => {
             match (model.overlays.last_mut(), &mut model.query) {
-                (Some(Dialog::Form(form)), _) => form.topics(topics),
+                (Some(Dialog::Form(form)), _) => form.set_topics(topics),
                 (_, Some(query)) => query.topics = topics.into_iter().map(|topic| topic.name).collect(),
                 _ => {}
             }
@@ -77,7 +77,7 @@ pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
             });
             match (dialog, &mut model.query, &mut model.records) {
                 (Some(tail), ..) => tail.add_records(batch),
-                (None, Some(query), _) => query.sample_fields(&batch),
+                (None, Some(query), _) => query.add_sample_batch(&batch),
                 (None, None, Some(messages)) => messages.add_batch(batch),
                 (None, None, None) => {}
             }
@@ -97,7 +97,7 @@ pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
             Vec::new()
         }
     };
-    let cmds = resolve_cmds(model, cmds);
+    let cmds = route_cmds(model, cmds);
     records::rewrap_value(model);
     cmds
 }
@@ -105,7 +105,7 @@ pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
 /// Handles the response to a request of a screen.
 fn on_background_reply(model: &mut Model, line: &str, reply: Reply) -> Vec<Cmd> {
     match line.parse() {
-        Ok(Command::Acl(_) | Command::User(_) | Command::Quota(_)) => access::on_response(model, line, reply),
+        Ok(Command::Acl(_) | Command::User(_) | Command::Quota(_)) => access::on_list_response(model, line, reply),
         // The Pipelines screen also shows the error for a name that the language does not accept.
         _ => pipelines::on_records(model, reply),
     }
@@ -157,7 +157,7 @@ fn on_paste(model: &mut Model, text: &str) -> Vec<Cmd> {
     if let Some(top) = model.overlays.last_mut() {
         return top.on_paste(text).cmds;
     }
-    (model.spec().on_paste)(model, text);
+    (model.screen_spec().on_paste)(model, text);
     Vec::new()
 }
 
@@ -192,7 +192,8 @@ fn on_key(model: &mut Model, key: &KeyEvent) -> Vec<Cmd> {
     let name = keymap::key_name(key);
     if model.layout().is_none() {
         // Nothing is visible, so other keys cannot be intended.
-        let row = name.and_then(|name| keymap::find_binding(model.spec(), &name)).filter(|row| row.ignores_min_size);
+        let row =
+            name.and_then(|name| keymap::find_binding(model.screen_spec(), &name)).filter(|row| row.ignores_min_size);
         return row.map_or_else(Vec::new, |row| run_binding(model, row));
     }
     if let Some(top) = model.overlays.last_mut() {
@@ -205,11 +206,11 @@ fn on_key(model: &mut Model, key: &KeyEvent) -> Vec<Cmd> {
             top.on_key(key, overlays::DialogContext { terminal: model.area, view: &view, theme: &model.theme });
         return apply_dialog_response(model, outcome);
     }
-    if let Some(cmds) = (model.spec().on_key)(model, key) {
+    if let Some(cmds) = (model.screen_spec().on_key)(model, key) {
         return cmds;
     }
     let Some(name) = name else { return Vec::new() };
-    let meaning = keymap::key_help(model.spec(), &name).filter(|_| model.is_presenting);
+    let meaning = keymap::key_help(model.screen_spec(), &name).filter(|_| model.is_presenting);
     model.pressed_key =
         meaning.map(|(keys, open_help)| PressedKeyLabel { keys, help: open_help, since_ms: model.now_ms });
     press_key(model, &name)
@@ -224,7 +225,7 @@ fn apply_dialog_response(model: &mut Model, outcome: DialogResponse) -> Vec<Cmd>
 
 /// Runs the action of a key on the open screen. The name is that of the tables.
 pub(super) fn press_key(model: &mut Model, name: &str) -> Vec<Cmd> {
-    let (screen, spec) = (model.screen, model.spec());
+    let (screen, spec) = (model.screen, model.screen_spec());
     let cmds = match (keymap::list_move_for_key(name), keymap::find_binding(spec, name)) {
         (Some(to), _) => (spec.on_move)(model, to),
         (None, Some(row)) => run_binding(model, row),
@@ -318,7 +319,7 @@ pub(super) fn quit(model: &mut Model) -> Vec<Cmd> {
 /// Opens the palette with the beginning of a line.
 pub(super) fn open_palette(model: &mut Model, line: &str) -> Vec<Cmd> {
     let palette = palette::CommandPalette::new(Arc::clone(&model.commands), &model.history, line);
-    let requests = palette.pending_requests();
+    let requests = palette.preview_requests();
     model.overlays.push(Dialog::Palette(Box::new(palette)));
     requests
 }
@@ -363,7 +364,7 @@ fn open_form(model: &mut Model, kind: TopicFormKind) -> Vec<Cmd> {
 
 /// Opens the target of the newest message that has one; without such a message, a mark.
 pub(super) fn go_to_toast_target(model: &mut Model) -> Vec<Cmd> {
-    let Some(index) = model.toasts.iter().rposition(Toast::has_target) else { return time::go_to_mark(model) };
+    let Some(index) = model.toasts.iter().rposition(Toast::has_target) else { return time::go_to_previous_mark(model) };
     let toast = model.toasts.remove(index);
     model.screen = Screen::Cluster;
     model.cluster.leave_timeline();
@@ -380,7 +381,7 @@ pub(super) fn go_to_toast_target(model: &mut Model) -> Vec<Cmd> {
 
 /// Resolves lines: the console runs its own commands, and all others go to the cluster (after a confirmation, if they are
 /// destructive).
-fn resolve_cmds(model: &mut Model, cmds: Vec<Cmd>) -> Vec<Cmd> {
+fn route_cmds(model: &mut Model, cmds: Vec<Cmd>) -> Vec<Cmd> {
     let mut out = Vec::new();
     for cmd in cmds {
         match cmd {
@@ -489,7 +490,7 @@ fn run_console_command(model: &mut Model, command: ConsoleOnlyCommand) -> Vec<Cm
         ConsoleOnlyCommand::Record(path) => return vec![Cmd::Record(path)],
         ConsoleOnlyCommand::SaveRecording(path) => return vec![Cmd::SaveRecording(path)],
         ConsoleOnlyCommand::Save { name: Some(name), overwrite } => return vec![Cmd::SaveLesson { name, overwrite }],
-        ConsoleOnlyCommand::Save { name: None, .. } => faults::open_save_form(model),
+        ConsoleOnlyCommand::Save { name: None, .. } => faults::open_save_lesson_form(model),
         ConsoleOnlyCommand::Filter(text) => model.cluster.list.set_filter(&text),
         ConsoleOnlyCommand::Sort(sort) => cluster::sort_by(model, sort),
         ConsoleOnlyCommand::Legend(on) => {

@@ -47,7 +47,7 @@ fn on_wheel(model: &mut Model, wheel: MouseWheel) -> Vec<Cmd> {
         return super::apply_dialog_response(model, outcome);
     }
     match model.layout() {
-        Some(frame) => (model.spec().on_wheel)(model, frame, wheel),
+        Some(frame) => (model.screen_spec().on_wheel)(model, frame, wheel),
         None => Vec::new(),
     }
 }
@@ -61,7 +61,7 @@ fn on_click(model: &mut Model, at: (u16, u16)) -> Vec<Cmd> {
     let view = Arc::clone(&model.view);
     let Some(frame) = model.layout() else { return Vec::new() };
     model.drag_axis = None;
-    if let Some(digit) = header::tab_at(model, &view, frame, at) {
+    if let Some(digit) = header::tab_key_at(model, &view, frame, at) {
         return press_key(model, digit);
     }
     if model.is_cluster_empty() {
@@ -74,7 +74,7 @@ fn on_click(model: &mut Model, at: (u16, u16)) -> Vec<Cmd> {
         // The view has moved since the first click of a double click.
         return if is_double { Vec::new() } else { seek_timeline(model, &axis, x) };
     }
-    match (model.spec().on_click)(model, frame, MouseClick { at, is_double }) {
+    match (model.screen_spec().on_click)(model, frame, MouseClick { at, is_double }) {
         Some(cmds) => cmds,
         None if y == frame.headline => press_key(model, "w"),
         None => Vec::new(),

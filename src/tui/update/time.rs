@@ -107,7 +107,7 @@ pub(crate) fn change_speed(model: &mut Model, is_faster: bool) -> Vec<Cmd> {
 }
 
 /// Selects the next or previous event, and shows its time if possible.
-pub(crate) fn jump_to_event(model: &mut Model, is_forward: bool) -> Vec<Cmd> {
+pub(crate) fn go_to_adjacent_event(model: &mut Model, is_forward: bool) -> Vec<Cmd> {
     let can = model.view.host.can;
     if !can.recall {
         if can.rewind {
@@ -128,7 +128,7 @@ pub(crate) fn jump_to_event(model: &mut Model, is_forward: bool) -> Vec<Cmd> {
 }
 
 /// Returns to the present. If it is shown already, goes to the end of the list or text, as `End` does elsewhere.
-pub(crate) fn go_to_present(model: &mut Model) -> Vec<Cmd> {
+pub(crate) fn go_to_present_or_end(model: &mut Model) -> Vec<Cmd> {
     if model.past.is_some() {
         return_to_present(model);
         return Vec::new();
@@ -138,7 +138,7 @@ pub(crate) fn go_to_present(model: &mut Model) -> Vec<Cmd> {
     if model.view.is_past() {
         return vec![Cmd::Submit(REWIND_TO_END.to_owned())];
     }
-    if was_on_timeline { Vec::new() } else { (model.spec().on_move)(model, SelectionMove::Last) }
+    if was_on_timeline { Vec::new() } else { (model.screen_spec().on_move)(model, SelectionMove::Last) }
 }
 
 /// Changes the length of the timeline.
@@ -304,7 +304,7 @@ pub(crate) fn add_mark(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Goes to the previous mark, and from the oldest to the newest.
-pub(super) fn go_to_mark(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn go_to_previous_mark(model: &mut Model) -> Vec<Cmd> {
     let now_ms = model.view.at_ms;
     let before = model.marks.iter().copied().filter(|at_ms| *at_ms < now_ms).max();
     let Some(at_ms) = before.or(model.marks.iter().copied().max()) else { return Vec::new() };

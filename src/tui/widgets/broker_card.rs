@@ -47,14 +47,14 @@ pub fn draw(pen: &mut Pen<'_>, area: Rect, view: &ClusterView, card: &BrokerCard
     let after = if silent { draw_offline(pen, inside, view, card) } else { draw_running(pen, inside, card) };
     if let Some(rack) = &card.rack {
         let shown = truncate_rack(rack, inside.right().saturating_sub(after + 2));
-        pen.text_right(after, inside.right(), inside.y, &shown, theme.fg(ColorRole::Dim));
+        pen.draw_text_right(after, inside.right(), inside.y, &shown, theme.fg(ColorRole::Dim));
     }
     // At full speed it would flicker.
     let slow = !matches!(view.clock, ClockMode::Live { speed_permille } if speed_permille > 250);
     if let Some(wake) = card.next_wake.as_ref().filter(|_| slow && selected && area.height >= 6 && !silent) {
         let text = format!(" {} in {} ", wake.why, format_duration(wake.at_ms.saturating_sub(view.at_ms) / 50 * 50));
         if width(&text) + 2 <= area.width {
-            pen.text_right(area.x + 1, area.right() - 1, area.bottom() - 1, &text, theme.fg(ColorRole::Faint));
+            pen.draw_text_right(area.x + 1, area.right() - 1, area.bottom() - 1, &text, theme.fg(ColorRole::Faint));
         }
     }
 }
@@ -82,7 +82,7 @@ fn draw_running(pen: &mut Pen<'_>, inside: Rect, card: &BrokerCard) -> u16 {
         styled(format!("  {} ", glyphs::ALIVE), theme.fg(ColorRole::Sync)),
         styled(card.replicas.saturating_sub(card.leaders).to_string(), theme.bold(ColorRole::Text)),
     ];
-    let after = pen.styled_text(x, y, inside.width, &leads);
+    let after = pen.draw_styled(x, y, inside.width, &leads);
     y += 1;
     let wide = inside.width >= 26;
     let in_bytes = |rate: u64| if wide { format!("{}/s", format_bytes(rate)) } else { format_bytes_narrow(rate) };
@@ -98,13 +98,13 @@ fn draw_running(pen: &mut Pen<'_>, inside: Rect, card: &BrokerCard) -> u16 {
     ];
     let shown = if inside.height >= 4 { 2 } else { 1 };
     for (label, history, unit, role) in rates.into_iter().take(shown) {
-        let from = if shown == 2 { pen.text(x, y, 4, label, theme.fg(ColorRole::Dim)) } else { x };
+        let from = if shown == 2 { pen.draw_text(x, y, 4, label, theme.fg(ColorRole::Dim)) } else { x };
         // The cells of the number, and a gap.
         let cells = end.saturating_sub(from + if wide { 10 } else { 6 });
         if unit != UNKNOWN {
             sparkline::draw(pen, from, y, cells, history, theme.fg(role));
         }
-        pen.text_right(from, end, y, &unit, theme.fg(ColorRole::Text));
+        pen.draw_text_right(from, end, y, &unit, theme.fg(ColorRole::Text));
         y += 1;
     }
     draw_disk(pen, Rect { y, height: 1, ..inside }, card, shown == 2);
@@ -116,7 +116,7 @@ fn draw_disk(pen: &mut Pen<'_>, row: Rect, card: &BrokerCard, labelled: bool) {
     let theme = pen.theme;
     let (mut x, end, y) = (row.x, row.right(), row.y);
     if labelled {
-        x = pen.text(x, y, 5, "disk ", theme.fg(ColorRole::Dim));
+        x = pen.draw_text(x, y, 5, "disk ", theme.fg(ColorRole::Dim));
     }
     let chips: Vec<String> =
         card.faults.iter().map(|chip| format!("{} {}", mark::for_fault(chip.kind).glyph, chip.text)).collect();
@@ -125,9 +125,9 @@ fn draw_disk(pen: &mut Pen<'_>, row: Rect, card: &BrokerCard, labelled: bool) {
         let text = format!("{first}{more}");
         let style = theme.bold(mark::for_fault(card.faults[0].kind).role);
         if labelled {
-            pen.text_right(x, end, y, &text, style)
+            pen.draw_text_right(x, end, y, &text, style)
         } else {
-            pen.text(x, y, row.width, &text, style)
+            pen.draw_text(x, y, row.width, &text, style)
         };
         return;
     }
@@ -138,14 +138,14 @@ fn draw_disk(pen: &mut Pen<'_>, row: Rect, card: &BrokerCard, labelled: bool) {
             let full = (u32::from(used.min(1_000)) * u32::from(cells)).div_ceil(1_000) as u16;
             let at = pen.repeat_glyph(x, y, full, glyphs::COMMITTED, theme.fg(ColorRole::Dim));
             pen.repeat_glyph(at, y, cells - full, glyphs::SPARK[0], theme.fg(ColorRole::Line));
-            pen.text_right(x, end, y, &share, theme.fg(ColorRole::Text));
+            pen.draw_text_right(x, end, y, &share, theme.fg(ColorRole::Text));
         }
         None => {
             if !labelled {
-                pen.text(x, y, 5, "disk ", theme.fg(ColorRole::Dim));
+                pen.draw_text(x, y, 5, "disk ", theme.fg(ColorRole::Dim));
             }
             let size = card.disk_bytes.map_or_else(|| UNKNOWN.to_owned(), format_bytes);
-            pen.text_right(x, end, y, &size, theme.fg(ColorRole::Text));
+            pen.draw_text_right(x, end, y, &size, theme.fg(ColorRole::Text));
         }
     }
 }
@@ -162,26 +162,32 @@ fn draw_offline(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: &Brok
         view.host.attached.as_ref().is_some_and(|attached| attached.silent_from_start.contains(&card.id));
     let since = if was_never_up { String::new() } else { format!(" {ago}") };
     let first =
-        pen.styled_text(x, y, cells, &[styled(chip, theme.badge(mark.role)), styled(since, theme.fg(mark.role))]);
+        pen.draw_styled(x, y, cells, &[styled(chip, theme.badge(mark.role)), styled(since, theme.fg(mark.role))]);
     y += 1;
     let cause = match &card.state {
         BrokerState::Crashed { message } | BrokerState::Silent { reason: message } => message.as_str(),
         _ => card.cause.as_str(),
     };
-    let after = pen.text(x, y, cells, cause, theme.fg(ColorRole::Dim));
+    let after = pen.draw_text(x, y, cells, cause, theme.fg(ColorRole::Dim));
     if after + 9 <= inside.right() && !cause.is_empty() && !was_never_up {
-        pen.text_right(after + 1, inside.right(), y, &format_time(view, card.since_ms, 0), theme.fg(ColorRole::Dim));
+        pen.draw_text_right(
+            after + 1,
+            inside.right(),
+            y,
+            &format_time(view, card.since_ms, 0),
+            theme.fg(ColorRole::Dim),
+        );
     }
     y += 1;
     if inside.height >= 4 {
         match card.fenced_at_ms {
             Some(at) if at > view.at_ms => {
                 let text = format!("fenced in {}", format_duration(at - view.at_ms));
-                pen.text(x, y, cells, &text, theme.fg(ColorRole::Lag));
+                pen.draw_text(x, y, cells, &text, theme.fg(ColorRole::Lag));
             }
             Some(at) => {
                 let text = format!("fenced at +{}", format_duration(at.saturating_sub(card.since_ms)));
-                pen.text(x, y, cells, &text, theme.fg(ColorRole::Dim));
+                pen.draw_text(x, y, cells, &text, theme.fg(ColorRole::Dim));
             }
             None => {}
         }
@@ -194,7 +200,7 @@ fn draw_offline(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: &Brok
         _ => ("R", " starts it"),
     };
     if view.host.can.faults {
-        pen.styled_text(x, y, cells, &theme.key_hint(key, word));
+        pen.draw_styled(x, y, cells, &theme.key_hint(key, word));
     }
     first
 }
@@ -215,32 +221,38 @@ pub fn draw_compact(pen: &mut Pen<'_>, area: Rect, view: &ClusterView, card: &Br
         styled(card.id.to_string(), name),
         quorum.map_or(styled("", Style::new()), |q| styled(format!(" {}", q.glyph), theme.fg(q.role))),
     ];
-    let at = pen.styled_text(x, y, cells, &head);
+    let at = pen.draw_styled(x, y, cells, &head);
     let leads = format!(" {}{}", glyphs::LEADER, card.leaders);
-    let after = pen.text(at, y, (x + cells).saturating_sub(at), &leads, theme.fg(ColorRole::Dim));
+    let after = pen.draw_text(at, y, (x + cells).saturating_sub(at), &leads, theme.fg(ColorRole::Dim));
     if let Some(rack) = &card.rack {
         let end = x + cells.saturating_sub(1);
         let shown = truncate_rack(rack, end.saturating_sub(after + 1));
         // A part of a name is useless here.
         let shown = if shown.ends_with(rack.as_str()) { shown } else { String::new() };
-        pen.text_right(after, end, y, &shown, theme.fg(ColorRole::Dim));
+        pen.draw_text_right(after, end, y, &shown, theme.fg(ColorRole::Dim));
     }
     if !card.state.is_responsive() {
         let ago = format_duration(view.at_ms.saturating_sub(card.since_ms));
         let was_never_up =
             view.host.attached.as_ref().is_some_and(|attached| attached.silent_from_start.contains(&card.id));
         let text = if was_never_up { mark.label.to_owned() } else { format!("{} {ago}", mark.label) };
-        pen.text(x, y + 1, cells.saturating_sub(1), &text, theme.fg(mark.role));
+        pen.draw_text(x, y + 1, cells.saturating_sub(1), &text, theme.fg(mark.role));
         return;
     }
     if let Some(chip) = card.faults.first() {
         let fault = mark::for_fault(chip.kind);
-        pen.text(x, y + 1, cells.saturating_sub(1), &format!("{} {}", fault.glyph, chip.text), theme.fg(fault.role));
+        pen.draw_text(
+            x,
+            y + 1,
+            cells.saturating_sub(1),
+            &format!("{} {}", fault.glyph, chip.text),
+            theme.fg(fault.role),
+        );
         return;
     }
     let end = x + cells.saturating_sub(1);
     let rate = card.bytes_in_per_s.map_or_else(|| format_lag(card.records_in_per_s), format_bytes_narrow);
     let spark_cells = cells.saturating_sub(7);
     sparkline::draw(pen, x, y + 1, spark_cells, &card.in_history, theme.fg(ColorRole::SyncLow));
-    pen.text_right(x + spark_cells, end, y + 1, &rate, theme.fg(ColorRole::Dim));
+    pen.draw_text_right(x + spark_cells, end, y + 1, &rate, theme.fg(ColorRole::Dim));
 }

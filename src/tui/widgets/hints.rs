@@ -22,7 +22,7 @@ pub struct KeyHintRow {
 
 impl KeyHintRow {
     /// Begins a screen's hint row.
-    pub fn begin(pen: &mut Pen<'_>, frame: ScreenLayout) -> KeyHintRow {
+    pub fn draw_global_keys(pen: &mut Pen<'_>, frame: ScreenLayout) -> KeyHintRow {
         let theme = pen.theme;
         let (x, y, end) = (frame.area.x + 1, frame.hints, frame.area.right().saturating_sub(1));
         let tail = [
@@ -31,7 +31,7 @@ impl KeyHintRow {
             styled("?", theme.bold(ColorRole::Focus)),
             styled(" help", theme.fg(ColorRole::Dim)),
         ];
-        KeyHintRow { x, y, until: pen.styled_text_right(x, end, y, &tail) }
+        KeyHintRow { x, y, until: pen.draw_styled_right(x, end, y, &tail) }
     }
 
     /// Draws keys with their words, the most useful first, as many as fit.
@@ -43,8 +43,8 @@ impl KeyHintRow {
             if at + cells > self.until {
                 break;
             }
-            at = pen.text(at, self.y, cells, key, theme.bold(ColorRole::Focus));
-            at = pen.text(at, self.y, cells, &format!(" {word}"), theme.fg(ColorRole::Dim)) + 2;
+            at = pen.draw_text(at, self.y, cells, key, theme.bold(ColorRole::Focus));
+            at = pen.draw_text(at, self.y, cells, &format!(" {word}"), theme.fg(ColorRole::Dim)) + 2;
         }
     }
 }

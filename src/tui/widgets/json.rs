@@ -22,7 +22,7 @@ pub fn pretty_lines(text: &str) -> Option<Vec<StyledJsonLine>> {
     let mut at = 0;
     while at < tokens.len() {
         let token = &tokens[at].1;
-        let end = if depth > 0 { inline_end(&tokens, at) } else { None };
+        let end = if depth > 0 { find_inline_end(&tokens, at) } else { None };
         if let Some(end) = end {
             push_tokens(&mut lines, &tokens[at..=end]);
             at = end + 1;
@@ -34,19 +34,19 @@ pub fn pretty_lines(text: &str) -> Option<Vec<StyledJsonLine>> {
                 depth += 1;
                 // An empty object or list is closed on its line.
                 if !matches!(tokens.get(at + 1), Some((_, next)) if next == "}" || next == "]") {
-                    new_line(&mut lines, depth);
+                    push_indented_line(&mut lines, depth);
                 }
             }
             "}" | "]" => {
                 depth -= 1;
                 if !matches!(tokens.get(at.wrapping_sub(1)), Some((_, before)) if before == "{" || before == "[") {
-                    new_line(&mut lines, depth);
+                    push_indented_line(&mut lines, depth);
                 }
                 push_tokens(&mut lines, &tokens[at..=at]);
             }
             "," => {
                 push_tokens(&mut lines, &tokens[at..=at]);
-                new_line(&mut lines, depth);
+                push_indented_line(&mut lines, depth);
             }
             _ => push_tokens(&mut lines, &tokens[at..=at]),
         }
@@ -67,7 +67,7 @@ pub fn format_inline(text: &str) -> Option<String> {
     is_json.then(|| tokenize(text).into_iter().map(word).collect())
 }
 
-fn new_line(lines: &mut Vec<StyledJsonLine>, depth: usize) {
+fn push_indented_line(lines: &mut Vec<StyledJsonLine>, depth: usize) {
     lines.push(vec![(ColorRole::Text, "  ".repeat(depth))]);
 }
 
@@ -82,7 +82,7 @@ fn push_tokens(lines: &mut [StyledJsonLine], tokens: &[(ColorRole, String)]) {
 }
 
 /// The end of the object or list that begins at `at`, if it is short enough for one line and not empty.
-fn inline_end(tokens: &[(ColorRole, String)], at: usize) -> Option<usize> {
+fn find_inline_end(tokens: &[(ColorRole, String)], at: usize) -> Option<usize> {
     let (mut depth, mut cells) = (0_usize, 0);
     for (index, (_, token)) in tokens.iter().enumerate().skip(at) {
         cells += token.chars().count() + 1;

@@ -30,7 +30,7 @@ pub fn scale(row: &PartitionRow) -> u64 {
 }
 
 /// The records in the bars of this row: a log that is shorter than the scale fills its bar.
-fn records_shown(row: &PartitionRow) -> u64 {
+fn records_per_bar(row: &PartitionRow) -> u64 {
     let length = row.log_end().map_or(0, |end| end.saturating_sub(row.log_start).max(0) as u64);
     scale(row).min(length.max(64))
 }
@@ -90,10 +90,10 @@ pub fn draw(
     if flash {
         glyph_style = glyph_style.add_modifier(Modifier::REVERSED | Modifier::BOLD);
     }
-    let at = pen.text(x, y, 1, mark.glyph, glyph_style) + shape.gap;
-    draw_bar(pen, at, y, compute_segments(row, replica, records_shown(row), shape.bar), role);
+    let at = pen.draw_text(x, y, 1, mark.glyph, glyph_style) + shape.gap;
+    draw_bar(pen, at, y, compute_segments(row, replica, records_per_bar(row), shape.bar), role);
     let (text, style) = lag_label(pen, shape, replica, role, healthy, blocks_watermark);
-    pen.text_right(at + shape.bar, x + shape.width, y, &text, style);
+    pen.draw_text_right(at + shape.bar, x + shape.width, y, &text, style);
 }
 
 fn draw_bar(pen: &mut Pen<'_>, x: u16, y: u16, cells: LogBarSegments, role: ColorRole) {
@@ -192,13 +192,13 @@ mod tests {
     #[test]
     fn a_log_shorter_than_the_scale_fills_the_leaders_bar() {
         let row = row(vec![replica(1, ReplicaStatus::Leader, 400, 0), replica(2, ReplicaStatus::Dead, 100, 300)], 400);
-        assert_eq!((scale(&row), records_shown(&row)), (1_024, 400));
+        assert_eq!((scale(&row), records_per_bar(&row)), (1_024, 400));
         assert_eq!(
-            compute_segments(&row, &row.replicas[0], records_shown(&row), 8),
+            compute_segments(&row, &row.replicas[0], records_per_bar(&row), 8),
             LogBarSegments { committed: 8, ..LogBarSegments::default() }
         );
         assert_eq!(
-            compute_segments(&row, &row.replicas[1], records_shown(&row), 8),
+            compute_segments(&row, &row.replicas[1], records_per_bar(&row), 8),
             LogBarSegments { committed: 2, missing: 6, ..LogBarSegments::default() }
         );
     }

@@ -18,7 +18,7 @@ pub struct StatusIndicator {
     pub label: &'static str,
 }
 
-const fn mark(role: ColorRole, glyph: &'static str, label: &'static str) -> StatusIndicator {
+const fn status_indicator(role: ColorRole, glyph: &'static str, label: &'static str) -> StatusIndicator {
     StatusIndicator { role, glyph, label }
 }
 
@@ -27,17 +27,17 @@ pub fn for_broker(card: &BrokerCard) -> StatusIndicator {
     match &card.state {
         BrokerState::Running => match card.faults.iter().find(|chip| chip.kind != FaultKind::Cut) {
             Some(chip) => for_fault(chip.kind),
-            None => mark(ColorRole::Sync, glyphs::ALIVE, "up"),
+            None => status_indicator(ColorRole::Sync, glyphs::ALIVE, "up"),
         },
-        BrokerState::Starting => mark(ColorRole::Lag, glyphs::STARTING, "starting"),
-        BrokerState::Stopping => mark(ColorRole::Lag, glyphs::STARTING, "stopping"),
-        BrokerState::Stopped => mark(ColorRole::Dead, glyphs::DEAD, "stopped"),
-        BrokerState::Killed => mark(ColorRole::Dead, glyphs::DEAD, "dead"),
-        BrokerState::PowerLost => mark(ColorRole::Dead, glyphs::DEAD, "no power"),
-        BrokerState::Suspended => mark(ColorRole::Lag, glyphs::HALTED, "suspended"),
-        BrokerState::Fenced => mark(ColorRole::Dead, glyphs::FENCED, "fenced"),
-        BrokerState::Crashed { .. } => mark(ColorRole::Dead, glyphs::DEAD, "crashed"),
-        BrokerState::Silent { .. } => mark(ColorRole::Dead, glyphs::DEAD, "silent"),
+        BrokerState::Starting => status_indicator(ColorRole::Lag, glyphs::STARTING, "starting"),
+        BrokerState::Stopping => status_indicator(ColorRole::Lag, glyphs::STARTING, "stopping"),
+        BrokerState::Stopped => status_indicator(ColorRole::Dead, glyphs::DEAD, "stopped"),
+        BrokerState::Killed => status_indicator(ColorRole::Dead, glyphs::DEAD, "dead"),
+        BrokerState::PowerLost => status_indicator(ColorRole::Dead, glyphs::DEAD, "no power"),
+        BrokerState::Suspended => status_indicator(ColorRole::Lag, glyphs::HALTED, "suspended"),
+        BrokerState::Fenced => status_indicator(ColorRole::Dead, glyphs::FENCED, "fenced"),
+        BrokerState::Crashed { .. } => status_indicator(ColorRole::Dead, glyphs::DEAD, "crashed"),
+        BrokerState::Silent { .. } => status_indicator(ColorRole::Dead, glyphs::DEAD, "silent"),
     }
 }
 
@@ -45,32 +45,32 @@ pub fn for_broker(card: &BrokerCard) -> StatusIndicator {
 pub fn for_quorum_role(role: QuorumRoleView) -> Option<StatusIndicator> {
     match role {
         QuorumRoleView::Observer => None,
-        QuorumRoleView::Voter => Some(mark(ColorRole::Faint, glyphs::VOTER, "voter")),
-        QuorumRoleView::Candidate => Some(mark(ColorRole::Lead, glyphs::VOTER, "candidate")),
-        QuorumRoleView::Controller => Some(mark(ColorRole::Lead, glyphs::CONTROLLER, "controller")),
+        QuorumRoleView::Voter => Some(status_indicator(ColorRole::Faint, glyphs::VOTER, "voter")),
+        QuorumRoleView::Candidate => Some(status_indicator(ColorRole::Lead, glyphs::VOTER, "candidate")),
+        QuorumRoleView::Controller => Some(status_indicator(ColorRole::Lead, glyphs::CONTROLLER, "controller")),
     }
 }
 
 pub fn for_fault(kind: FaultKind) -> StatusIndicator {
     match kind {
-        FaultKind::Down => mark(ColorRole::Dead, glyphs::DEAD, "down"),
-        FaultKind::Suspended => mark(ColorRole::Lag, glyphs::HALTED, "suspended"),
-        FaultKind::Cut => mark(ColorRole::Dead, glyphs::DEAD, "cut"),
-        FaultKind::Slow => mark(ColorRole::Lag, glyphs::SLOW, "slow"),
-        FaultKind::Loss => mark(ColorRole::Lag, glyphs::LOSSY, "loses"),
-        FaultKind::Disk => mark(ColorRole::Dead, glyphs::ATTENTION, "disk"),
-        FaultKind::Clock => mark(ColorRole::Lag, glyphs::ATTENTION, "clock"),
-        FaultKind::Access => mark(ColorRole::Dead, glyphs::ATTENTION, "access"),
+        FaultKind::Down => status_indicator(ColorRole::Dead, glyphs::DEAD, "down"),
+        FaultKind::Suspended => status_indicator(ColorRole::Lag, glyphs::HALTED, "suspended"),
+        FaultKind::Cut => status_indicator(ColorRole::Dead, glyphs::DEAD, "cut"),
+        FaultKind::Slow => status_indicator(ColorRole::Lag, glyphs::SLOW, "slow"),
+        FaultKind::Loss => status_indicator(ColorRole::Lag, glyphs::LOSSY, "loses"),
+        FaultKind::Disk => status_indicator(ColorRole::Dead, glyphs::ATTENTION, "disk"),
+        FaultKind::Clock => status_indicator(ColorRole::Lag, glyphs::ATTENTION, "clock"),
+        FaultKind::Access => status_indicator(ColorRole::Dead, glyphs::ATTENTION, "access"),
     }
 }
 
 /// The state of a partition.
 pub fn for_severity(severity: PartitionSeverity) -> StatusIndicator {
     match severity {
-        PartitionSeverity::NoLeader => mark(ColorRole::Dead, glyphs::DEAD, "no leader"),
-        PartitionSeverity::Stalled => mark(ColorRole::Lag, glyphs::ATTENTION, "HW stalled"),
-        PartitionSeverity::MissingCopy => mark(ColorRole::Lag, glyphs::OUT_OF_SYNC, "under-replicated"),
-        PartitionSeverity::Healthy => mark(ColorRole::Sync, glyphs::ALIVE, "all in sync"),
+        PartitionSeverity::NoLeader => status_indicator(ColorRole::Dead, glyphs::DEAD, "no leader"),
+        PartitionSeverity::Stalled => status_indicator(ColorRole::Lag, glyphs::ATTENTION, "HW stalled"),
+        PartitionSeverity::MissingCopy => status_indicator(ColorRole::Lag, glyphs::OUT_OF_SYNC, "under-replicated"),
+        PartitionSeverity::Healthy => status_indicator(ColorRole::Sync, glyphs::ALIVE, "all in sync"),
     }
 }
 
@@ -88,14 +88,14 @@ pub fn format_folded_topic(folded: CollapsedPartitions) -> String {
 
 pub fn for_replica(role: ReplicaStatus) -> StatusIndicator {
     match role {
-        ReplicaStatus::Leader => mark(ColorRole::Lead, glyphs::LEADER, "leader"),
-        ReplicaStatus::InSync => mark(ColorRole::Sync, glyphs::ALIVE, "in sync"),
-        ReplicaStatus::OutOfSync => mark(ColorRole::Lag, glyphs::OUT_OF_SYNC, "out of sync"),
-        ReplicaStatus::CatchingUp => mark(ColorRole::Lag, glyphs::STARTING, "catching up"),
-        ReplicaStatus::Truncating => mark(ColorRole::Lag, glyphs::STARTING, "truncating"),
-        ReplicaStatus::Dead => mark(ColorRole::Dead, glyphs::DEAD, "dead"),
-        ReplicaStatus::LastComplete => mark(ColorRole::Dead, glyphs::LAST_COPY, "eligible leader"),
-        ReplicaStatus::Suspended => mark(ColorRole::Lag, glyphs::HALTED, "suspended"),
+        ReplicaStatus::Leader => status_indicator(ColorRole::Lead, glyphs::LEADER, "leader"),
+        ReplicaStatus::InSync => status_indicator(ColorRole::Sync, glyphs::ALIVE, "in sync"),
+        ReplicaStatus::OutOfSync => status_indicator(ColorRole::Lag, glyphs::OUT_OF_SYNC, "out of sync"),
+        ReplicaStatus::CatchingUp => status_indicator(ColorRole::Lag, glyphs::STARTING, "catching up"),
+        ReplicaStatus::Truncating => status_indicator(ColorRole::Lag, glyphs::STARTING, "truncating"),
+        ReplicaStatus::Dead => status_indicator(ColorRole::Dead, glyphs::DEAD, "dead"),
+        ReplicaStatus::LastComplete => status_indicator(ColorRole::Dead, glyphs::LAST_COPY, "eligible leader"),
+        ReplicaStatus::Suspended => status_indicator(ColorRole::Lag, glyphs::HALTED, "suspended"),
     }
 }
 
@@ -166,37 +166,37 @@ pub fn event_priority(kind: TimelineEventKind) -> u8 {
 pub fn for_event(kind: TimelineEventKind) -> StatusIndicator {
     use TimelineEventKind as K;
     match kind {
-        K::BrokerDied => mark(ColorRole::Dead, glyphs::DEAD, "died"),
-        K::GroupRebalances => mark(ColorRole::Lag, glyphs::STARTING, "rebalances"),
-        K::GroupStable => mark(ColorRole::Sync, glyphs::ALIVE, "stable"),
-        K::BrokerStopped => mark(ColorRole::Dead, glyphs::DEAD, "stopped"),
-        K::BrokerStarting => mark(ColorRole::Lag, glyphs::STARTING, "starting"),
-        K::BrokerUp => mark(ColorRole::Sync, glyphs::ALIVE, "up"),
-        K::Suspended => mark(ColorRole::Lag, glyphs::HALTED, "suspended"),
-        K::Resumed => mark(ColorRole::Sync, glyphs::ALIVE, "resumed"),
-        K::Fenced => mark(ColorRole::Dead, glyphs::FENCED, "fenced"),
-        K::LinkCut => mark(ColorRole::Dead, glyphs::DEAD, "cut"),
-        K::LinkSlow => mark(ColorRole::Lag, glyphs::SLOW, "slow link"),
-        K::LinkLossy => mark(ColorRole::Lag, glyphs::LOSSY, "lossy link"),
-        K::DiskSlow => mark(ColorRole::Lag, glyphs::SLOW, "slow disk"),
-        K::DiskFault => mark(ColorRole::Dead, glyphs::ATTENTION, "disk"),
-        K::Healed => mark(ColorRole::Sync, glyphs::DONE, "healed"),
-        K::LeaderElected => mark(ColorRole::Lead, glyphs::LEADER, "new leaders"),
-        K::LeaderLost => mark(ColorRole::Dead, glyphs::DEAD, "no leader"),
-        K::CandidateStands => mark(ColorRole::Lead, glyphs::VOTER, "candidate"),
-        K::ControllerElected => mark(ColorRole::Lead, glyphs::CONTROLLER, "controller"),
-        K::ControllerLost => mark(ColorRole::Dead, glyphs::VOTER, "no controller"),
-        K::IsrShrunk => mark(ColorRole::Lag, glyphs::SHRUNK, "ISR shrank"),
-        K::IsrExpanded => mark(ColorRole::Sync, glyphs::ATTENTION, "ISR grew"),
-        K::HighWatermarkStalled => mark(ColorRole::Lag, glyphs::HALTED, "HW stalled"),
-        K::Truncated => mark(ColorRole::Lag, glyphs::CUT, "truncated"),
-        K::RecordsLost => mark(ColorRole::Dead, glyphs::ATTENTION, "records lost"),
-        K::RuleBroken => mark(ColorRole::Dead, glyphs::ATTENTION, "rule broken"),
-        K::TopicChanged => mark(ColorRole::Dim, glyphs::TOPIC, "topic"),
-        K::ConfigChanged => mark(ColorRole::Dim, glyphs::TOPIC, "setting"),
-        K::Throttled => mark(ColorRole::Lag, glyphs::SLOW, "throttled"),
-        K::Clock => mark(ColorRole::Lag, glyphs::HALTED, "clock"),
-        K::Access => mark(ColorRole::Dead, glyphs::ATTENTION, "access"),
-        K::Mark => mark(ColorRole::Focus, glyphs::SELECTED, "mark"),
+        K::BrokerDied => status_indicator(ColorRole::Dead, glyphs::DEAD, "died"),
+        K::GroupRebalances => status_indicator(ColorRole::Lag, glyphs::STARTING, "rebalances"),
+        K::GroupStable => status_indicator(ColorRole::Sync, glyphs::ALIVE, "stable"),
+        K::BrokerStopped => status_indicator(ColorRole::Dead, glyphs::DEAD, "stopped"),
+        K::BrokerStarting => status_indicator(ColorRole::Lag, glyphs::STARTING, "starting"),
+        K::BrokerUp => status_indicator(ColorRole::Sync, glyphs::ALIVE, "up"),
+        K::Suspended => status_indicator(ColorRole::Lag, glyphs::HALTED, "suspended"),
+        K::Resumed => status_indicator(ColorRole::Sync, glyphs::ALIVE, "resumed"),
+        K::Fenced => status_indicator(ColorRole::Dead, glyphs::FENCED, "fenced"),
+        K::LinkCut => status_indicator(ColorRole::Dead, glyphs::DEAD, "cut"),
+        K::LinkSlow => status_indicator(ColorRole::Lag, glyphs::SLOW, "slow link"),
+        K::LinkLossy => status_indicator(ColorRole::Lag, glyphs::LOSSY, "lossy link"),
+        K::DiskSlow => status_indicator(ColorRole::Lag, glyphs::SLOW, "slow disk"),
+        K::DiskFault => status_indicator(ColorRole::Dead, glyphs::ATTENTION, "disk"),
+        K::Healed => status_indicator(ColorRole::Sync, glyphs::DONE, "healed"),
+        K::LeaderElected => status_indicator(ColorRole::Lead, glyphs::LEADER, "new leaders"),
+        K::LeaderLost => status_indicator(ColorRole::Dead, glyphs::DEAD, "no leader"),
+        K::CandidateStands => status_indicator(ColorRole::Lead, glyphs::VOTER, "candidate"),
+        K::ControllerElected => status_indicator(ColorRole::Lead, glyphs::CONTROLLER, "controller"),
+        K::ControllerLost => status_indicator(ColorRole::Dead, glyphs::VOTER, "no controller"),
+        K::IsrShrunk => status_indicator(ColorRole::Lag, glyphs::SHRUNK, "ISR shrank"),
+        K::IsrExpanded => status_indicator(ColorRole::Sync, glyphs::ATTENTION, "ISR grew"),
+        K::HighWatermarkStalled => status_indicator(ColorRole::Lag, glyphs::HALTED, "HW stalled"),
+        K::Truncated => status_indicator(ColorRole::Lag, glyphs::CUT, "truncated"),
+        K::RecordsLost => status_indicator(ColorRole::Dead, glyphs::ATTENTION, "records lost"),
+        K::RuleBroken => status_indicator(ColorRole::Dead, glyphs::ATTENTION, "rule broken"),
+        K::TopicChanged => status_indicator(ColorRole::Dim, glyphs::TOPIC, "topic"),
+        K::ConfigChanged => status_indicator(ColorRole::Dim, glyphs::TOPIC, "setting"),
+        K::Throttled => status_indicator(ColorRole::Lag, glyphs::SLOW, "throttled"),
+        K::Clock => status_indicator(ColorRole::Lag, glyphs::HALTED, "clock"),
+        K::Access => status_indicator(ColorRole::Dead, glyphs::ATTENTION, "access"),
+        K::Mark => status_indicator(ColorRole::Focus, glyphs::SELECTED, "mark"),
     }
 }

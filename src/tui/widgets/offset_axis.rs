@@ -8,11 +8,11 @@
 use kafkarium_observer::view::{PartitionDetailView, ReplicaStatus};
 
 /// The possible numbers of offsets in a cell: 1, 2, 5, 10 … 5 × 10¹¹.
-const STEPS: [u64; 36] = steps();
+const STEPS: [u64; 36] = build_zoom_steps();
 /// The automatic scale shows at least the records that are produced in this time.
 const MIN_VISIBLE_MS: u64 = 2_000;
 
-const fn steps() -> [u64; 36] {
+const fn build_zoom_steps() -> [u64; 36] {
     let mut steps = [1; 36];
     let mut at = 0;
     while at < 36 {

@@ -14,7 +14,7 @@ pub fn draw(pen: &mut Pen<'_>, x: u16, y: u16, cells: u16, history: &[u64], styl
     let missing = cells - shown.len() as u16;
     pen.repeat_glyph(x, y, missing, SPARK[0], style);
     for (column, &sample) in (x + missing..).zip(shown) {
-        pen.text(column, y, 1, bar_glyph(sample, top), style);
+        pen.draw_text(column, y, 1, bar_glyph(sample, top), style);
     }
 }
 
@@ -34,7 +34,7 @@ pub fn draw_resampled(
         let to = ((column + 1) * samples.len()).div_ceil(cells as usize).min(samples.len());
         let value = samples[from.min(to)..to].iter().copied().max().unwrap_or(0);
         if let Some(style) = style(value) {
-            pen.text(x + column as u16, y, 1, bar_glyph(value, top), style);
+            pen.draw_text(x + column as u16, y, 1, bar_glyph(value, top), style);
         }
     }
 }

@@ -89,7 +89,7 @@ pub fn draw(pen: &mut Pen<'_>, frame: &ScreenLayout, view: &ClusterView, cursor:
             draw_axis(pen, area.bottom() - 1, view, axis, area);
             let playhead = pen.theme.bold(clock_color(view));
             for y in area.y + 1..area.bottom() {
-                pen.text(axis.playhead_column(view), y, 1, glyphs::BAR, playhead);
+                pen.draw_text(axis.playhead_column(view), y, 1, glyphs::BAR, playhead);
             }
         }
     }
@@ -186,7 +186,7 @@ fn draw_lane(
         TimelineLane::Faults => "Faults",
         TimelineLane::Control => "Control",
     };
-    pen.text(area.x + 1, y, 10, label, theme.fg(ColorRole::Dim));
+    pen.draw_text(area.x + 1, y, 10, label, theme.fg(ColorRole::Dim));
     let mut taken = vec![false; usize::from(axis.width())];
     let playhead = axis.playhead_column(view);
     if let Some(cell) = taken.get_mut(usize::from(playhead - axis.x)) {
@@ -216,7 +216,7 @@ fn draw_lane(
         if cursor == Some(event.id) {
             style = style.add_modifier(Modifier::REVERSED);
         }
-        pen.text(*column, y, 1, mark.glyph, style);
+        pen.draw_text(*column, y, 1, mark.glyph, style);
     }
     // Symbols with at most one cell between them are a group.
     let joins = |index: usize| taken[index] || (index > 0 && taken[index - 1] && taken.get(index + 1) == Some(&true));
@@ -248,7 +248,7 @@ fn draw_durations(pen: &mut Pen<'_>, y: u16, axis: TimeAxis, taken: &mut [bool],
             let index = usize::from(x - axis.x);
             if !taken[index] {
                 taken[index] = true;
-                pen.text(x, y, 1, "─", style);
+                pen.draw_text(x, y, 1, "─", style);
             }
         }
     }
@@ -289,7 +289,7 @@ fn draw_event_text(
         Some((text, place))
     });
     let Some((text, (from, to))) = place else { return };
-    pen.text(axis.x + from as u16, y, width(text), text, style);
+    pen.draw_text(axis.x + from as u16, y, width(text), text, style);
     let (from, to) = (from.saturating_sub(1), (to + 1).min(taken.len()));
     taken[from..to].fill(true);
 }
@@ -297,7 +297,7 @@ fn draw_event_text(
 fn draw_metrics(pen: &mut Pen<'_>, area: Rect, view: &ClusterView, axis: TimeAxis) {
     let theme = pen.theme;
     let (stalls_y, bytes_y) = (area.y + 3, area.y + 4);
-    pen.text(area.x + 1, stalls_y, 10, "HW stalls", theme.fg(ColorRole::Dim));
+    pen.draw_text(area.x + 1, stalls_y, 10, "HW stalls", theme.fg(ColorRole::Dim));
     let stalls: Vec<u64> = view.timeline.stalls.iter().map(|&count| u64::from(count)).collect();
     let most = stalls.iter().copied().max().unwrap_or(0);
     let style = |value: u64| match value {
@@ -307,7 +307,7 @@ fn draw_metrics(pen: &mut Pen<'_>, area: Rect, view: &ClusterView, axis: TimeAxi
     };
     sparkline::draw_resampled(pen, axis.x, stalls_y, axis.width(), &stalls, |value| Some(style(value)));
     let unit = if view.host.attached.is_some() { "records/s" } else { "MB/s in" };
-    pen.text(area.x + 1, bytes_y, 10, unit, theme.fg(ColorRole::Dim));
+    pen.draw_text(area.x + 1, bytes_y, 10, unit, theme.fg(ColorRole::Dim));
     let style = theme.fg(ColorRole::SyncLow);
     sparkline::draw_resampled(pen, axis.x, bytes_y, axis.width(), &view.timeline.bytes_in, |_| Some(style));
 }
@@ -321,11 +321,11 @@ fn draw_axis(pen: &mut Pen<'_>, y: u16, view: &ClusterView, axis: TimeAxis, area
         let ago = axis.window_ms * tick / ticks;
         let x = axis.end - (u64::from(axis.width()) * tick / ticks) as u16;
         let text = format!("⊥ −{} ", format_round_duration(ago));
-        pen.text(x, y, axis.end.saturating_sub(x), &text, theme.fg(ColorRole::Faint));
+        pen.draw_text(x, y, axis.end.saturating_sub(x), &text, theme.fg(ColorRole::Faint));
     }
     let chip = theme.badge(clock_color(view));
     let word = format!(" {} ", clock_label(view));
-    pen.text(axis.end + 1, y, area.right().saturating_sub(axis.end + 1), &word, chip);
+    pen.draw_text(axis.end + 1, y, area.right().saturating_sub(axis.end + 1), &word, chip);
 }
 
 /// All lanes in one row.
@@ -342,10 +342,10 @@ fn draw_single_row(
     let chip = theme.badge(clock_color(view));
     if let Some(event) = chosen {
         let pieces = describe_event(pen, view, event);
-        pen.styled_text(area.x, y, axis.end.saturating_sub(area.x), &pieces);
+        pen.draw_styled(area.x, y, axis.end.saturating_sub(area.x), &pieces);
     } else {
         let label = theme.fg(if focused { ColorRole::Focus } else { ColorRole::Faint });
-        pen.text(area.x + 1, y, 6, &format!("−{}", format_round_duration(axis.window_ms)), label);
+        pen.draw_text(area.x + 1, y, 6, &format!("−{}", format_round_duration(axis.window_ms)), label);
         pen.repeat_glyph(axis.x, y, axis.width(), "─", theme.fg(ColorRole::Line));
         // Of events at the same time, the most important one has the cell.
         let mut events: Vec<&TimelineEvent> = view.timeline.events.iter().collect();
@@ -353,16 +353,16 @@ fn draw_single_row(
         for event in events {
             if let Some(column) = axis.column_of(event.at_ms) {
                 let mark = mark::for_event(event.kind);
-                pen.text(column, y, 1, mark.glyph, theme.bold(mark.role));
+                pen.draw_text(column, y, 1, mark.glyph, theme.bold(mark.role));
             }
         }
     }
     let head = theme.bold(clock_color(view));
     if chosen.is_none() && axis.playhead_column(view) < axis.end {
-        pen.text(axis.playhead_column(view), y, 1, glyphs::BAR, head);
+        pen.draw_text(axis.playhead_column(view), y, 1, glyphs::BAR, head);
     }
-    let x = pen.text(axis.end, y, 1, glyphs::BAR, head);
+    let x = pen.draw_text(axis.end, y, 1, glyphs::BAR, head);
     let word = clock_label(view);
     let word = if area.right().saturating_sub(x) >= 5 { format!(" {word} ") } else { word.to_string() };
-    pen.text(x, y, area.right().saturating_sub(x), &word, chip);
+    pen.draw_text(x, y, area.right().saturating_sub(x), &word, chip);
 }

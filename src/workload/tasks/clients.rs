@@ -87,8 +87,11 @@ impl WorkloadClients for &Workload {
 
     fn consume_once(&mut self, consume: &ConsumeOptions) -> Reply {
         let (done, outcome) = mpsc::channel();
-        let read =
-            one_shot::read(self.shared.connection_config(one_shot::CLIENT_ID), consume.clone(), self.shared.schemas());
+        let read = one_shot::consume_once(
+            self.shared.connection_config(one_shot::CLIENT_ID),
+            consume.clone(),
+            self.shared.schemas(),
+        );
         self.runtime.spawn(async move {
             let _ = done.send(read.await);
         });

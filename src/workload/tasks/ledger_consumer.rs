@@ -29,7 +29,7 @@ pub(super) async fn run_ledger_consumer(
         driver.step(POLL_TIMEOUT).await;
         let clock_ms = *lock(&shared.clock_ms);
         driver.client.report_records(clock_ms, &mut lock(&shared.ledger), &mut |_| {});
-        if !*ready.borrow() && driver.client.is_ready() {
+        if !*ready.borrow() && driver.client.has_all_positions() {
             ready.send_replace(true);
         }
     }

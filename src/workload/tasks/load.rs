@@ -54,7 +54,7 @@ impl LoadProducerTask {
         LoadProducerTask::spawn(runtime, shared, id, LoadRecordSource::Demo, DEMO)
     }
 
-    pub(crate) fn spawn_command(
+    pub(crate) fn spawn_from_options(
         runtime: &Handle,
         shared: Arc<WorkloadShared>,
         id: WorkloadId,
@@ -73,7 +73,7 @@ impl LoadProducerTask {
     ) -> LoadProducerTask {
         let (stop, stopped) = watch::channel(false);
         let status = Arc::new(Mutex::new(LoadProducerStatus { is_running: true, ..LoadProducerStatus::default() }));
-        lock(&shared.ledger).start_load(id, source.acks());
+        lock(&shared.ledger).start_workload(id, source.acks());
         let topics = source.topics();
         let load = LoadProducer::new(name, source.clone(), 1, id, TICK, Instant::ZERO);
         let run =

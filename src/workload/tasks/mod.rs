@@ -176,7 +176,9 @@ impl Workload {
         let id = WorkloadId(self.run_id + self.next_id());
         let shared = Arc::clone(&self.shared);
         let name = produce.load_name();
-        self.start_unless_running(name, || LoadProducerTask::spawn_command(&self.runtime, shared, id, produce.clone()))
+        self.start_unless_running(name, || {
+            LoadProducerTask::spawn_from_options(&self.runtime, shared, id, produce.clone())
+        })
     }
 
     fn start_unless_running(&self, name: &str, start: impl FnOnce() -> LoadProducerTask) -> bool {
@@ -226,7 +228,7 @@ impl Workload {
     }
 
     /// How every load is doing, by name; ended ones too.
-    pub fn loads(&self) -> Vec<(String, LoadProducerStatus)> {
+    pub fn load_statuses(&self) -> Vec<(String, LoadProducerStatus)> {
         lock(&self.loads).iter().map(|(name, load)| (name.clone(), load.status())).collect()
     }
 
@@ -247,7 +249,7 @@ impl Workload {
     }
 
     /// Sends records by hand. `done` gets the result as a sentence, or the error. Does not block.
-    pub fn produce_draft(
+    pub fn produce_form_input(
         &self,
         draft: &ProduceFormInput,
         done: impl FnOnce(Result<String, String>) + Send + 'static,

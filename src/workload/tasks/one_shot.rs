@@ -2,7 +2,7 @@
 
 use crate::any_consumer::{AnyConsumer, new_member_id};
 use crate::one_shot::{
-    OneShotConsumer, OneShotProducer, ProduceJob, ProduceSummary, start_position, to_display_record,
+    OneShotConsumer, OneShotProducer, ProduceJob, ProduceSummary, to_display_record, to_start_offset,
 };
 use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord};
 use kafkarium_command::{Acks, ConsumeOptions, DisplayRecord};
@@ -46,13 +46,13 @@ pub(super) async fn produce_once(config: ConnectionConfig, job: ProduceJob) -> R
 ///
 /// # Errors
 /// A permanent error, or that nothing could be read in time.
-pub(super) async fn read(
+pub(super) async fn consume_once(
     config: ConnectionConfig,
     consume: ConsumeOptions,
     schemas: Option<Arc<SchemaCache>>,
 ) -> Result<Vec<DisplayRecord>, String> {
     let options = ConsumerOptions {
-        start: start_position(consume.from, wall_ms()),
+        start: to_start_offset(consume.from, wall_ms()),
         partitions: consume.partition.clone(),
         read_committed: consume.read_committed,
         rack: consume.rack.clone(),

@@ -92,7 +92,7 @@ impl TailReader {
         request: &TopicReadRequest,
     ) -> TailReader {
         let shared = Arc::new(TailReaderShared::default());
-        let task = runtime.spawn(read(config, schemas, request.clone(), Arc::clone(&shared)));
+        let task = runtime.spawn(run_tail(config, schemas, request.clone(), Arc::clone(&shared)));
         TailReader { shared, task }
     }
 
@@ -114,7 +114,7 @@ pub(super) fn to_start_offset(from: TailStart) -> StartOffset {
     }
 }
 
-async fn read(
+async fn run_tail(
     config: ConnectionConfig,
     schemas: Option<Arc<SchemaCache>>,
     request: TopicReadRequest,

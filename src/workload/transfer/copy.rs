@@ -2,7 +2,7 @@
 //!
 //! Invariant: the amount of data between reading and writing is bounded, however slow the other cluster is.
 
-use super::{DRAIN_TIMEOUT, POLL_TIMEOUT, TransferOutcome, abort_outcome, transfer_producer};
+use super::{DRAIN_TIMEOUT, POLL_TIMEOUT, TransferOutcome, abort_outcome, new_transfer_producer};
 use crate::to_display_record;
 use kafkarium_admin::groups::topic_lock::MemberGeneration;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, ConsumerRecord, OffsetResetStrategy, StartOffset};
@@ -65,8 +65,8 @@ pub async fn run(
     is_ending: &AtomicBool,
     on_progress: &mut dyn FnMut(TopicCopyProgress<'_>),
 ) -> TransferOutcome {
-    let mut source = TcpDriver::open(source_consumer(copier), options.from.clone());
-    let mut target = TcpDriver::open(transfer_producer(&options.transactional_id), options.to.clone());
+    let mut source = TcpDriver::open(new_source_consumer(copier), options.from.clone());
+    let mut target = TcpDriver::open(new_transfer_producer(&options.transactional_id), options.to.clone());
     let filter = |read: &ConsumerRecord| options.filter.matches(&to_display_record(read));
     let filter: Option<&dyn Fn(&ConsumerRecord) -> bool> =
         if options.filter.is_match_all() { None } else { Some(&filter) };
@@ -82,7 +82,7 @@ pub async fn run(
             () = target.step(POLL_TIMEOUT), if is_busy => {}
             else => tokio::time::sleep(LINGER).await,
         }
-        take_batches(&mut source.client, copier);
+        pass_batches_to_copier(&mut source.client, copier);
         if let Some(ConsumerError { kind, message: reason }) = source.client.take_errors().into_iter().next() {
             // A new run finds out which records are gone, or that the topic was created again.
             let is_lost = kind == ConsumerErrorKind::Broker(ErrorCode::OffsetOutOfRange);
@@ -109,7 +109,7 @@ pub async fn run(
         if leaving.is_none() && has_gathered && !target.client.has_transaction() {
             match copier.next_transaction(bytes, filter) {
                 Ok(Some(batches)) => {
-                    target.client.begin_batches(batches);
+                    target.client.begin_with_batches(batches);
                     started_at = Instant::now();
                 }
                 Ok(None) => {}
@@ -122,7 +122,7 @@ pub async fn run(
 }
 
 /// A consumer of everything that is not done yet.
-fn source_consumer(copier: &TopicCopier) -> Consumer {
+fn new_source_consumer(copier: &TopicCopier) -> Consumer {
     let reset = OffsetResetStrategy::Fail;
     let consumer_options =
         ConsumerOptions { read_committed: true, raw_batches: true, reset, ..ConsumerOptions::default() };
@@ -134,11 +134,11 @@ fn source_consumer(copier: &TopicCopier) -> Consumer {
 }
 
 /// Takes what was read, and reads no more of what was read to its end.
-fn take_batches(consumer: &mut Consumer, copier: &mut TopicCopier) {
+fn pass_batches_to_copier(consumer: &mut Consumer, copier: &mut TopicCopier) {
     let batches = consumer.take_batches();
     copier.add_fetched(batches, |partition| consumer.position(partition).map(|(next, _)| next));
     let is_assigned = |partition: &&TopicPartition| consumer.is_assigned_to(partition);
-    let done: Vec<TopicPartition> = copier.fully_fetched().filter(is_assigned).cloned().collect();
+    let done: Vec<TopicPartition> = copier.fully_fetched_partitions().filter(is_assigned).cloned().collect();
     done.iter().for_each(|partition| consumer.revoke(partition));
 }
 
@@ -152,7 +152,7 @@ fn advance_transaction(
     if let Some(at) = producer.written_offsets() {
         let (positions, metadata) = copier.on_written(&at);
         producer.set_commit_metadata(metadata);
-        let (group, MemberGeneration { member_id, generation }) = (group.to_owned(), lock.membership());
+        let (group, MemberGeneration { member_id, generation }) = (group.to_owned(), lock.member_generation());
         producer.set_offsets(TxnGroupOffsets { group, member_id, instance_id: None, generation, positions });
     }
     match producer.take_outcome() {

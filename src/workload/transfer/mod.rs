@@ -38,7 +38,7 @@ pub enum TransferOutcome {
 }
 
 /// A producer of this name, for clusters of any age.
-pub fn transfer_producer(transactional_id: &str) -> TransactionalProducer {
+pub fn new_transfer_producer(transactional_id: &str) -> TransactionalProducer {
     let options = TxnProducerOptions {
         transactional_id: transactional_id.to_owned(),
         transaction_timeout_ms: TRANSACTION_TIMEOUT_MS,

@@ -5,7 +5,7 @@
 
 use super::{
     DRAIN_TIMEOUT, LargestRecord, POLL_TIMEOUT, TransferOutcome, abort_outcome_for_record, largest_record,
-    transfer_producer,
+    new_transfer_producer,
 };
 use crate::to_display_record;
 use kafkarium_admin::groups::topic_lock::MemberGeneration;
@@ -120,7 +120,7 @@ pub async fn run(
     {
         source.client.assign(partition.clone(), StartOffset::Offset(partition_state.done.before), -1);
     }
-    let mut target = TcpDriver::open(transfer_producer(&config.transactional_id), config.connection.clone());
+    let mut target = TcpDriver::open(new_transfer_producer(&config.transactional_id), config.connection.clone());
     let mut resender = DeadLetterResender::new(config, partitions, std::mem::take(stats));
     let (mut started_at, mut leaving) = (Instant::now(), None);
     let mut largest: LargestRecord = None;
@@ -133,7 +133,7 @@ pub async fn run(
             if leaving.is_some() {
                 break TransferOutcome::Interrupted;
             }
-            match resender.next_transaction(&lock.map(TopicLock::membership).unwrap_or_default()) {
+            match resender.build_next_transaction(&lock.map(TopicLock::member_generation).unwrap_or_default()) {
                 Ok(Some((transaction, metadata))) if !config.is_dry_run => {
                     started_at = Instant::now();
                     largest = largest_record(&transaction.records);
@@ -199,7 +199,7 @@ impl<'a> DeadLetterResender<'a> {
     }
 
     /// The next transaction, and the metadata to commit with it. `None` if there is nothing to send.
-    fn next_transaction(
+    fn build_next_transaction(
         &mut self,
         membership: &MemberGeneration,
     ) -> Result<Option<(TransactionContent, CommitMetadata)>, String> {
@@ -208,7 +208,7 @@ impl<'a> DeadLetterResender<'a> {
         let left = usize::try_from(self.config.max_records - self.stats.sent).unwrap_or(usize::MAX);
         while records.len() < left.min(TXN_RECORDS_MAX) && bytes < TXN_BYTES_MAX {
             let Some(read) = self.waiting.pop_front() else { break };
-            let Some(record) = self.select_record(&read) else { continue };
+            let Some(record) = self.prepare_resend(&read) else { continue };
             let size = |field: &Option<bytes::Bytes>| field.as_ref().map_or(0, bytes::Bytes::len);
             bytes += size(&record.key) + size(&record.value);
             records.push(record);
@@ -247,7 +247,7 @@ impl<'a> DeadLetterResender<'a> {
     }
 
     /// What to send for a dead letter, if it is wanted and was not sent before.
-    fn select_record(&mut self, read: &ConsumerRecord) -> Option<ProducerRecord> {
+    fn prepare_resend(&mut self, read: &ConsumerRecord) -> Option<ProducerRecord> {
         let (at, offset) = (&read.partition, read.record.offset);
         let partition_state = self
             .uncommitted
@@ -363,7 +363,7 @@ mod tests {
         // 4 and 5 are markers.
         resender.waiting.extend([1, 2, 3, 6, 7].map(|offset| read(offset, "orders")));
         let (transaction, metadata) =
-            resender.next_transaction(&MemberGeneration::default()).expect("possible").expect("something");
+            resender.build_next_transaction(&MemberGeneration::default()).expect("possible").expect("something");
         assert_eq!(transaction.records.len(), 2);
         let first = &transaction.records[0];
         assert_eq!((first.topic.as_str(), first.partition), ("orders", Some(2)));
@@ -381,7 +381,7 @@ mod tests {
         );
         resender.waiting.extend([1, 2, 3, 6, 7, 8].map(|offset| read(offset, "orders")));
         let (transaction, metadata) =
-            resender.next_transaction(&MemberGeneration::default()).expect("possible").expect("something");
+            resender.build_next_transaction(&MemberGeneration::default()).expect("possible").expect("something");
         let values = transaction.records.iter().filter_map(|record| record.value.clone());
         assert_eq!(values.collect::<Vec<_>>(), ["1", "2", "7", "8"]);
         assert_eq!((transaction.offsets.expect("offsets").positions[&at].offset, metadata[&at].as_str()), (9, ""));
@@ -396,13 +396,13 @@ mod tests {
         let mut resender = DeadLetterResender::new(&config, partitions, ResendStats::default());
         resender.waiting.extend([read(0, "gone"), read(1, ""), read(2, "orders"), read(3, "orders")]);
         let (transaction, _) =
-            resender.next_transaction(&MemberGeneration::default()).expect("possible").expect("something");
+            resender.build_next_transaction(&MemberGeneration::default()).expect("possible").expect("something");
         assert_eq!(transaction.records.len(), 1, "no more were wanted");
         resender.on_committed(&mut |_| true);
         assert_eq!(
             resender.stats.without_origin,
             Some(("dead-0 at 0 came from gone, which is not there".to_owned(), 2))
         );
-        assert_eq!(resender.next_transaction(&MemberGeneration::default()).expect("possible"), None);
+        assert_eq!(resender.build_next_transaction(&MemberGeneration::default()).expect("possible"), None);
     }
 }

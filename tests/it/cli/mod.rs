@@ -42,7 +42,7 @@ struct OneBroker;
 impl ClusterApi for OneBroker {
     fn execute(&self, command: Line) -> Reply {
         match command.to_string().as_str() {
-            "kill 2" => Reply::with_data("Broker 2 is dead.", json!({"brokers": [2]})),
+            "kill 2" => Reply::done_with_data("Broker 2 is dead.", json!({"brokers": [2]})),
             "wait lost = 1 --within 1s" => Reply::timed_out("lost is 0"),
             line => Reply::failed(format!("`{line}`: there is only broker 2")),
         }

@@ -7,7 +7,7 @@ use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::{command_docs, parse_line};
 use kafkarium_observer::view::{ConsoleBackend, GroupsViewRequest, TopicsViewRequest, ViewRequest};
 use kafkarium_tui::commands;
-use kafkarium_tui::driver::{CmdDispatch, execute_on_backend};
+use kafkarium_tui::driver::{DispatchOutcome, execute_on_backend};
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers};
 use kafkarium_tui::model::{Model, Screen};
 use kafkarium_tui::msg::{Cmd, Msg};
@@ -30,7 +30,7 @@ struct SimConsole {
 impl SimConsole {
     fn new(columns: u16, rows: u16) -> SimConsole {
         let stage = InteractiveSim::new(SimRun::interactive(7, 3), 7);
-        let palette = Arc::from(commands::palette_commands(stage.commands()));
+        let palette = Arc::from(commands::palette_commands(stage.command_docs()));
         let model = Model::new(Theme::new(ThemeName::Dark), palette, Rect::new(0, 0, columns, rows));
         let mut world = SimConsole { stage, model, changes: Vec::new() };
         for line in [
@@ -67,7 +67,7 @@ impl SimConsole {
                     _ => false,
                 };
                 self.changes.extend(acts.then(|| cmd.clone()));
-                if let CmdDispatch::Handled(response) = execute_on_backend(&mut self.stage, cmd) {
+                if let DispatchOutcome::Handled(response) = execute_on_backend(&mut self.stage, cmd) {
                     queue.extend(response);
                 }
             }

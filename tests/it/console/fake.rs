@@ -623,7 +623,7 @@ impl ConsoleBackend for FakeCluster {
         })
     }
 
-    fn preview(&self, line: &str) -> Option<DeletionPreview> {
+    fn preview_deletion(&self, line: &str) -> Option<DeletionPreview> {
         self.attached.as_ref().and_then(|_| fake_attached::preview(line))
     }
 
@@ -665,7 +665,7 @@ impl ConsoleBackend for FakeCluster {
         Some(PredictedEffect { severity, text: text.into() })
     }
 
-    fn undo_command(&self, line: &str) -> Option<String> {
+    fn inverse_command(&self, line: &str) -> Option<String> {
         line.strip_prefix("kill ").map(|broker| format!("start {broker}"))
     }
 
@@ -702,7 +702,7 @@ impl ConsoleBackend for FakeCluster {
         complete(line, &FakeNames)
     }
 
-    fn commands(&self) -> &[CommandDoc] {
+    fn command_docs(&self) -> &[CommandDoc] {
         &self.commands
     }
 

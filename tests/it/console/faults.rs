@@ -109,7 +109,7 @@ fn simulated_screen(brokers: i32, columns: u16, rows: u16, keys: &str) -> String
         execute("link cut 1 to 2");
         execute("link delay 2 3 120ms --jitter 40ms");
     }
-    let palette = Arc::from(commands::palette_commands(stage.commands()));
+    let palette = Arc::from(commands::palette_commands(stage.command_docs()));
     let mut model = Model::new(dark(), palette, ratatui::layout::Rect::new(0, 0, columns, rows));
     let mut refresh = |model: &mut Model| {
         for _ in 0..3 {

@@ -10,7 +10,7 @@ use kafkarium_lessons::lessons;
 use kafkarium_observer::lesson_model::{LessonPart, ShownLessonPart};
 use kafkarium_observer::view::{ConsoleBackend, LessonAction, LessonPage, LessonState, LessonView};
 use kafkarium_tui::draw::draw;
-use kafkarium_tui::driver::{CmdDispatch, execute_on_backend};
+use kafkarium_tui::driver::{DispatchOutcome, execute_on_backend};
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::{Model, Screen};
 use kafkarium_tui::msg::{Cmd, Msg};
@@ -35,7 +35,7 @@ impl LessonConsole {
     fn new(name: &str, theme: ThemeName, columns: u16, rows: u16) -> LessonConsole {
         let lesson = kafkarium_lessons::lessons().iter().find(|lesson| lesson.name == name).expect("it ships");
         let stage = interactive_sim(Arc::clone(lesson));
-        let palette = Arc::from(commands::palette_commands(stage.commands()));
+        let palette = Arc::from(commands::palette_commands(stage.command_docs()));
         let mut model = Model::new(Theme::new(theme), palette, Rect::new(0, 0, columns, rows));
         model.screen = Screen::Learn;
         let mut reader = LessonConsole { model, stage };
@@ -55,8 +55,8 @@ impl LessonConsole {
         let mut others = Vec::new();
         for cmd in update(&mut self.model, msg) {
             match execute_on_backend(&mut self.stage, cmd) {
-                CmdDispatch::Handled(response) => drop(response.map(|response| update(&mut self.model, response))),
-                CmdDispatch::Unhandled(cmd) => others.push(cmd),
+                DispatchOutcome::Handled(response) => drop(response.map(|response| update(&mut self.model, response))),
+                DispatchOutcome::Unhandled(cmd) => others.push(cmd),
             }
         }
         self.refresh();

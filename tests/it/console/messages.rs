@@ -181,8 +181,9 @@ fn a_record_is_sent_and_sent_again_on_the_same_screen() {
     world.press(KeyCode::Esc);
     world.advance(500);
     assert_eq!(listed_offsets(&world).len(), before + 1);
-    let newest =
-        |world: &SimulatedConsole| world.model.records.as_ref().and_then(|messages| messages.current_record().cloned());
+    let newest = |world: &SimulatedConsole| {
+        world.model.records.as_ref().and_then(|messages| messages.selected_record().cloned())
+    };
     let sent = newest(&world).expect("it came");
     assert_eq!((sent.key.as_deref(), sent.value.as_deref()), (Some("eu-9"), Some("{\"total\":1}")));
     world.keys("r");

@@ -27,7 +27,7 @@ mod wire;
 use fake::{FakeCluster, Scenario};
 use kafkarium_observer::view::{ConsoleBackend, ExplainSubject, PartitionName};
 use kafkarium_tui::draw::draw;
-use kafkarium_tui::driver::{CmdDispatch, execute_on_backend};
+use kafkarium_tui::driver::{DispatchOutcome, execute_on_backend};
 use kafkarium_tui::headline::sentence::HeadlineSeverity;
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::{Model, Screen};
@@ -55,7 +55,7 @@ struct FakeConsole {
 impl FakeConsole {
     fn new(scene: Scenario, theme: Theme, columns: u16, rows: u16) -> FakeConsole {
         let cluster = FakeCluster::new(scene);
-        let commands = Arc::from(commands::palette_commands(cluster.commands()));
+        let commands = Arc::from(commands::palette_commands(cluster.command_docs()));
         let model = Model::new(theme, commands, Rect::new(0, 0, columns, rows));
         let mut console = FakeConsole { model, cluster, terminal_cmds: Vec::new() };
         console.refresh();
@@ -79,8 +79,8 @@ impl FakeConsole {
         while let Some(msg) = queue.pop() {
             for cmd in update(&mut self.model, msg) {
                 match execute_on_backend(&mut self.cluster, cmd) {
-                    CmdDispatch::Handled(response) => queue.extend(response),
-                    CmdDispatch::Unhandled(cmd) => self.terminal_cmds.push(cmd),
+                    DispatchOutcome::Handled(response) => queue.extend(response),
+                    DispatchOutcome::Unhandled(cmd) => self.terminal_cmds.push(cmd),
                 }
             }
         }
@@ -444,7 +444,7 @@ fn enter_takes_the_highlighted_value_and_then_runs_the_line() {
 #[test]
 fn every_command_of_the_language_is_in_the_palette() {
     let console = FakeConsole::dark(Scenario::Failover, 120, 36);
-    for doc in console.cluster.commands() {
+    for doc in console.cluster.command_docs() {
         assert!(console.model.commands.iter().any(|known| known.name == doc.name), "{}", doc.name);
     }
     let mut names: Vec<_> = console.model.commands.iter().map(|doc| doc.name.clone()).collect();

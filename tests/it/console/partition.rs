@@ -106,7 +106,7 @@ fn a_truncation_is_shown_again_frame_by_frame() {
     let mut steps = Vec::new();
     for step in 0..5 {
         console.send(Msg::Tick(10_000 + step * 1_500));
-        steps.push(console.model.partition.replay_step(console.model.now_ms));
+        steps.push(console.model.partition.current_replay_step(console.model.now_ms));
     }
     assert_eq!(steps, [Some(1), Some(2), Some(3), Some(4), None]);
     console.send(Msg::Tick(10_100));

@@ -71,7 +71,7 @@ impl QuorumFixture {
     }
 
     fn model(&mut self, theme: Theme, columns: u16, rows: u16, keys: &str) -> Model {
-        let palette = Arc::from(commands::palette_commands(self.stage.commands()));
+        let palette = Arc::from(commands::palette_commands(self.stage.command_docs()));
         let mut model = Model::new(theme, palette, Rect::new(0, 0, columns, rows));
         for key in format!("6{keys}").chars() {
             press(&mut model, KeyCode::Char(key));

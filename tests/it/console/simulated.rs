@@ -31,7 +31,7 @@ impl SimConsoles {
     pub fn new(seed: u64) -> SimConsoles {
         let stage = InteractiveSim::new(SimRun::interactive(seed, 3), seed);
         let console = |(columns, rows)| {
-            let palette = Arc::from(commands::palette_commands(stage.commands()));
+            let palette = Arc::from(commands::palette_commands(stage.command_docs()));
             Model::new(Theme::new(ThemeName::Dark), palette, Rect::new(0, 0, columns, rows))
         };
         let consoles = [(80, 24), (160, 45)].into_iter().map(console).collect();

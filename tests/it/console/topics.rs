@@ -8,7 +8,7 @@ use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::{CommandOutcome, ProduceFormInput, parse_line};
 use kafkarium_observer::view::{ConsoleBackend, PartitionSeverity, TailId};
 use kafkarium_tui::draw::draw;
-use kafkarium_tui::driver::{CmdDispatch, execute_on_backend};
+use kafkarium_tui::driver::{DispatchOutcome, execute_on_backend};
 use kafkarium_tui::headline::sentence::HeadlineSeverity;
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers};
 use kafkarium_tui::model::Model;
@@ -94,10 +94,12 @@ impl SimulatedConsole {
         while let Some(msg) = queue.pop() {
             for cmd in update(&mut self.model, msg) {
                 match execute_on_backend(&mut self.stage, cmd) {
-                    CmdDispatch::Handled(response) => queue.extend(response),
-                    CmdDispatch::Unhandled(Cmd::Read(request)) => self.tail = Some(self.stage.open_reader(&request)),
-                    CmdDispatch::Unhandled(Cmd::CloseTail) => self.tail = None,
-                    CmdDispatch::Unhandled(cmd) => self.terminal_cmds.push(cmd),
+                    DispatchOutcome::Handled(response) => queue.extend(response),
+                    DispatchOutcome::Unhandled(Cmd::Read(request)) => {
+                        self.tail = Some(self.stage.open_reader(&request))
+                    }
+                    DispatchOutcome::Unhandled(Cmd::CloseTail) => self.tail = None,
+                    DispatchOutcome::Unhandled(cmd) => self.terminal_cmds.push(cmd),
                 }
             }
         }
@@ -141,7 +143,7 @@ impl SimulatedConsole {
 }
 
 fn new_model(stage: &InteractiveSim, theme: Theme, columns: u16, rows: u16) -> Model {
-    let palette = Arc::from(commands::palette_commands(stage.commands()));
+    let palette = Arc::from(commands::palette_commands(stage.command_docs()));
     Model::new(theme, palette, Rect::new(0, 0, columns, rows))
 }
 

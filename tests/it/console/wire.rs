@@ -5,7 +5,8 @@ use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::parse_line;
 use kafkarium_observer::view::{
-    ClockMode, ConsoleBackend, MessageDelivery, MessageRow, MessagesView, MessagesViewRequest, ViewRequest,
+    ClockMode, ConsoleBackend, NetworkMessageRow, NetworkMessageState, NetworkMessagesRequest, NetworkMessagesView,
+    ViewRequest,
 };
 use kafkarium_tui::draw::draw;
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
@@ -44,14 +45,14 @@ impl WireFixture {
         while self.stage.advance(Duration::ZERO) {}
     }
 
-    fn wire(&mut self, filter: &str) -> MessagesView {
-        let wire_request = MessagesViewRequest { filter: filter.to_owned(), ..MessagesViewRequest::default() };
+    fn wire(&mut self, filter: &str) -> NetworkMessagesView {
+        let wire_request = NetworkMessagesRequest { filter: filter.to_owned(), ..NetworkMessagesRequest::default() };
         let request = ViewRequest { wire: Some(wire_request), ..ViewRequest::default() };
         self.stage.view(&request).wire.clone().expect("a watched world records")
     }
 
     fn snapshot(&mut self, theme: Theme, columns: u16, rows: u16, keys: &[KeyCode]) -> String {
-        let palette = Arc::from(commands::palette_commands(self.stage.commands()));
+        let palette = Arc::from(commands::palette_commands(self.stage.command_docs()));
         let mut model = Model::new(theme, palette, Rect::new(0, 0, columns, rows));
         for code in [KeyCode::Char('3')].iter().chain(keys) {
             update(&mut model, Msg::Key(KeyEvent::new(*code, KeyModifiers::NONE)));
@@ -123,16 +124,16 @@ fn dropped_and_held_messages_are_shown() {
     let mut fixture = WireFixture::new(7);
     fixture.execute("drop next response of Produce");
     fixture.advance(400);
-    let dropped = |wire: &MessagesView| {
-        wire.messages.iter().filter(|message| matches!(message.state, MessageDelivery::Dropped(..))).count()
+    let dropped = |wire: &NetworkMessagesView| {
+        wire.messages.iter().filter(|message| matches!(message.state, NetworkMessageState::Dropped(..))).count()
     };
     assert_eq!(dropped(&fixture.wire("produce")), 1);
     fixture.execute("link hold 1 to 2");
     fixture.advance(400);
-    assert!(fixture.wire("").messages.iter().any(|message| message.state == MessageDelivery::Held));
+    assert!(fixture.wire("").messages.iter().any(|message| message.state == NetworkMessageState::Held));
     fixture.execute("link release 1 to 2");
     fixture.advance(400);
-    assert!(fixture.wire("").messages.iter().all(|message| message.state != MessageDelivery::Held));
+    assert!(fixture.wire("").messages.iter().all(|message| message.state != NetworkMessageState::Held));
 }
 
 #[test]
@@ -150,11 +151,11 @@ fn predicted_messages_are_sent_as_predicted() {
 }
 
 /// The number of the message that arrives next among those that words let through.
-fn next_message_id(wire: &MessagesView) -> u64 {
+fn next_message_id(wire: &NetworkMessagesView) -> u64 {
     wire.detail.as_ref().expect("a message is under way").id
 }
 
-fn state_of(wire: &MessagesView, id: u64) -> MessageDelivery {
+fn state_of(wire: &NetworkMessagesView, id: u64) -> NetworkMessageState {
     wire.messages.iter().find(|message| message.id == id).expect("it is in the ring").state
 }
 
@@ -167,20 +168,20 @@ fn a_message_is_delivered_dropped_and_delayed_by_itself() {
     fixture.execute("run 100ms");
     assert!(state_of(&fixture.wire(""), id).is_in_flight());
     // Nothing that the producer sent after it has overtaken it.
-    let later = |wire: &MessagesView| {
-        let own = |message: &&MessageRow| message.id > id && !message.is_response && message.api == "Produce";
+    let later = |wire: &NetworkMessagesView| {
+        let own = |message: &&NetworkMessageRow| message.id > id && !message.is_response && message.api == "Produce";
         wire.messages.iter().filter(own).map(|message| message.state).collect::<Vec<_>>()
     };
     assert!(later(&fixture.wire("")).iter().all(|state| state.is_in_flight()));
     fixture.execute(&format!("message deliver {id}"));
     fixture.execute("run 1ms");
-    assert!(matches!(state_of(&fixture.wire(""), id), MessageDelivery::Delivered(_)));
+    assert!(matches!(state_of(&fixture.wire(""), id), NetworkMessageState::Delivered(_)));
     let refused = fixture.stage.execute(parse_line(&format!("message drop {id}")).expect("a command"));
     assert!(!refused.is_success(), "it has arrived");
     fixture.pause_on_produce();
     let id = next_message_id(&fixture.wire("produce"));
     fixture.execute(&format!("message drop {id}"));
-    assert!(matches!(state_of(&fixture.wire(""), id), MessageDelivery::Dropped(_, "dropped")));
+    assert!(matches!(state_of(&fixture.wire(""), id), NetworkMessageState::Dropped(_, "dropped")));
     // History is repeated with what was done to messages.
     let before: Vec<_> = fixture.wire("").messages.iter().map(|message| (message.id, message.state)).collect();
     fixture.execute("rewind 50ms");
@@ -204,7 +205,7 @@ fn steps_go_from_message_to_message_and_time_stops_at_an_api() {
     let screen = fixture.snapshot(theme(ThemeName::Dark), 160, 45, &[KeyCode::Tab, KeyCode::Down]);
     insta::assert_snapshot!("wire_break_160x45", screen);
     fixture.execute("step --message produce");
-    assert!(matches!(state_of(&fixture.wire(""), id), MessageDelivery::Delivered(_)));
+    assert!(matches!(state_of(&fixture.wire(""), id), NetworkMessageState::Delivered(_)));
     fixture.execute("break --off");
     fixture.execute("run 200ms");
     assert!(fixture.wire("produce").messages.iter().filter(|message| message.id > id).count() > 2);
@@ -214,7 +215,7 @@ fn steps_go_from_message_to_message_and_time_stops_at_an_api() {
 fn keys_and_the_mouse_act_on_the_selected_message() {
     let mut fixture = WireFixture::new(7);
     fixture.pause_on_produce();
-    let palette = Arc::from(commands::palette_commands(fixture.stage.commands()));
+    let palette = Arc::from(commands::palette_commands(fixture.stage.command_docs()));
     let mut model = Model::new(theme(ThemeName::Dark), palette, Rect::new(0, 0, 160, 45));
     let press = |model: &mut Model, stage: &mut InteractiveSim, key: char| {
         let cmds = update(model, Msg::Key(KeyEvent::new(KeyCode::Char(key), KeyModifiers::NONE)));

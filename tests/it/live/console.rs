@@ -28,7 +28,7 @@ fn the_console_shows_a_kill() {
     };
     assert_eq!((view.brokers.len(), view.faults.len()), (3, 1));
     assert_eq!(view.faults[0].undo, "start 2");
-    assert_eq!(backend.undo_command("kill 3").as_deref(), Some("start 3"));
+    assert_eq!(backend.inverse_command("kill 3").as_deref(), Some("start 3"));
     assert!(backend.predict_effect("kill 3").is_some());
 }
 
@@ -39,13 +39,13 @@ fn messages_are_recorded_only_while_the_wire_screen_is_open() {
     execute_ok(&cluster, "topic create wired --partitions 1 --replicas 3");
     let mut backend = LiveBackend::open(&cluster).expect("opens");
     let view_request = |filter: &str| {
-        let wire = MessagesViewRequest { filter: filter.to_owned(), ..MessagesViewRequest::default() };
+        let wire = NetworkMessagesRequest { filter: filter.to_owned(), ..NetworkMessagesRequest::default() };
         ViewRequest { wire: Some(wire), ..ViewRequest::default() }
     };
     assert!(backend.view(&view_request("")).wire.as_ref().is_some_and(|wire| wire.messages.is_empty()));
     produce(&cluster, "wired", 10);
     let until = Instant::now() + TIMEOUT;
-    let wait_for = |backend: &mut LiveBackend, filter: &str, what: &dyn Fn(&MessageRow) -> bool| loop {
+    let wait_for = |backend: &mut LiveBackend, filter: &str, what: &dyn Fn(&NetworkMessageRow) -> bool| loop {
         assert!(Instant::now() < until, "{filter} was not recorded");
         let wire = backend.view(&view_request(filter)).wire.clone().expect("messages");
         if let Some(message) = wire.messages.iter().find(|message| what(message)) {
@@ -53,20 +53,20 @@ fn messages_are_recorded_only_while_the_wire_screen_is_open() {
         }
         std::thread::yield_now();
     };
-    let arrived = |message: &MessageRow| matches!(message.state, MessageDelivery::Delivered(_));
-    let produces = |message: &MessageRow| message.api == "Produce" && arrived(message);
+    let arrived = |message: &NetworkMessageRow| matches!(message.state, NetworkMessageState::Delivered(_));
+    let produces = |message: &NetworkMessageRow| message.api == "Produce" && arrived(message);
     let request = wait_for(&mut backend, "produce", &|message| !message.is_response && produces(message));
-    assert!(matches!(&request.from, MessageEndpoint::Client(_)) && request.size > 0, "{request:?}");
+    assert!(matches!(&request.from, NetworkEndpoint::Client(_)) && request.size > 0, "{request:?}");
     let response = wait_for(&mut backend, "produce", &|message| message.is_response && produces(message));
     assert_eq!(response.correlation_id, request.correlation_id);
     let records = wait_for(&mut backend, "fetch", &|message| message.summary.contains("record") && arrived(message));
     assert!(
-        matches!((&records.from, &records.to), (MessageEndpoint::Broker(_), MessageEndpoint::Broker(_))),
+        matches!((&records.from, &records.to), (NetworkEndpoint::Broker(_), NetworkEndpoint::Broker(_))),
         "{records:?}"
     );
     // What is sent to a broker that has died never arrives.
     execute_ok(&cluster, "kill 2");
-    wait_for(&mut backend, "2 error routine", &|message| matches!(message.state, MessageDelivery::Dropped(..)));
+    wait_for(&mut backend, "2 error routine", &|message| matches!(message.state, NetworkMessageState::Dropped(..)));
     // Who looks away and looks again sees nothing of what was sent meanwhile.
     backend.view(&ViewRequest::default());
     produce(&cluster, "wired", 10);

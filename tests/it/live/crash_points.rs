@@ -9,7 +9,7 @@ use kafka_protocol::messages::{AlterReplicaLogDirsRequest, TopicName};
 use kafkarium_admin::Transport;
 use kafkarium_client::RequestTarget;
 use kafkarium_cluster::data_dir::{DataDir, DataDirError};
-use kafkarium_cluster::live::{ClusterEventSource, LiveCluster};
+use kafkarium_cluster::live::{ClusterEventKind, LiveCluster};
 use kafkarium_cluster::options::{ClusterOptions, DataDirLocation, ListenerOptions};
 use kafkarium_engine::observe::EventKind;
 use kafkarium_net::tcp_transport::TcpTransport;
@@ -40,7 +40,7 @@ fn has_event(cluster: &LiveCluster, is_wanted: impl Fn(&EventKind) -> bool) -> b
         .events_after(0)
         .0
         .iter()
-        .any(|event| matches!(&event.kind, ClusterEventSource::Broker(kind) if is_wanted(kind)))
+        .any(|event| matches!(&event.kind, ClusterEventKind::Broker(kind) if is_wanted(kind)))
 }
 
 /// Whether a broker has reported damage since the start.
@@ -84,7 +84,7 @@ fn run_workload(folder: &Path, options: &ClusterOptions, acknowledged: &AtomicUs
 
 #[test]
 fn a_cluster_starts_after_a_kill_at_any_change_of_its_folder() {
-    let listeners = vec![ListenerOptions::secure(None, 0)];
+    let listeners = vec![ListenerOptions::sasl_ssl(None, 0)];
     let secure = ClusterOptions { brokers: 1, is_secure: true, listeners, ..ClusterOptions::default() };
     for options in [secure].into_iter().chain(is_exhaustive().then(ClusterOptions::default)) {
         let folder = tempfile::tempdir().expect("a folder");

@@ -3,7 +3,7 @@
 use kafkarium_engine::config::{ClusterConfig, Timing};
 use kafkarium_engine::controller::image::{BrokerImage, MetadataImage, TopicImage};
 use kafkarium_engine::controller::record::PartitionState;
-use kafkarium_engine::observe::{BrokerSnapshot, QuorumRole, QuorumSnapshot, ReplicaRole, ReplicaSnapshot};
+use kafkarium_engine::observe::{BrokerSnapshot, QuorumNodeStatus, QuorumRole, ReplicaRole, ReplicaSnapshot};
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::observation::{ClusterTime, Observer, ObserverConfig};
 use kafkarium_observer::view::{BrokerState, ClockMode, HostCapabilities};
@@ -127,8 +127,8 @@ impl SnapshotFeed {
         }
     }
 
-    fn quorum(&self, id: BrokerId, now: i64) -> QuorumSnapshot {
-        QuorumSnapshot {
+    fn quorum(&self, id: BrokerId, now: i64) -> QuorumNodeStatus {
+        QuorumNodeStatus {
             role: if id.0 == 1 { QuorumRole::Leader } else { QuorumRole::Follower },
             epoch: 1,
             leader: Some(BrokerId(1)),

@@ -40,7 +40,7 @@ fn fill_segments(rig: &mut StoreHarness) -> LogId {
 fn delete_filled(rig: &mut StoreHarness, log: LogId) {
     rig.write(StorageOp::DeleteLog { log });
     rig.persist(true);
-    repeat_until(rig, |store| store.control().size_bytes() < 3_000_000, |_| ());
+    repeat_until(rig, |store| store.fault_control().size_bytes() < 3_000_000, |_| ());
 }
 
 /// Does something again and again until a store is as it should be.
@@ -71,7 +71,7 @@ fn a_flood_is_synced_instead_of_flushed() {
     };
     (0..40).for_each(|_| write_on(&mut rig));
     repeat_until(&mut rig, |store| store.synced_end_offset(LogId(0)).is_some_and(|end| end >= 600), write_on);
-    assert_eq!(rig.store().control().flush_count(), 0);
+    assert_eq!(rig.store().fault_control().flush_count(), 0);
     let before = rig.model().clone();
     rig.crash(CrashKind::PowerLoss);
     assert!(rig.store().logs()[0].end_offset >= 600);
@@ -90,7 +90,7 @@ fn what_retention_takes_before_its_flush_never_gets_into_the_database() {
     (0..40).for_each(|n| write(&mut rig, n));
     rig.write(StorageOp::Trim { log: LogId(0), start_offset: 390 });
     rig.persist(true);
-    repeat_until(&mut rig, |store| store.control().size_bytes() < 3_000_000, |_| ());
+    repeat_until(&mut rig, |store| store.fault_control().size_bytes() < 3_000_000, |_| ());
     rig.close();
     let database = std::fs::metadata(directory.path().join("store.redb")).expect("flushed to").len();
     assert!(database < 3_000_000, "{database} bytes, of 8,000,000 that were written");
@@ -107,9 +107,9 @@ fn segments_of_a_deleted_log_are_flushed_together_in_a_flood_and_other_logs_keep
         );
         rig.step(&StoreAction::Create);
         let log = fill_segments(&mut rig);
-        assert_eq!(rig.store().control().flush_count(), 0);
+        assert_eq!(rig.store().fault_control().flush_count(), 0);
         delete_filled(&mut rig, log);
-        let flushes = rig.store().control().flush_count();
+        let flushes = rig.store().fault_control().flush_count();
         assert!(flushes <= 3, "{flushes} flushes for 40 segments");
         assert!(StoreModel::read_from(rig.store.as_ref().expect("open")) == *rig.model());
         rig.crash(end);
@@ -128,7 +128,7 @@ fn a_deletion_counts_without_a_later_write() {
     rig.persist(false);
     // Clients that have no room make a flush due.
     assert!(!rig.store().has_client_capacity());
-    repeat_until(&mut rig, |store| store.control().size_bytes() < 3_000_000, |_| ());
+    repeat_until(&mut rig, |store| store.fault_control().size_bytes() < 3_000_000, |_| ());
 }
 
 #[test]
@@ -190,7 +190,7 @@ fn clients_wait_while_syncs_fall_behind_and_followers_do_not() {
     let mut rig =
         StoreHarness::new(Some(directory.path()), StoreOptions { unsynced_bytes: 1_000_000, ..never_flushing() });
     rig.step(&StoreAction::Create);
-    rig.store().control().set_disk_delay(Duration::from_millis(20));
+    rig.store().fault_control().set_disk_delay(Duration::from_millis(20));
     // One write fills a segment beyond the limit, and the next one closes it.
     let mut end = 0;
     let deadline = Instant::now() + TIMEOUT;
@@ -200,12 +200,12 @@ fn clients_wait_while_syncs_fall_behind_and_followers_do_not() {
         rig.persist(false);
         end += 1;
     }
-    assert!(rig.store().has_capacity());
+    assert!(rig.store().has_write_capacity());
     while !rig.store().has_client_capacity() {
         assert_eq!(rig.notes.recv_timeout(TIMEOUT), Ok(StoreEvent::HasCapacity));
     }
     assert_eq!(rig.store().synced_end_offset(LogId(0)), Some(end - 1));
-    assert_eq!(rig.store().control().flush_count(), 0);
+    assert_eq!(rig.store().fault_control().flush_count(), 0);
 }
 
 #[test]
@@ -218,9 +218,9 @@ fn a_few_segments_that_stay_do_not_keep_deleted_ones_on_the_disk_in_a_flood() {
         rig.persist(false);
     }
     let log = fill_segments(&mut rig);
-    assert_eq!(rig.store().control().flush_count(), 0);
+    assert_eq!(rig.store().fault_control().flush_count(), 0);
     // The flood is over before the flushes are, and no write wakes the store after a rest.
-    rig.store().control().set_disk_delay(Duration::from_millis(300));
+    rig.store().fault_control().set_disk_delay(Duration::from_millis(300));
     delete_filled(&mut rig, log);
     assert!(StoreModel::read_from(rig.store.as_ref().expect("open")) == *rig.model());
 }

@@ -106,7 +106,7 @@ impl StoreModel {
             }
             let mut headers = Vec::new();
             store
-                .scan(log, start_offset, &mut |header| {
+                .scan_headers(log, start_offset, &mut |header| {
                     headers.push(*header);
                     ControlFlow::Continue(())
                 })
@@ -229,7 +229,7 @@ impl<'a> StoreHarness<'a> {
 
     fn persist(&mut self, sync: bool) {
         // Whoever is refused makes it flush.
-        let _ = self.store().has_capacity();
+        let _ = self.store().has_write_capacity();
         self.seq += 1;
         let seq = self.seq;
         if !self.store().persist(seq, sync) {
@@ -258,7 +258,7 @@ impl<'a> StoreHarness<'a> {
             let ends = |infos: &[StoreLogSummary]| infos.iter().map(|info| info.end_offset).collect::<Vec<_>>();
             assert_eq!(ends(&infos), ends(&self.store().logs()), "what was said to be left is what came back");
         }
-        assert!(!self.store().was_clean());
+        assert!(!self.store().was_closed_cleanly());
         self.history.truncate(found + 1);
         self.persisted = found;
         self.synced =
@@ -269,7 +269,7 @@ impl<'a> StoreHarness<'a> {
         self.persist(true);
         let memory = self.store.take().expect("open").close().expect("closes");
         self.open(memory);
-        assert!(self.store().was_clean());
+        assert!(self.store().was_closed_cleanly());
     }
 
     fn step(&mut self, action: &StoreAction) {
@@ -286,7 +286,7 @@ impl<'a> StoreHarness<'a> {
             StoreAction::Persist { sync } => self.persist(*sync),
             StoreAction::AwaitFlush => {
                 self.persist(false);
-                let control = self.store().control();
+                let control = self.store().fault_control();
                 let before = control.flush_count();
                 // Only a write makes a flush due.
                 self.write(StorageOp::PutMeta { key: "flush".to_owned(), value: Bytes::new() });
@@ -478,7 +478,7 @@ fn a_damaged_batch_is_refused_by_its_crc_and_the_others_are_read() {
     // Closing flushes everything.
     rig.store.take().expect("open").close().expect("closed");
     rig.open(None);
-    let control = rig.store().control();
+    let control = rig.store().fault_control();
     assert_eq!(control.corrupt_batch(LogId(0), Some(25)).expect("a database"), Some(20));
     assert_eq!(control.corrupt_batch(LogId(0), Some(99)).expect("a database"), None);
     let error = rig.store().read(LogId(0), 20, 1).expect_err("damaged");
@@ -508,7 +508,7 @@ fn a_batch_that_only_the_journal_holds_is_read_there_and_checked() {
     std::fs::write(&first, bytes).expect("written");
     assert_eq!(rig.store().read(LogId(0), 0, 1).expect_err("damaged").damaged, Some(0..10));
     assert_eq!(rig.store().read(LogId(0), 10, 1).expect("whole"), [batch(10, 10, 1_000)]);
-    assert_eq!(rig.store().control().flush_count(), 0);
+    assert_eq!(rig.store().fault_control().flush_count(), 0);
 }
 
 #[test]
@@ -519,7 +519,7 @@ fn a_stop_with_much_to_flush_leaves_it_in_the_journal_and_counts_as_clean() {
     let mut rig = StoreHarness::new(Some(directory.path()), options);
     create_filled_log(&mut rig, 40);
     rig.persist(false);
-    assert!(rig.store().control().size_bytes() > 40_000, "what only the journal has counts");
+    assert!(rig.store().fault_control().size_bytes() > 40_000, "what only the journal has counts");
     let memory = rig.store.take().expect("open").close().expect("closes");
     let files = std::fs::read_dir(directory.path()).expect("a directory").map(|file| file.expect("a file"));
     let journaled: u64 = files
@@ -528,7 +528,7 @@ fn a_stop_with_much_to_flush_leaves_it_in_the_journal_and_counts_as_clean() {
         .sum();
     assert!(journaled > 40_000, "the writes are in the journal");
     rig.open(memory);
-    assert!(rig.store().was_clean());
+    assert!(rig.store().was_closed_cleanly());
     assert_eq!(StoreModel::read_from(rig.store.as_ref().expect("open")), *rig.model());
     assert_eq!(rig.store().synced_end_offset(LogId(0)), Some(400), "and safe from a loss of power");
 }
@@ -563,7 +563,7 @@ fn a_write_after_synced_ones_is_flushed_soon() {
     }
     rig.write(StorageOp::Append { log: LogId(0), batch: batch(10, 10, 100) });
     assert!(rig.store().persist(seq, false), "on this thread");
-    let (control, until) = (rig.store().control(), Instant::now() + TIMEOUT);
+    let (control, until) = (rig.store().fault_control(), Instant::now() + TIMEOUT);
     while control.flush_count() == 0 {
         assert!(Instant::now() < until, "it waits as long as a synced one");
         std::thread::park_timeout(Duration::from_millis(20));
@@ -576,7 +576,7 @@ fn a_full_disk_fails_the_store_until_it_is_opened_again() {
     let mut rig = StoreHarness::new(Some(directory.path()), StoreOptions::default());
     create_filled_log(&mut rig, 1);
     rig.persist(false);
-    let control = rig.store().control();
+    let control = rig.store().fault_control();
     control.set_disk_full(true);
     rig.store().write(StorageOp::Append { log: LogId(0), batch: batch(10, 10, 1_000) });
     assert!(!rig.store().persist(2, true));
@@ -586,7 +586,7 @@ fn a_full_disk_fails_the_store_until_it_is_opened_again() {
     control.set_disk_full(false);
     assert!(rig.store.take().expect("open").close().is_err(), "a failed store is not cleanly closed");
     rig.open(None);
-    assert!(!rig.store().was_clean());
+    assert!(!rig.store().was_closed_cleanly());
     assert_eq!(rig.store().logs()[0].end_offset, 10);
 }
 
@@ -601,12 +601,12 @@ fn a_full_tail_applies_backpressure_and_notifies_of_free_capacity() {
     assert!(rig.store().has_client_capacity());
     rig.write(StorageOp::Append { log: LogId(0), batch: batch(10, 10, 1_000) });
     rig.persist(false);
-    assert!(rig.store().has_capacity() && !rig.store().has_client_capacity(), "clients wait before replicas do");
+    assert!(rig.store().has_write_capacity() && !rig.store().has_client_capacity(), "clients wait before replicas do");
     rig.options.flush_bytes = 4_000;
     drop(rig.store.take());
     rig.open(None);
     rig.write(StorageOp::Append { log: LogId(0), batch: batch(20, 10, 2_500) });
-    assert!(!rig.store().has_capacity());
+    assert!(!rig.store().has_write_capacity());
     rig.persist(false);
     loop {
         // Other notes may come before.
@@ -614,7 +614,7 @@ fn a_full_tail_applies_backpressure_and_notifies_of_free_capacity() {
             break;
         }
     }
-    assert!(rig.store().has_capacity());
+    assert!(rig.store().has_write_capacity());
 }
 
 #[test]
@@ -626,9 +626,9 @@ fn a_memory_store_reports_bytes_beyond_its_limit() {
     create_filled_log(&mut rig, 6);
     let excess = 6 * (1_000 + 61) - 4_000;
     assert_eq!(rig.store().excess_bytes(), excess);
-    assert!(!rig.store().has_capacity());
+    assert!(!rig.store().has_write_capacity());
     rig.write(StorageOp::Trim { log: LogId(0), start_offset: 30 });
     rig.persist(false);
     assert_eq!(rig.notes.try_recv(), Ok(StoreEvent::HasCapacity));
-    assert!(rig.store().has_capacity() && rig.store().excess_bytes() == 0);
+    assert!(rig.store().has_write_capacity() && rig.store().excess_bytes() == 0);
 }

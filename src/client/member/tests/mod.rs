@@ -17,14 +17,14 @@ use kafkarium_protocol::consumer_protocol::{
     ConsumerSubscription, decode_assignment, encode_assignment, encode_subscription,
 };
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::messages::text;
+use kafkarium_protocol::messages::to_str_bytes;
 use std::collections::{BTreeMap, BTreeSet};
 
 const GROUP: &str = "billing";
 const ID: &str = "m-1";
 
 fn topic(name: &str) -> m::TopicName {
-    m::TopicName(text(name))
+    m::TopicName(to_str_bytes(name))
 }
 
 fn part(number: i32) -> TopicPartition {
@@ -78,7 +78,7 @@ impl ScriptedMember {
     }
 
     fn fail(&mut self, call: &OutgoingRequest) {
-        self.member.on_result(self.now_ms, call.id, RequestResult::Failed(RequestError::connection("reset")));
+        self.member.on_result(self.now_ms, call.id, RequestResult::Failed(RequestError::connection_failed("reset")));
         self.poll();
     }
 
@@ -90,9 +90,9 @@ impl ScriptedMember {
     fn respond_find_coordinator(&mut self, broker: i32) {
         let call = self.take_request("the coordinator", |request| matches!(request, Request::FindCoordinator(_)));
         let found = Coordinator::default()
-            .with_key(text(GROUP))
+            .with_key(to_str_bytes(GROUP))
             .with_node_id(m::BrokerId(broker))
-            .with_host(text("localhost"))
+            .with_host(to_str_bytes("localhost"))
             .with_port(9092);
         self.respond(
             &call,
@@ -116,22 +116,22 @@ impl ScriptedMember {
     ) -> m::JoinGroupRequest {
         let (call, join) = self.join_call();
         let own = JoinGroupResponseMember::default()
-            .with_member_id(text(ID))
+            .with_member_id(to_str_bytes(ID))
             .with_metadata(join.protocols[0].metadata.clone());
         let other = |(id, owned): &(&str, &[i32])| {
             let owned = owned.iter().map(|number| ("orders".to_owned(), *number)).collect();
             let subscription =
                 ConsumerSubscription { topics: vec!["orders".to_owned()], owned, generation: generation - 1 };
             JoinGroupResponseMember::default()
-                .with_member_id(text(id))
+                .with_member_id(to_str_bytes(id))
                 .with_metadata(encode_subscription(&subscription))
         };
         let members = if leads { std::iter::once(own).chain(others.iter().map(other)).collect() } else { Vec::new() };
         let response = m::JoinGroupResponse::default()
             .with_generation_id(generation)
-            .with_protocol_name(Some(text(protocol)))
-            .with_leader(text(if leads { ID } else { "another" }))
-            .with_member_id(text(ID))
+            .with_protocol_name(Some(to_str_bytes(protocol)))
+            .with_leader(to_str_bytes(if leads { ID } else { "another" }))
+            .with_member_id(to_str_bytes(ID))
             .with_members(members);
         self.respond(&call, Response::JoinGroup(response));
         join
@@ -139,7 +139,8 @@ impl ScriptedMember {
 
     fn join_error(&mut self, error: ErrorCode, member_id: &str) -> m::JoinGroupRequest {
         let (call, join) = self.join_call();
-        let response = m::JoinGroupResponse::default().with_error_code(error.code()).with_member_id(text(member_id));
+        let response =
+            m::JoinGroupResponse::default().with_error_code(error.code()).with_member_id(to_str_bytes(member_id));
         self.respond(&call, Response::JoinGroup(response));
         join
     }
@@ -212,8 +213,9 @@ impl ScriptedMember {
             let assigned = numbers.iter().map(|number| ("orders".to_owned(), *number)).collect();
             DescribedGroupMember::default().with_member_assignment(encode_assignment(&assigned))
         };
-        let group =
-            DescribedGroup::default().with_group_state(text(state)).with_members(assigned.iter().map(member).collect());
+        let group = DescribedGroup::default()
+            .with_group_state(to_str_bytes(state))
+            .with_members(assigned.iter().map(member).collect());
         self.respond(&call, Response::DescribeGroups(m::DescribeGroupsResponse::default().with_groups(vec![group])));
     }
 
@@ -256,7 +258,7 @@ fn a_member_gets_an_id_joins_syncs_and_fetches_its_offsets() {
         script.events(),
         [MembershipEvent::Joined { generation: 1, partitions: 2 }, MembershipEvent::Assigned(placed)]
     );
-    assert_eq!(script.member.owned(), &parts(&[0, 1]));
+    assert_eq!(script.member.owned_partitions(), &parts(&[0, 1]));
 }
 
 #[test]
@@ -323,14 +325,14 @@ fn a_missing_topic_is_assigned_once_it_is_created() {
 #[test]
 fn an_eager_rebalance_commits_and_revokes_everything_before_rejoining() {
     let mut script = stable_follower(&[0, 1], |_| {});
-    script.member.processed(&part(0), position_at(25));
+    script.member.mark_processed(&part(0), position_at(25));
     script.respond_heartbeat(ErrorCode::RebalanceInProgress);
     assert_eq!(script.events(), [MembershipEvent::Revoked(parts(&[0, 1]))]);
     assert!(!script.has_request(|request| matches!(request, Request::JoinGroup(_))), "the commit comes first");
     assert_eq!(script.respond_commit(ErrorCode::None), (BTreeMap::from([(0, 25)]), 1));
     script.respond_join(2, "range", &[], false);
     script.respond_sync(&[1]);
-    assert_eq!(script.member.owned(), &parts(&[1]));
+    assert_eq!(script.member.owned_partitions(), &parts(&[1]));
 }
 
 #[test]
@@ -341,7 +343,7 @@ fn a_cooperative_rebalance_keeps_partitions_and_rejoins_after_a_revocation() {
     let owned = kafkarium_protocol::consumer_protocol::decode_subscription(join.protocols[0].metadata.clone());
     assert_eq!(owned.map(|subscription| (subscription.owned.len(), subscription.generation)), Some((3, 1)));
     assert_eq!(script.events(), [], "it keeps fetching meanwhile");
-    script.member.processed(&part(2), position_at(31));
+    script.member.mark_processed(&part(2), position_at(31));
     script.respond_sync(&[0, 1]);
     let events = script.events();
     assert_eq!(events[1..], [MembershipEvent::Revoked(parts(&[2]))]);
@@ -362,9 +364,9 @@ fn a_static_leader_that_rejoins_a_cooperative_group_reassigns_once() {
     let (call, _) = script.join_call();
     let response = m::JoinGroupResponse::default()
         .with_generation_id(3)
-        .with_protocol_name(Some(text("cooperative-sticky")))
-        .with_leader(text(ID))
-        .with_member_id(text(ID))
+        .with_protocol_name(Some(to_str_bytes("cooperative-sticky")))
+        .with_leader(to_str_bytes(ID))
+        .with_member_id(to_str_bytes(ID))
         .with_skip_assignment(true);
     script.respond(&call, Response::JoinGroup(response));
     // No member has the partitions that it lost before its restart.
@@ -372,7 +374,7 @@ fn a_static_leader_that_rejoins_a_cooperative_group_reassigns_once() {
     script.respond_join(4, "cooperative-sticky", &[("m-2", &[])], true);
     script.respond_metadata(2);
     script.respond_sync(&[0, 1]);
-    assert_eq!(script.member.owned(), &parts(&[0, 1]));
+    assert_eq!(script.member.owned_partitions(), &parts(&[0, 1]));
     assert!(!script.has_request(|request| matches!(request, Request::JoinGroup(_))), "once is enough");
 }
 
@@ -383,13 +385,13 @@ fn a_static_leader_that_comes_back_joins_again_only_if_a_topic_changed_meanwhile
         script.respond_find_coordinator(2);
         let (call, join) = script.join_call();
         let own = JoinGroupResponseMember::default()
-            .with_member_id(text(ID))
+            .with_member_id(to_str_bytes(ID))
             .with_metadata(join.protocols[0].metadata.clone());
         let response = m::JoinGroupResponse::default()
             .with_generation_id(3)
-            .with_protocol_name(Some(text("range")))
-            .with_leader(text(ID))
-            .with_member_id(text(ID))
+            .with_protocol_name(Some(to_str_bytes("range")))
+            .with_leader(to_str_bytes(ID))
+            .with_member_id(to_str_bytes(ID))
             .with_members(vec![own])
             .with_skip_assignment(true);
         script.respond(&call, Response::JoinGroup(response));
@@ -414,7 +416,7 @@ fn a_member_rediscovers_a_dead_coordinator_and_keeps_its_generation() {
     let call = script.take_request("a heartbeat", |request| matches!(request, Request::Heartbeat(_)));
     assert_eq!(call.to, RequestTarget::Coordinator(BrokerId(3)));
     script.respond(&call, Response::Heartbeat(m::HeartbeatResponse::default()));
-    assert_eq!((script.events(), script.member.owned()), (Vec::new(), &parts(&[0])));
+    assert_eq!((script.events(), script.member.owned_partitions()), (Vec::new(), &parts(&[0])));
 }
 
 #[test]
@@ -433,7 +435,7 @@ fn a_loading_coordinator_is_retried_and_a_moved_one_is_rediscovered() {
 #[test]
 fn a_commit_that_meets_a_failover_is_repeated_until_it_is_taken() {
     let mut script = stable_follower(&[0], |_| {});
-    script.member.processed(&part(0), position_at(40));
+    script.member.mark_processed(&part(0), position_at(40));
     script.wait(5_000);
     script.respond_commit(ErrorCode::NotCoordinator);
     script.wait(RETRY_BACKOFF_MS);
@@ -450,7 +452,7 @@ fn a_commit_that_meets_a_failover_is_repeated_until_it_is_taken() {
 #[test]
 fn a_member_that_was_forgotten_loses_everything_and_joins_under_a_new_id() {
     let mut script = stable_follower(&[0, 1], |_| {});
-    script.member.processed(&part(0), position_at(40));
+    script.member.mark_processed(&part(0), position_at(40));
     script.respond_heartbeat(ErrorCode::UnknownMemberId);
     assert_eq!(script.events(), [MembershipEvent::Lost(parts(&[0, 1]))]);
     script.wait(RETRY_BACKOFF_MS);
@@ -465,7 +467,7 @@ fn a_member_that_was_forgotten_loses_everything_and_joins_under_a_new_id() {
 #[test]
 fn a_member_of_an_old_generation_joins_under_its_old_id() {
     let mut script = stable_follower(&[0], cooperative);
-    script.member.processed(&part(0), position_at(40));
+    script.member.mark_processed(&part(0), position_at(40));
     script.member.commit();
     script.respond_commit(ErrorCode::IllegalGeneration);
     assert_eq!(script.events(), [MembershipEvent::Lost(parts(&[0]))]);
@@ -490,7 +492,7 @@ fn a_replaced_static_member_fails() {
 #[test]
 fn a_leaving_member_commits_and_then_sends_leave_group() {
     let mut script = stable_follower(&[0], |_| {});
-    script.member.processed(&part(0), position_at(12));
+    script.member.mark_processed(&part(0), position_at(12));
     script.member.leave(script.now_ms, 3_000);
     assert_eq!(script.respond_commit(ErrorCode::None).0, BTreeMap::from([(0, 12)]));
     let call = script.take_request("to leave", |request| matches!(request, Request::LeaveGroup(_)));
@@ -509,7 +511,7 @@ fn a_static_member_sends_no_leave_group_and_leaving_times_out_without_a_coordina
     script.poll();
     assert!(script.member.has_left());
     let mut script = stable_follower(&[0], |_| {});
-    script.member.processed(&part(0), position_at(12));
+    script.member.mark_processed(&part(0), position_at(12));
     script.member.leave(script.now_ms, 3_000);
     script.take_request("a commit", |request| matches!(request, Request::OffsetCommit(_)));
     script.wait(2_999);
@@ -521,12 +523,12 @@ fn a_static_member_sends_no_leave_group_and_leaving_times_out_without_a_coordina
 #[test]
 fn nothing_is_committed_without_auto_commit() {
     let mut script = stable_follower(&[0], |options| options.auto_commit_interval_ms = None);
-    script.member.processed(&part(0), position_at(12));
+    script.member.mark_processed(&part(0), position_at(12));
     script.wait(60_000);
     assert!(!script.has_request(|request| matches!(request, Request::OffsetCommit(_))));
     script.member.commit();
     assert_eq!(script.respond_commit(ErrorCode::None).0, BTreeMap::from([(0, 12)]));
-    script.member.processed(&part(0), position_at(13));
+    script.member.mark_processed(&part(0), position_at(13));
     script.wait(5_000);
     assert!(!script.has_request(|request| matches!(request, Request::OffsetCommit(_))), "one call sends one commit");
 }
@@ -536,7 +538,7 @@ fn a_response_for_an_older_generation_changes_nothing() {
     let mut script = stable_follower(&[0], cooperative);
     script.wait(3_000);
     let late = script.take_request("a heartbeat", |request| matches!(request, Request::Heartbeat(_)));
-    script.member.processed(&part(0), position_at(12));
+    script.member.mark_processed(&part(0), position_at(12));
     script.member.commit();
     script.respond_commit(ErrorCode::RebalanceInProgress);
     script.respond_join(2, "cooperative-sticky", &[], false);
@@ -544,5 +546,5 @@ fn a_response_for_an_older_generation_changes_nothing() {
     script.events();
     let forgotten = m::HeartbeatResponse::default().with_error_code(ErrorCode::IllegalGeneration.code());
     script.respond(&late, Response::Heartbeat(forgotten));
-    assert_eq!((script.events(), script.member.owned()), (Vec::new(), &parts(&[0])));
+    assert_eq!((script.events(), script.member.owned_partitions()), (Vec::new(), &parts(&[0])));
 }

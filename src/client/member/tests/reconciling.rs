@@ -112,7 +112,7 @@ fn a_member_joins_in_epoch_zero_and_acknowledges_its_assignment() {
 #[test]
 fn revoked_partitions_are_committed_and_released_before_the_acknowledgement() {
     let mut script = stable_member(&[0, 1], |_| {});
-    script.member.processed(&part(1), position_at(25));
+    script.member.mark_processed(&part(1), position_at(25));
     script.wait(500);
     script.respond_assignment(1, Some(&[0]));
     assert_eq!(script.events(), [MembershipEvent::Revoked(parts(&[1]))]);
@@ -120,7 +120,7 @@ fn revoked_partitions_are_committed_and_released_before_the_acknowledgement() {
     assert_eq!(script.respond_commit(ErrorCode::None), (BTreeMap::from([(1, 25)]), 1));
     let heartbeat = script.respond_assignment(2, None);
     assert_eq!((heartbeat.member_epoch, owned(&heartbeat)), (1, Some(vec![0])));
-    assert_eq!((script.member.owned(), script.member.generation()), (&parts(&[0]), 2));
+    assert_eq!((script.member.owned_partitions(), script.member.generation()), (&parts(&[0]), 2));
     script.wait(500);
     script.respond_assignment(2, Some(&[0, 2]));
     script.respond_offsets(30);
@@ -134,7 +134,7 @@ fn revoked_partitions_are_committed_and_released_before_the_acknowledgement() {
 fn a_fenced_member_loses_everything_and_joins_under_its_id() {
     for error in [ErrorCode::FencedMemberEpoch, ErrorCode::UnknownMemberId] {
         let mut script = stable_member(&[0], |_| {});
-        script.member.processed(&part(0), position_at(25));
+        script.member.mark_processed(&part(0), position_at(25));
         script.wait(500);
         script.respond_error(error);
         assert_eq!(script.events(), [MembershipEvent::Lost(parts(&[0]))]);
@@ -185,17 +185,17 @@ fn a_full_heartbeat_drops_unreconciled_partitions_until_they_are_assigned_again(
     script.respond_find_coordinator(3);
     assert!(script.has_heartbeat());
     script.respond_topic_names();
-    assert!(script.member.owned().is_empty(), "it reported no owned partitions");
+    assert!(script.member.owned_partitions().is_empty(), "it reported no owned partitions");
     let heartbeat = script.respond_assignment(2, Some(&[0]));
     assert_eq!((heartbeat.member_epoch, owned(&heartbeat)), (1, Some(Vec::new())));
     script.poll();
-    assert_eq!(script.member.owned(), &parts(&[0]));
+    assert_eq!(script.member.owned_partitions(), &parts(&[0]));
 }
 
 #[test]
 fn a_commit_in_an_epoch_that_has_passed_is_repeated_in_the_next() {
     let mut script = stable_member(&[0], |_| {});
-    script.member.processed(&part(0), position_at(25));
+    script.member.mark_processed(&part(0), position_at(25));
     script.member.commit();
     assert_eq!(script.respond_commit(ErrorCode::StaleMemberEpoch).1, 1);
     assert!(!script.has_request(|request| matches!(request, Request::OffsetCommit(_))), "not in the same one again");
@@ -208,7 +208,7 @@ fn a_commit_in_an_epoch_that_has_passed_is_repeated_in_the_next() {
 fn a_leaving_member_reports_whether_it_leaves_permanently() {
     for (instance, epoch) in [(None, -1), (Some("till-1".to_owned()), -2)] {
         let mut script = stable_member(&[0], |options| options.instance_id.clone_from(&instance));
-        script.member.processed(&part(0), position_at(12));
+        script.member.mark_processed(&part(0), position_at(12));
         script.member.leave(script.now_ms, 3_000);
         assert_eq!(script.respond_commit(ErrorCode::None).0, BTreeMap::from([(0, 12)]));
         let heartbeat = script.respond_assignment(epoch, None);

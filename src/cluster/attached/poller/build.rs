@@ -15,7 +15,7 @@ impl Poller {
     /// The request for a kind of poll, and its target; `None`: there is nothing to request.
     pub(super) fn build_request(&self, poll_kind: PollRequestKind) -> Option<(RequestTarget, Request, Vec<Arc<str>>)> {
         let some = |partitions: PartitionsByTopic<'_>, replica, timestamp| {
-            (!partitions.is_empty()).then(|| requests::list_offsets(partitions, replica, timestamp))
+            (!partitions.is_empty()).then(|| requests::build_list_offsets(partitions, replica, timestamp))
         };
         let describe = |broker, wanted: GroupProtocolKind, request: fn(&[Arc<str>]) -> Request| {
             let names = self.groups_in_view(broker, |kind| kind == wanted);
@@ -117,7 +117,7 @@ impl Poller {
     }
 
     fn build_offset_fetch(&self, broker: BrokerId) -> Option<(RequestTarget, Request, Vec<Arc<str>>)> {
-        let names = self.next_offset_groups(broker);
+        let names = self.next_offset_fetch_groups(broker);
         let first = names.first()?.clone();
         if !self.one_group_at_a_time {
             return Some((RequestTarget::Broker(broker), requests::offset_fetch(&names), names));

@@ -11,7 +11,9 @@ mod poll_kind;
 use super::budget::RequestRateLimiter;
 use super::remote_state::{GroupProtocolKind, RemoteState};
 use super::requests::{CONSUMER_REPLICA_ID, DEBUGGING_REPLICA_ID, EARLIEST, LATEST, PartitionsByTopic};
-use kafkarium_client::{Client, OutgoingRequest, Output, RequestError, RequestErrorKind, RequestResult, RequestTarget};
+use kafkarium_client::{
+    Client, OutgoingRequest, PollOutput, RequestError, RequestErrorKind, RequestResult, RequestTarget,
+};
 use kafkarium_command::ClusterPredicate;
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_net::address::BrokerAddress;
@@ -484,7 +486,7 @@ impl Poller {
     }
 
     /// The groups whose offsets a broker is asked for next: those in view, then as many others as fit, in turn.
-    fn next_offset_groups(&self, broker: BrokerId) -> Vec<Arc<str>> {
+    fn next_offset_fetch_groups(&self, broker: BrokerId) -> Vec<Arc<str>> {
         let mut names = self.groups_in_view(broker, |_| true);
         let coordinated = self.remote.groups.get(&broker);
         let is_here = |name: &&Arc<str>| coordinated.is_some_and(|groups| groups.contains_key(&***name));
@@ -653,8 +655,8 @@ fn short_reason(reason: &str) -> String {
 }
 
 impl Client for Poller {
-    fn poll(&mut self, now_ms: u64) -> Output {
-        let mut output = Output { addresses: std::mem::take(&mut self.addresses), ..Output::default() };
+    fn poll(&mut self, now_ms: u64) -> PollOutput {
+        let mut output = PollOutput { addresses: std::mem::take(&mut self.addresses), ..PollOutput::default() };
         for (due_ms, kind) in self.due_times(now_ms) {
             if due_ms > now_ms {
                 output.wake_at(due_ms);

@@ -38,11 +38,11 @@ fn intern_name(name: &str) -> Option<&'static str> {
 }
 
 /// What a setting means in Kafka: the text after the semicolon is about our own brokers.
-fn kafka_doc(doc: &'static str) -> &'static str {
+fn strip_local_doc(doc: &'static str) -> &'static str {
     doc.split(';').next().unwrap_or(doc).trim_end_matches('.')
 }
 
-fn topic_setting(entry: &DescribeConfigsResourceResult) -> Option<TopicSetting> {
+fn to_topic_setting(entry: &DescribeConfigsResourceResult) -> Option<TopicSetting> {
     let def = config_table::find(ConfigScope::Topic, entry.name.as_str());
     // Secrets are not shown, even if the cluster returns them.
     let value = entry.value.as_ref().filter(|_| !entry.is_sensitive).map(ToString::to_string);
@@ -56,7 +56,7 @@ fn topic_setting(entry: &DescribeConfigsResourceResult) -> Option<TopicSetting> 
             _ => SettingSource::Default,
         },
         default: def.and_then(|def| def.default),
-        doc: def.map_or("A setting of this service, not of Kafka's own", |def| kafka_doc(def.doc)),
+        doc: def.map_or("A setting of this service, not of Kafka's own", |def| strip_local_doc(def.doc)),
     })
 }
 
@@ -87,7 +87,7 @@ impl RemoteState {
 
     fn update_topic_configs(&mut self, result: &DescribeConfigsResult) {
         let name = result.resource_name.to_string();
-        let mut settings: Vec<TopicSetting> = result.configs.iter().filter_map(topic_setting).collect();
+        let mut settings: Vec<TopicSetting> = result.configs.iter().filter_map(to_topic_setting).collect();
         settings.sort_by_key(|setting| (setting.set_by, setting.name));
         let before = self.settings.insert(name.clone(), settings.as_slice().into());
         for setting in before.iter().flat_map(|_| &settings) {

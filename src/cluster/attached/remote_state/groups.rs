@@ -4,7 +4,7 @@
 //! responses follows from the assignments, and from the epoch if the protocol has one. The classic protocol reports its
 //! generation only to members: it is [`UNKNOWN_GENERATION`] unless a reader of this program is one.
 
-use super::{RemoteState, describe_cluster_right};
+use super::{RemoteState, cluster_describe_acl};
 use kafka_protocol::messages::{
     ConsumerGroupDescribeResponse, DescribeGroupsResponse, ListGroupsResponse, OffsetFetchResponse,
     consumer_group_describe_response as newer, describe_groups_response as classic,
@@ -18,7 +18,7 @@ use kafkarium_engine::group::snapshot::{
     ConsumerGroupSnapshot, GroupMemberSnapshot, GroupSnapshot, MemberReconciliation,
 };
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::observation::pseudo_partition;
+use kafkarium_observer::observation::coordinator_pseudo_partition;
 use kafkarium_observer::view::{ClusterDataKind, NON_CONSUMER_GROUP_TYPES};
 use kafkarium_protocol::consumer_protocol::{decode_assignment, decode_subscription};
 use kafkarium_protocol::error::ErrorCode;
@@ -78,10 +78,10 @@ fn parse_consumer_state(name: &str) -> ConsumerGroupState {
     }
 }
 
-fn new_group(name: &Arc<str>, broker: BrokerId) -> GroupSnapshot {
+fn empty_group_snapshot(name: &Arc<str>, broker: BrokerId) -> GroupSnapshot {
     GroupSnapshot {
         group: Arc::clone(name),
-        partition: pseudo_partition(broker),
+        partition: coordinator_pseudo_partition(broker),
         state: ClassicGroupState::Empty,
         state_ends_at: None,
         consumer: None,
@@ -198,7 +198,7 @@ impl RemoteState {
         if !self.check_authorization(
             ClusterDataKind::Groups,
             response.error_code,
-            describe_cluster_right,
+            cluster_describe_acl,
             PERMISSION_HINT,
         ) {
             return;
@@ -216,13 +216,13 @@ impl RemoteState {
             // The previous coordinator may have described it already.
             let known = self.groups.values_mut().find_map(|groups| groups.remove(&name));
             let mut group = known.unwrap_or_else(|| RemoteGroup {
-                snapshot: new_group(&name, broker),
+                snapshot: empty_group_snapshot(&name, broker),
                 kind,
                 described_ms: None,
                 before_rebalance_ms: None,
                 offsets_ms: None,
             });
-            group.snapshot.partition = pseudo_partition(broker);
+            group.snapshot.partition = coordinator_pseudo_partition(broker);
             if !listed.group_state.is_empty() {
                 group.snapshot.state = parse_group_state(&listed.group_state);
                 if let Some(consumer) = &mut group.snapshot.consumer {

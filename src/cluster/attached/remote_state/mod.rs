@@ -98,16 +98,16 @@ pub(super) struct RemoteState {
     pub(super) updated_brokers: BTreeSet<BrokerId>,
 }
 
-fn broker_id(broker: m::BrokerId) -> Option<BrokerId> {
+fn to_broker_id(broker: m::BrokerId) -> Option<BrokerId> {
     (broker.0 >= 0).then_some(BrokerId(broker.0))
 }
 
-fn broker_ids(brokers: &[m::BrokerId]) -> Vec<BrokerId> {
-    brokers.iter().copied().filter_map(broker_id).collect()
+fn to_broker_ids(brokers: &[m::BrokerId]) -> Vec<BrokerId> {
+    brokers.iter().copied().filter_map(to_broker_id).collect()
 }
 
 /// A topic's id. Clusters before 2.8 have none: a hash of the name replaces it.
-fn topic_id(name: &str, id: Uuid) -> TopicId {
+fn topic_id_or_hash(name: &str, id: Uuid) -> TopicId {
     if !id.is_nil() {
         return TopicId(id);
     }
@@ -119,8 +119,8 @@ fn topic_id(name: &str, id: Uuid) -> TopicId {
 }
 
 /// A partition from metadata. Fields that only other responses contain keep their known values.
-fn partition_state(reported: &MetadataResponsePartition, known: Option<&PartitionState>) -> PartitionState {
-    let leader = broker_id(reported.leader_id);
+fn to_partition_state(reported: &MetadataResponsePartition, known: Option<&PartitionState>) -> PartitionState {
+    let leader = to_broker_id(reported.leader_id);
     let epoch = match known {
         Some(known) if reported.leader_epoch < 0 => known.leader_epoch + i32::from(known.leader != leader),
         _ => reported.leader_epoch.max(0),
@@ -128,7 +128,7 @@ fn partition_state(reported: &MetadataResponsePartition, known: Option<&Partitio
     if let Some(known) = known.filter(|known| epoch < known.leader_epoch) {
         return known.clone();
     }
-    let isr = broker_ids(&reported.isr_nodes);
+    let isr = to_broker_ids(&reported.isr_nodes);
     let previous =
         |list: fn(&PartitionState) -> &Vec<BrokerId>| known.map(|known| list(known).clone()).unwrap_or_default();
     PartitionState {
@@ -136,7 +136,7 @@ fn partition_state(reported: &MetadataResponsePartition, known: Option<&Partitio
         last_known_elr: Vec::new(),
         adding: previous(|known| &known.adding),
         removing: previous(|known| &known.removing),
-        replicas: broker_ids(&reported.replica_nodes),
+        replicas: to_broker_ids(&reported.replica_nodes),
         isr,
         leader,
         leader_epoch: epoch,
@@ -147,7 +147,7 @@ fn partition_state(reported: &MetadataResponsePartition, known: Option<&Partitio
     }
 }
 
-fn describe_cluster_right() -> RequiredAcl {
+fn cluster_describe_acl() -> RequiredAcl {
     RequiredAcl::new("Describe", ProtectedResource::Cluster)
 }
 
@@ -203,7 +203,7 @@ impl RemoteState {
     /// Stores a Metadata response; `is_full`: it lists all topics.
     pub(super) fn on_metadata(&mut self, now_ms: u64, response: &MetadataResponse, is_full: bool) {
         self.metadata_ms = Some(now_ms);
-        self.controller = broker_id(response.controller_id);
+        self.controller = to_broker_id(response.controller_id);
         self.update_nodes(response);
         let mut topics: Vec<TopicImage> = Vec::new();
         let mut removed: BTreeSet<String> = match is_full {
@@ -215,7 +215,7 @@ impl RemoteState {
             match ErrorCode::from_code(topic.error_code) {
                 ErrorCode::None | ErrorCode::LeaderNotAvailable => {
                     removed.remove(&name);
-                    topics.extend(self.changed_topic(&name, topic));
+                    topics.extend(self.topic_if_changed(&name, topic));
                 }
                 ErrorCode::UnknownTopicOrPartition => _ = removed.insert(name),
                 error => {
@@ -249,13 +249,13 @@ impl RemoteState {
     }
 
     /// A topic from metadata, if it differs from the known one.
-    fn changed_topic(&self, name: &str, reported: &MetadataResponseTopic) -> Option<TopicImage> {
-        let id = topic_id(name, reported.topic_id);
+    fn topic_if_changed(&self, name: &str, reported: &MetadataResponseTopic) -> Option<TopicImage> {
+        let id = topic_id_or_hash(name, reported.topic_id);
         let known = self.image.topics.get(&id);
         let partition = |reported: &MetadataResponsePartition| {
             let number = reported.partition_index;
             let known = known.and_then(|known| known.partitions.get(&number));
-            (number, partition_state(reported, known))
+            (number, to_partition_state(reported, known))
         };
         let topic =
             TopicImage { name: name.to_owned(), id, partitions: reported.partitions.iter().map(partition).collect() };
@@ -271,7 +271,7 @@ impl RemoteState {
                 rack: broker.rack.as_ref().map(ToString::to_string),
                 is_listed: true,
             };
-            self.nodes.extend(broker_id(broker.node_id).map(|id| (id, node)));
+            self.nodes.extend(to_broker_id(broker.node_id).map(|id| (id, node)));
         }
         let image = |node: &RemoteBroker| BrokerImage {
             broker_epoch: BROKER_EPOCH,
@@ -371,13 +371,13 @@ impl RemoteState {
     /// Stores log sizes; `is_full`: the response lists all logs of the broker.
     pub(super) fn on_log_dirs(&mut self, broker: BrokerId, response: &m::DescribeLogDirsResponse, is_full: bool) {
         let hint = "Describe on the cluster shows them";
-        if !self.check_authorization(ClusterDataKind::Sizes, response.error_code, describe_cluster_right, hint) {
+        if !self.check_authorization(ClusterDataKind::Sizes, response.error_code, cluster_describe_acl, hint) {
             return;
         }
         self.updated_brokers.insert(broker);
         let (mut used, mut total, mut logs) = (0_u64, 0_u64, 0_u64);
         for dir in &response.results {
-            if !self.check_authorization(ClusterDataKind::Sizes, dir.error_code, describe_cluster_right, hint) {
+            if !self.check_authorization(ClusterDataKind::Sizes, dir.error_code, cluster_describe_acl, hint) {
                 return;
             }
             let unsigned = |bytes: i64| u64::try_from(bytes).ok();
@@ -397,7 +397,7 @@ impl RemoteState {
         if response.results.is_empty() {
             // Before version 3 this is how a broker reports a denial.
             let code = ErrorCode::ClusterAuthorizationFailed.code();
-            self.check_authorization(ClusterDataKind::Sizes, code, describe_cluster_right, hint);
+            self.check_authorization(ClusterDataKind::Sizes, code, cluster_describe_acl, hint);
             return;
         }
         self.mark_available(ClusterDataKind::Sizes);
@@ -414,7 +414,7 @@ impl RemoteState {
         for topic in &response.topics {
             let Some(name) = &topic.name else { continue };
             for reported in &topic.partitions {
-                let elr = reported.eligible_leader_replicas.as_deref().map(broker_ids).unwrap_or_default();
+                let elr = reported.eligible_leader_replicas.as_deref().map(to_broker_ids).unwrap_or_default();
                 let id = self.partition_id(name.0.as_str(), reported.partition_index);
                 changed.extend(id.map(|id| (id, elr)));
             }
@@ -427,7 +427,7 @@ impl RemoteState {
         if !self.check_authorization(
             ClusterDataKind::Reassignments,
             response.error_code,
-            describe_cluster_right,
+            cluster_describe_acl,
             "Describe on the cluster shows them",
         ) {
             return;
@@ -437,7 +437,10 @@ impl RemoteState {
         for topic in &response.topics {
             for reported in &topic.partitions {
                 if let Some(id) = self.partition_id(topic.name.0.as_str(), reported.partition_index) {
-                    moves.insert(id, (broker_ids(&reported.adding_replicas), broker_ids(&reported.removing_replicas)));
+                    moves.insert(
+                        id,
+                        (to_broker_ids(&reported.adding_replicas), to_broker_ids(&reported.removing_replicas)),
+                    );
                 }
             }
         }
@@ -487,7 +490,7 @@ impl RemoteState {
                 self.mark_available(ClusterDataKind::Producers);
                 let Some(id) = self.partition_id(topic.name.0.as_str(), reported.partition_index) else { continue };
                 self.updated_brokers.extend(self.image.partition(id).and_then(|state| state.leader));
-                let producers = reported.active_producers.iter().map(transactions::producer_detail).collect();
+                let producers = reported.active_producers.iter().map(transactions::to_producer_detail).collect();
                 self.producers = Some((id, producers));
             }
         }

@@ -1,9 +1,9 @@
 //! The metadata quorum as its leader describes it.
 
-use super::{RemoteState, broker_id, describe_cluster_right};
+use super::{RemoteState, cluster_describe_acl, to_broker_id};
 use kafka_protocol::messages::DescribeQuorumResponse;
 use kafka_protocol::messages::describe_quorum_response::ReplicaState;
-use kafkarium_engine::observe::{QuorumRole, QuorumSnapshot};
+use kafkarium_engine::observe::{QuorumNodeStatus, QuorumRole};
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::view::ClusterDataKind;
 use kafkarium_protocol::error::ErrorCode;
@@ -39,8 +39,8 @@ pub(crate) struct RemoteQuorum {
 }
 
 /// A quorum of which nothing is known.
-fn unknown_quorum() -> QuorumSnapshot {
-    QuorumSnapshot {
+fn unknown_quorum() -> QuorumNodeStatus {
+    QuorumNodeStatus {
         role: QuorumRole::Observer,
         epoch: -1,
         leader: None,
@@ -67,7 +67,7 @@ impl RemoteState {
     /// Stores the quorum, received at `now_ms` (`wall_ms` on the wall clock).
     pub(crate) fn on_describe_quorum(&mut self, now_ms: u64, wall_ms: i64, response: &DescribeQuorumResponse) {
         let hint = "Describe on the cluster shows it";
-        if !self.check_authorization(ClusterDataKind::Quorum, response.error_code, describe_cluster_right, hint) {
+        if !self.check_authorization(ClusterDataKind::Quorum, response.error_code, cluster_describe_acl, hint) {
             if !self.unavailable.contains_key(&ClusterDataKind::Quorum) {
                 self.on_quorum_failure();
             }
@@ -76,7 +76,7 @@ impl RemoteState {
         self.quorum_failures = 0;
         let Some(part) = response.topics.iter().flat_map(|topic| &topic.partitions).next() else { return };
         let leader = match ErrorCode::from_code(part.error_code) {
-            ErrorCode::None => broker_id(part.leader_id),
+            ErrorCode::None => to_broker_id(part.leader_id),
             ErrorCode::NotLeaderOrFollower | ErrorCode::LeaderNotAvailable => None,
             error => return self.mark_unavailable(ClusterDataKind::Quorum, error.name(), hint),
         };
@@ -87,7 +87,7 @@ impl RemoteState {
             // Clocks differ: the leader's newest timestamp is the reference.
             let silent_ms = fetched.map(|at_ms| newest_ms.max(at_ms) - at_ms);
             let ago_ms = fetched.map(|at_ms| u64::try_from(wall_ms - at_ms).unwrap_or(0));
-            let is_leader = broker_id(replica.replica_id) == leader;
+            let is_leader = to_broker_id(replica.replica_id) == leader;
             QuorumMember {
                 is_voter,
                 log_end: replica.log_end_offset,
@@ -98,7 +98,7 @@ impl RemoteState {
         let voters = part.current_voters.iter().map(|replica| (replica, true));
         let all = voters.chain(part.observers.iter().map(|replica| (replica, false)));
         let members =
-            all.filter_map(|(replica, is_voter)| Some((broker_id(replica.replica_id)?, member(replica, is_voter))));
+            all.filter_map(|(replica, is_voter)| Some((to_broker_id(replica.replica_id)?, member(replica, is_voter))));
         self.quorum = Some(RemoteQuorum {
             leader,
             epoch: part.leader_epoch,
@@ -125,14 +125,14 @@ impl RemoteState {
     }
 
     /// A broker's place in the quorum, in the form of its own snapshot.
-    pub(crate) fn quorum_snapshot(&self, broker: BrokerId) -> QuorumSnapshot {
+    pub(crate) fn quorum_snapshot(&self, broker: BrokerId) -> QuorumNodeStatus {
         let Some(quorum) = &self.quorum else {
             // With ZooKeeper the metadata names the controller, and there is no quorum of brokers.
             let is_controller =
                 self.controller == Some(broker) && self.unavailable.contains_key(&ClusterDataKind::Quorum);
             let role = QuorumRole::Leader;
             return match is_controller && self.is_zookeeper {
-                true => QuorumSnapshot { role, epoch: 0, leader: Some(broker), ..unknown_quorum() },
+                true => QuorumNodeStatus { role, epoch: 0, leader: Some(broker), ..unknown_quorum() },
                 false => unknown_quorum(),
             };
         };
@@ -147,7 +147,7 @@ impl RemoteState {
             Some((*id, member.log_end, Instant::from_millis(member.fetched_ms?)))
         };
         let log_end = member.log_end.max(0);
-        QuorumSnapshot {
+        QuorumNodeStatus {
             role,
             epoch: quorum.epoch.max(0),
             leader: quorum.leader,

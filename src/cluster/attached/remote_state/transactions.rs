@@ -25,7 +25,7 @@ fn parse_status(name: &str) -> TransactionStatus {
 }
 
 /// A producer of a partition.
-pub(super) fn producer_detail(reported: &ProducerState) -> ProducerDetail {
+pub(super) fn to_producer_detail(reported: &ProducerState) -> ProducerDetail {
     ProducerDetail {
         summary: ProducerSummary {
             producer_id: reported.producer_id.0,

@@ -3,7 +3,7 @@
 //! from its commit marker on, and for responses: a member that is assigned a partition gets at least the offset that
 //! was acknowledged to the previous owners.
 
-use crate::sim::check::history::NewlyCommitted;
+use crate::sim::check::history::NewlyCommittedBatches;
 use crate::sim::check::{CommittedLog, RuleViolation};
 use crate::sim::clients::{ObservedCommit, READERS_GROUP, SimClient, SimClientId};
 use crate::sim::world::World;
@@ -41,10 +41,11 @@ impl OffsetRegressionChecker {
         &mut self,
         history: &CommittedLog,
         world: &World,
-        new_commits: &[NewlyCommitted],
+        new_commits: &[NewlyCommittedBatches],
     ) -> Result<(), RuleViolation> {
-        for NewlyCommitted { partition, leader, from } in new_commits {
-            let Some(log) = world.nodes[leader].disk.log_of(*partition).filter(|log| log.topic == OFFSETS_TOPIC) else {
+        for NewlyCommittedBatches { partition, leader, from } in new_commits {
+            let Some(log) = world.nodes[leader].disk.partition_log(*partition).filter(|log| log.topic == OFFSETS_TOPIC)
+            else {
                 continue;
             };
             for committed in history.batches(*partition).iter_from(*from) {

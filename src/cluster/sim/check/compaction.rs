@@ -64,7 +64,7 @@ impl CompactionChecker {
         // The leader can have failed in this step: any broker's metadata will do, and its disk is still there.
         let mut brokers = world.nodes.values().filter_map(|node| node.broker.as_ref());
         let is_compacted = brokers.any(|broker| is_compacted(broker.image(), partition));
-        let (Some(log), true) = (world.nodes[&leader].disk.log_of(partition), is_compacted) else { return };
+        let (Some(log), true) = (world.nodes[&leader].disk.partition_log(partition), is_compacted) else { return };
         let contents = self.partitions.entry(partition).or_default();
         for batch in log.batches_from(contents.end) {
             if batch.header.next_offset() > high_watermark {
@@ -92,7 +92,7 @@ impl CompactionChecker {
         clean_end: i64,
     ) -> Result<(), RuleViolation> {
         let Some(contents) = self.partitions.get(&partition) else { return Ok(()) };
-        let Some(log) = world.nodes[&id].disk.log_of(partition) else { return Ok(()) };
+        let Some(log) = world.nodes[&id].disk.partition_log(partition) else { return Ok(()) };
         let mut found: BTreeMap<i64, KeyValue> = BTreeMap::new();
         for batch in log.batches.iter().filter(|batch| !batch.header.is_control()) {
             let decoded = records::decode(batch)

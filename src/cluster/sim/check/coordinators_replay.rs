@@ -58,8 +58,8 @@ pub(super) fn check_all(world: &World) -> Result<u64, RuleViolation> {
 fn check_broker(id: BrokerId, node: &SimBroker) -> Result<u64, RuleViolation> {
     let Some(broker) = &node.broker else { return Ok(0) };
     let mut longest = 0;
-    for shard in broker.groups().shards().filter(|shard| shard.is_active()) {
-        let Some(log) = node.disk.log_of(shard.id()) else { continue };
+    for shard in broker.group_coordinators().shards().filter(|shard| shard.is_active()) {
+        let Some(log) = node.disk.partition_log(shard.id()) else { continue };
         longest = longest.max(log.batches.len());
         let replayed = replay_groups(log);
         if *shard.appended() != replayed {
@@ -67,13 +67,13 @@ fn check_broker(id: BrokerId, node: &SimBroker) -> Result<u64, RuleViolation> {
             return Err(violation(id, log, shard.id().partition, &what));
         }
     }
-    for shard in broker.transactions().shards().filter(|shard| shard.is_active()) {
-        let Some(log) = node.disk.log_of(shard.id()) else { continue };
+    for shard in broker.transaction_coordinators().shards().filter(|shard| shard.is_active()) {
+        let Some(log) = node.disk.partition_log(shard.id()) else { continue };
         let live: BTreeMap<String, Bytes> = shard
             .latest_states()
             .filter_map(|(id, state)| {
                 let record = TransactionLogRecord { id: id.clone(), value: Some(state.clone()) };
-                Some((id.to_string(), record.value()?))
+                Some((id.to_string(), record.encode_value()?))
             })
             .collect();
         longest = longest.max(log.batches.len());
@@ -121,7 +121,7 @@ fn replay_transactions(log: &SimLog) -> BTreeMap<String, Bytes> {
         for record in records::decode(batch).unwrap_or_default() {
             let Some(key) = record.key else { continue };
             let Ok(Some(read)) = TransactionLogRecord::decode(&key, record.value.as_deref()) else { continue };
-            match read.value() {
+            match read.encode_value() {
                 Some(value) => states.insert(read.id.to_string(), value),
                 None => states.remove(&*read.id),
             };

@@ -28,7 +28,7 @@ pub(super) fn check(history: &CommittedLog, world: &World, outcome: &SimStepOutc
 
 /// All replicas of all partitions.
 pub(super) fn check_final(history: &CommittedLog, world: &World) -> Result<(), RuleViolation> {
-    let operator = find_operator(world);
+    let operator = find_admin_client(world);
     let Some(image) = world.nodes.values().find_map(|node| Some(node.broker.as_ref()?.image())) else { return Ok(()) };
     for (partition, _) in history.partitions() {
         for id in world.nodes.keys() {
@@ -47,8 +47,8 @@ pub(super) fn check_final(history: &CommittedLog, world: &World) -> Result<(), R
     Ok(())
 }
 
-fn find_operator(world: &World) -> Option<&SimAdminClient> {
-    world.clients.values().find_map(SimClient::as_operator)
+fn find_admin_client(world: &World) -> Option<&SimAdminClient> {
+    world.clients.values().find_map(SimClient::as_admin)
 }
 
 fn check_start_offset(
@@ -57,9 +57,9 @@ fn check_start_offset(
     id: BrokerId,
     partition: PartitionId,
 ) -> Result<(), RuleViolation> {
-    let Some(log) = world.nodes[&id].disk.log_of(partition) else { return Ok(()) };
+    let Some(log) = world.nodes[&id].disk.partition_log(partition) else { return Ok(()) };
     let requested =
-        find_operator(world).map_or(0, |operator| operator.max_start_offset(&log.topic, partition.partition));
+        find_admin_client(world).map_or(0, |operator| operator.max_start_offset(&log.topic, partition.partition));
     let allowed = requested.min(history.end_offset(partition));
     if log.start_offset <= allowed {
         return Ok(());

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 /// Leaders and votes.
 #[derive(Debug, Clone, Default)]
-pub struct ElectionSafety {
+pub struct QuorumElectionChecker {
     leaders: ElectionSafetyChecker,
     /// The candidate of each directory in each epoch.
     votes: BTreeMap<(DirectoryId, i32), BrokerId>,
@@ -28,7 +28,7 @@ struct UnsyncedVote {
     step: u64,
 }
 
-impl ElectionSafety {
+impl QuorumElectionChecker {
     pub(super) fn check(&mut self, world: &World, outcome: &SimStepOutcome) -> Result<(), RuleViolation> {
         let Some(broker) = outcome.stepped else { return Ok(()) };
         for event in &outcome.events {
@@ -41,13 +41,13 @@ impl ElectionSafety {
                 _ => self.leaders.check_event(broker, &event.kind)?,
             }
         }
-        self.count_votes(world, broker)
+        self.check_synced_votes(world, broker)
     }
 
-    fn count_votes(&mut self, world: &World, broker: BrokerId) -> Result<(), RuleViolation> {
+    fn check_synced_votes(&mut self, world: &World, broker: BrokerId) -> Result<(), RuleViolation> {
         let Some(waiting) = self.unsynced_votes.get_mut(&broker) else { return Ok(()) };
         let node = &world.nodes[&broker];
-        let persisted = node.disk.persisted();
+        let persisted = node.disk.last_persisted_step();
         let safe: Vec<UnsyncedVote> = waiting.extract_if(.., |vote| vote.step <= persisted).collect();
         for UnsyncedVote { epoch, candidate, .. } in safe {
             let first = *self.votes.entry((node.config.directory, epoch)).or_insert(candidate);

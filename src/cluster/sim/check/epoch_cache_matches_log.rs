@@ -48,7 +48,7 @@ fn check_replica(
 ) -> Result<(), RuleViolation> {
     let node = &world.nodes[&id];
     let Some(replica) = node.broker.as_ref().and_then(|broker| broker.replicas().log(partition)) else { return Ok(()) };
-    let Some(log) = node.disk.log_of(partition) else { return Ok(()) };
+    let Some(log) = node.disk.partition_log(partition) else { return Ok(()) };
     let cached: Vec<(i32, i64)> = replica.epochs().filter(|(_, start)| *start > log.start_offset).collect();
     let mut written: Vec<(i32, i64)> = Vec::new();
     let mut last = replica.epochs().take_while(|(_, start)| *start <= log.start_offset).last().map(|(epoch, _)| epoch);

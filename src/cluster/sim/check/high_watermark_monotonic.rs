@@ -3,7 +3,7 @@
 
 use crate::sim::check::RuleViolation;
 use crate::sim::world::{SimStepOutcome, World};
-use kafkarium_engine::observe::{EventKind, SnapshotScope};
+use kafkarium_engine::observe::{BrokerSnapshotScope, EventKind};
 use kafkarium_observer::rules::high_watermark_monotonic::{
     HighWatermarkChecker, RULE, check_epoch_start, check_within_log,
 };
@@ -14,12 +14,12 @@ const FULL_CHECK_ONE_IN: u64 = 16;
 
 /// Checks that a leader's high watermark never falls and stays within its log.
 #[derive(Debug, Clone, Default)]
-pub struct HighWatermarkMonotonic {
+pub struct SimHighWatermarkChecker {
     known: HighWatermarkChecker,
     steps: u64,
 }
 
-impl HighWatermarkMonotonic {
+impl SimHighWatermarkChecker {
     pub(super) fn check(&mut self, world: &World, outcome: &SimStepOutcome) -> Result<(), RuleViolation> {
         let Some(id) = outcome.stepped else { return Ok(()) };
         self.steps += 1;
@@ -30,7 +30,7 @@ impl HighWatermarkMonotonic {
             check_epoch_start(id, &event.kind)?;
             let EventKind::HighWatermark { partition, leader_epoch, offset } = event.kind else { continue };
             self.known.check_leader(id, partition, leader_epoch, offset)?;
-            let end = world.nodes[&id].disk.log_of(partition).map_or(i64::MAX, |log| log.end_offset);
+            let end = world.nodes[&id].disk.partition_log(partition).map_or(i64::MAX, |log| log.end_offset);
             if offset > end {
                 let what =
                     format!("{partition} in epoch {leader_epoch} on broker {id}: {offset} is beyond the log end {end}");
@@ -43,6 +43,6 @@ impl HighWatermarkMonotonic {
 
 fn check_within_logs(world: &World, id: BrokerId) -> Result<(), RuleViolation> {
     let Some(broker) = &world.nodes[&id].broker else { return Ok(()) };
-    let replicas = broker.replicas().snapshot(&SnapshotScope::default());
+    let replicas = broker.replicas().snapshot(&BrokerSnapshotScope::default());
     replicas.iter().try_for_each(|replica| check_within_log(id, replica))
 }

@@ -37,7 +37,7 @@ impl CommittedBatch {
 
 /// Batches that have just been committed.
 #[derive(Debug, Clone)]
-pub struct NewlyCommitted {
+pub struct NewlyCommittedBatches {
     pub partition: PartitionId,
     pub leader: BrokerId,
     /// Index of the first in the partition's history.
@@ -97,7 +97,7 @@ impl CommittedLog {
     }
 
     /// Whether an offset of a topic with this name was committed and removed in one step.
-    pub fn is_skipped(&self, name: &str, partition: i32, offset: i64) -> bool {
+    pub fn was_removed_on_commit(&self, name: &str, partition: i32, offset: i64) -> bool {
         // A topic without other committed batches has no known name.
         let is_named = |topic| self.topic_names(topic).next().is_none_or(|known| known == name);
         self.skipped
@@ -128,7 +128,7 @@ impl CommittedLog {
         for event in &outcome.events {
             if matches!(event.kind, EventKind::Started { was_clean: false }) {
                 let disk = &world.nodes[&stepped].disk;
-                for partition in self.ends.keys().filter(|partition| disk.log_of(**partition).is_some()) {
+                for partition in self.ends.keys().filter(|partition| disk.partition_log(**partition).is_some()) {
                     self.unclean.entry(*partition).or_default().insert(stepped);
                 }
             }
@@ -154,14 +154,14 @@ impl CommittedLog {
     /// fenced. If all have stopped uncleanly, the controller has to avoid a damaged one.
     fn exceeds_unclean_limit(&self, world: &World, controller: BrokerId, id: PartitionId, leader: BrokerId) -> bool {
         let (node, controller) = (&world.nodes[&leader], &world.nodes[&controller]);
-        let has_lost =
-            node.power_losses > 0 && node.disk.log_of(id).is_some_and(|log| log.end_offset < self.end_offset(id));
+        let has_lost = node.power_losses > 0
+            && node.disk.partition_log(id).is_some_and(|log| log.end_offset < self.end_offset(id));
         let Some(image) = controller.broker.as_ref().map(|broker| broker.image()) else { return false };
         let (Some(topic), Some(state)) = (image.topics.get(&id.topic), image.partition(id)) else { return false };
         let needed = state.effective_min_isr(min_insync_replicas(image, &controller.config.cluster, &topic.name));
         let Some(unclean) = self.unclean.get(&id) else { return false };
         let is_complete =
-            |node: &SimBroker| node.disk.log_of(id).is_some_and(|log| log.end_offset >= self.end_offset(id));
+            |node: &SimBroker| node.disk.partition_log(id).is_some_and(|log| log.end_offset >= self.end_offset(id));
         let mut others = state.replicas.iter().filter(|replica| !unclean.contains(replica));
         has_lost
             && unclean.contains(&leader)
@@ -174,12 +174,12 @@ impl CommittedLog {
         &mut self,
         world: &World,
         outcome: &SimStepOutcome,
-    ) -> Result<Vec<NewlyCommitted>, RuleViolation> {
+    ) -> Result<Vec<NewlyCommittedBatches>, RuleViolation> {
         let mut new_commits = Vec::new();
         let Some(leader) = outcome.stepped else { return Ok(new_commits) };
         self.reset_after_data_loss(world, outcome, leader);
         if let Some(node) = world.nodes.get(&leader) {
-            self.compacted.extend(node.disk.compacted());
+            self.compacted.extend(node.disk.compacted_partitions());
         }
         for event in &outcome.events {
             let EventKind::HighWatermark { partition, leader_epoch, offset } = event.kind else { continue };
@@ -187,7 +187,7 @@ impl CommittedLog {
             if self.reset_epochs.get(&partition).is_some_and(|epoch| leader_epoch < *epoch) {
                 continue;
             }
-            let log = world.nodes[&leader].disk.log_of(partition);
+            let log = world.nodes[&leader].disk.partition_log(partition);
             let end = self.ends.entry(partition).or_default();
             if offset > *end {
                 let removed = *end..log.map_or(offset, |log| log.start_offset.min(offset));
@@ -209,7 +209,7 @@ impl CommittedLog {
                 if from == 0 {
                     self.topics.entry(log.topic.clone()).or_default().insert(partition.topic);
                 }
-                new_commits.push(NewlyCommitted { partition, leader, from });
+                new_commits.push(NewlyCommittedBatches { partition, leader, from });
             }
         }
         Ok(new_commits)

@@ -4,7 +4,7 @@
 //! Deleted records are an exception: a new replica that starts at the leader's log start offset does not know earlier
 //! producers, as in Kafka.
 
-use crate::sim::check::history::NewlyCommitted;
+use crate::sim::check::history::NewlyCommittedBatches;
 use crate::sim::check::{CommittedLog, RuleViolation};
 use crate::sim::world::World;
 use kafkarium_protocol::batch::BatchHeader;
@@ -23,12 +23,12 @@ impl IdempotenceChecker {
         &mut self,
         history: &CommittedLog,
         world: &World,
-        new_commits: &[NewlyCommitted],
+        new_commits: &[NewlyCommittedBatches],
     ) -> Result<(), RuleViolation> {
         // A coordinator that lost records can assign a producer epoch again.
         let new_commits = if history.was_reset() { &[] } else { new_commits };
-        for NewlyCommitted { partition, leader, from } in new_commits {
-            let start = world.nodes[leader].disk.log_of(*partition).map_or(0, |log| log.start_offset);
+        for NewlyCommittedBatches { partition, leader, from } in new_commits {
+            let start = world.nodes[leader].disk.partition_log(*partition).map_or(0, |log| log.start_offset);
             for batch in history.batches(*partition).iter_from(*from) {
                 let header = &batch.header;
                 // A coordinator writes a transaction's offsets without sequence numbers.

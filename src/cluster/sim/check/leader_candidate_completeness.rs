@@ -5,7 +5,7 @@
 
 use crate::sim::check::RuleViolation;
 use crate::sim::check::committed_metadata::CommittedMetadata;
-use crate::sim::check::history::{CommittedLog, NewlyCommitted};
+use crate::sim::check::history::{CommittedLog, NewlyCommittedBatches};
 use crate::sim::check::strong_isr::StrongIsrChecker;
 use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_engine::controller::image::MetadataImage;
@@ -19,14 +19,14 @@ pub(super) fn check(
     strong_isr: &StrongIsrChecker,
     world: &World,
     outcome: &SimStepOutcome,
-    new_commits: &[NewlyCommitted],
+    new_commits: &[NewlyCommittedBatches],
     before: Option<&MetadataImage>,
 ) -> Result<(), RuleViolation> {
-    for NewlyCommitted { partition, leader, .. } in new_commits {
+    for NewlyCommittedBatches { partition, leader, .. } in new_commits {
         let Some(state) = metadata.partition(*partition) else { continue };
         let end = history.end_offset(*partition);
         for member in state.elr.iter().filter(|member| !strong_isr.is_exempt(world, *partition, **member)) {
-            let own_end = world.nodes[member].disk.log_of(*partition).map_or(0, |log| log.end_offset);
+            let own_end = world.nodes[member].disk.partition_log(*partition).map_or(0, |log| log.end_offset);
             if own_end < end {
                 let what = format!(
                     "{partition}: broker {leader} has committed up to {end}; broker {member} in the ELR has up to {own_end}"
@@ -66,7 +66,7 @@ fn check_new_isr_members(
         let joined =
             state.isr.iter().filter(|member| !old.contains(member) && !strong_isr.is_exempt(world, id, **member));
         for member in joined {
-            let own_end = world.nodes[member].disk.log_of(id).map_or(0, |log| log.end_offset);
+            let own_end = world.nodes[member].disk.partition_log(id).map_or(0, |log| log.end_offset);
             if own_end < end {
                 let what =
                     format!("{id}: broker {member} joins the ISR with records up to {own_end}; {end} is committed");

@@ -12,7 +12,7 @@ pub(super) fn check(history: &CommittedLog, world: &World, outcome: &SimStepOutc
     for event in &outcome.events {
         let EventKind::BecameLeader { partition, leader_epoch, .. } = event.kind else { continue };
         let committed = history.batches(partition);
-        let Some(log) = world.nodes[&leader].disk.log_of(partition) else {
+        let Some(log) = world.nodes[&leader].disk.partition_log(partition) else {
             if committed.is_empty() {
                 continue;
             }

@@ -14,7 +14,7 @@ use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::group::OFFSETS_TOPIC;
 use kafkarium_engine::io::LogReader;
-use kafkarium_engine::observe::{ReplicaRole, SnapshotScope};
+use kafkarium_engine::observe::{BrokerSnapshotScope, ReplicaRole};
 use kafkarium_engine::share::{ShareCoordinators, SharePartitionKey};
 use kafkarium_engine::txn::TRANSACTIONS_TOPIC;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
@@ -25,15 +25,15 @@ pub const RULE: &str = "Liveness";
 
 /// What the cluster lacks to make progress while a broker is down; `None` if nothing. Partitions that only this broker
 /// can lead wait for it, and so do their clients.
-pub fn pending_with_broker_down(world: &World, down: BrokerId) -> Option<String> {
-    if let Some(missing) = pending_metadata(world, Some(down)) {
+pub fn find_degraded_blocker(world: &World, down: BrokerId) -> Option<String> {
+    if let Some(missing) = find_metadata_blocker(world, Some(down)) {
         return Some(missing);
     }
     let image = Arc::clone(any_metadata_image(world)?);
     if !image.brokers.get(&down).is_none_or(|broker| broker.fenced) {
         return Some(format!("broker {down} is not fenced, although it is down"));
     }
-    if let Some(missing) = pending_partition(world, &image, Some(down)) {
+    if let Some(missing) = find_partition_blocker(world, &image, Some(down)) {
         return Some(missing);
     }
     if is_blocked(&image, Some(down)) || lacks_coordinators(world, &image, down) {
@@ -41,7 +41,7 @@ pub fn pending_with_broker_down(world: &World, down: BrokerId) -> Option<String>
     }
     // An operator waits for a broker that is down, if it is a preferred leader.
     let works = |role: &SimClientRole| !matches!(role, SimClientRole::Consumer(_) | SimClientRole::Operator(_));
-    pending_client(world, works).or_else(|| pending_group(world))
+    find_client_blocker(world, works).or_else(|| find_group_blocker(world))
 }
 
 /// Whether a partition waits for the broker that is down: its transactions, clients and groups can wait too.
@@ -79,28 +79,28 @@ fn any_metadata_image(world: &World) -> Option<&Arc<MetadataImage>> {
 
 /// What the cluster lacks until it has recovered; `None` if nothing. Members read as long as they stay: first their
 /// groups become stable, then they leave.
-pub fn pending_recovery(world: &mut World) -> Option<String> {
+pub fn find_recovery_blocker(world: &mut World) -> Option<String> {
     let reads = |role: &SimClientRole| matches!(role, SimClientRole::Consumer(_));
-    let missing = pending_metadata(world, None).or_else(|| pending_client(world, |role| !reads(role)));
-    if let Some(missing) = missing.or_else(|| pending_group(world)) {
+    let missing = find_metadata_blocker(world, None).or_else(|| find_client_blocker(world, |role| !reads(role)));
+    if let Some(missing) = missing.or_else(|| find_group_blocker(world)) {
         return Some(missing);
     }
     if world.has_recent_writes() {
         return Some("records are still arriving".to_owned());
     }
-    if let Some(missing) = pending_share_group(world) {
+    if let Some(missing) = find_share_group_blocker(world) {
         return Some(missing);
     }
     if world.stop_group_members() {
         return Some("members are to leave".to_owned());
     }
     let image = Arc::clone(any_metadata_image(world)?);
-    pending_client(world, reads)
-        .or_else(|| pending_partition(world, &image, None))
-        .or_else(|| pending_broker(world, &image))
+    find_client_blocker(world, reads)
+        .or_else(|| find_partition_blocker(world, &image, None))
+        .or_else(|| find_broker_blocker(world, &image))
 }
 
-fn pending_metadata(world: &World, down: Option<BrokerId>) -> Option<String> {
+fn find_metadata_blocker(world: &World, down: Option<BrokerId>) -> Option<String> {
     let mut end = None;
     for (id, node) in world.nodes.iter().filter(|(id, _)| Some(**id) != down) {
         // A broker that was asked to stop may have stopped only now. It has to run again.
@@ -119,7 +119,7 @@ fn pending_metadata(world: &World, down: Option<BrokerId>) -> Option<String> {
 }
 
 /// Readers continue as long as a client writes.
-fn pending_client(world: &World, is_selected: impl Fn(&SimClientRole) -> bool) -> Option<String> {
+fn find_client_blocker(world: &World, is_selected: impl Fn(&SimClientRole) -> bool) -> Option<String> {
     let selected = |(_, client): &(&SimClientId, &SimClient)| is_selected(&client.role);
     world.clients.iter().filter(selected).find_map(|(id, client)| {
         let what = client.pending_work(world.now)?;
@@ -128,9 +128,9 @@ fn pending_client(world: &World, is_selected: impl Fn(&SimClientRole) -> bool) -
 }
 
 /// Every partition that a group reads has an owner (`EventuallyConverges` of the KIP-848 model).
-fn pending_group(world: &World) -> Option<String> {
+fn find_group_blocker(world: &World) -> Option<String> {
     let image = any_metadata_image(world)?;
-    let staying = |membership: &&SimGroupMember| !membership.is_retired();
+    let staying = |membership: &&SimGroupMember| !membership.must_leave();
     for membership in world.clients.values().filter_map(SimClient::as_group_member).filter(staying) {
         let group = &membership.config.group;
         let others = world.clients.values().filter_map(|client| client.as_group_member()?.owned_partitions());
@@ -150,7 +150,7 @@ fn pending_group(world: &World) -> Option<String> {
 }
 
 /// Every share group is done with all records: its stored start offset is the log end offset.
-fn pending_share_group(world: &World) -> Option<String> {
+fn find_share_group_blocker(world: &World) -> Option<String> {
     let image = any_metadata_image(world)?;
     let staying = world.clients.values().filter(|client| client.stays_in_group());
     for config in staying.filter_map(|client| Some(&client.as_share_member()?.config)) {
@@ -164,7 +164,7 @@ fn pending_share_group(world: &World) -> Option<String> {
             let mut shards = coordinator.into_iter().flat_map(|broker| broker.share_coordinators().shards());
             let stored = shards.find_map(|shard| Some(shard.states().get(&key)?.start_offset));
             let leader = image.partition(partition).and_then(|state| state.leader);
-            let end = leader.and_then(|id| Some(world.nodes[&id].disk.log_of(partition)?.end_offset));
+            let end = leader.and_then(|id| Some(world.nodes[&id].disk.partition_log(partition)?.end_offset));
             if stored.is_none() || stored != end {
                 let (group, name, partition) = (&config.group, &config.topic, partition.partition);
                 return Some(format!("{group} is done with {name}-{partition} up to {stored:?} of {end:?}"));
@@ -174,7 +174,7 @@ fn pending_share_group(world: &World) -> Option<String> {
     None
 }
 
-fn pending_partition(world: &World, image: &MetadataImage, down: Option<BrokerId>) -> Option<String> {
+fn find_partition_blocker(world: &World, image: &MetadataImage, down: Option<BrokerId>) -> Option<String> {
     let may_be_open = is_blocked(image, down);
     for (partition, topic, state) in image.partitions() {
         if down.is_some_and(|down| is_only_candidate(state, down)) {
@@ -190,20 +190,20 @@ fn pending_partition(world: &World, image: &MetadataImage, down: Option<BrokerId
         if !live.iter().all(|id| state.isr.contains(id)) || state.isr.len() != live.len() {
             return Some(format!("{name} misses an in-sync replica: {:?} of {live:?}", state.isr));
         }
-        let end = |id: &BrokerId| world.nodes[id].disk.log_of(partition).map(|log| log.end_offset);
+        let end = |id: &BrokerId| world.nodes[id].disk.partition_log(partition).map(|log| log.end_offset);
         let ends: Vec<Option<i64>> = live.iter().map(end).collect();
         if ends.windows(2).any(|pair| pair[0] != pair[1]) {
             return Some(format!("{name} ends differently: {ends:?}"));
         }
-        if let Some(missing) = pending_leader(&world.nodes[&leader], partition, &name, may_be_open) {
+        if let Some(missing) = find_leader_blocker(&world.nodes[&leader], partition, &name, may_be_open) {
             return Some(missing);
         }
     }
     None
 }
 
-fn pending_leader(leader: &SimBroker, partition: PartitionId, name: &str, may_be_open: bool) -> Option<String> {
-    let scope = SnapshotScope { partitions: Some(vec![partition]), ..SnapshotScope::default() };
+fn find_leader_blocker(leader: &SimBroker, partition: PartitionId, name: &str, may_be_open: bool) -> Option<String> {
+    let scope = BrokerSnapshotScope { partitions: Some(vec![partition]), ..BrokerSnapshotScope::default() };
     let replica = leader.broker.as_ref()?.replicas().snapshot(&scope).pop()?;
     if replica.role != ReplicaRole::Leader {
         return Some(format!("the leader of {name} does not know yet that it is"));
@@ -218,14 +218,14 @@ fn pending_leader(leader: &SimBroker, partition: PartitionId, name: &str, may_be
         .then(|| format!("{name} has an open transaction: what is stable ends at {stable} of {end}"))
 }
 
-fn pending_broker(world: &World, image: &MetadataImage) -> Option<String> {
+fn find_broker_blocker(world: &World, image: &MetadataImage) -> Option<String> {
     for (id, node) in &world.nodes {
         let expected = image.partitions().filter(|(_, _, state)| state.replicas.contains(id)).count();
         if node.disk.logs().len() != 1 + expected {
             return Some(format!("broker {id} has logs it should not have"));
         }
         let broker = node.broker.as_ref()?;
-        let parked = broker.replicas().parked_count() + broker.shares().parked_count();
+        let parked = broker.replicas().parked_count() + broker.share_partition_manager().parked_count();
         if parked > 0 {
             return Some(format!("{parked} requests wait on broker {id}"));
         }

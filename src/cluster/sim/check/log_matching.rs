@@ -66,7 +66,7 @@ fn compare_replicas(
     let note = data_loss::loss_key(partition);
     let intact = world.nodes.iter().filter(|(_, node)| node.disk.meta(&note).is_none());
     let logs: Vec<(BrokerId, &SimLog)> =
-        intact.filter_map(|(id, node)| Some((*id, node.disk.log_of(partition)?))).collect();
+        intact.filter_map(|(id, node)| Some((*id, node.disk.partition_log(partition)?))).collect();
     for (index, (a, log_a)) in logs.iter().enumerate() {
         for (b, log_b) in &logs[index + 1..] {
             let Some((at_a, at_b)) = last_common_batch(log_a, log_b) else { continue };

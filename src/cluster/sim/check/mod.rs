@@ -36,7 +36,7 @@ mod valid_isr_and_elr;
 
 use crate::sim::clients::SimClient;
 use crate::sim::world::{SimStepOutcome, World};
-use history::NewlyCommitted;
+use history::NewlyCommittedBatches;
 use kafkarium_engine::controller::image::MetadataImage;
 
 pub use history::{CommittedBatch, CommittedLog};
@@ -49,9 +49,9 @@ pub struct InvariantCheckers {
     pub is_interactive: bool,
     history: CommittedLog,
     metadata: committed_metadata::CommittedMetadata,
-    election_safety: election_safety::ElectionSafety,
+    election_safety: election_safety::QuorumElectionChecker,
     metadata_prefix: metadata_prefix::MetadataPrefixChecker,
-    high_watermark: high_watermark_monotonic::HighWatermarkMonotonic,
+    high_watermark: high_watermark_monotonic::SimHighWatermarkChecker,
     strong_isr: strong_isr::StrongIsrChecker,
     idempotent_append: idempotent_append::IdempotenceChecker,
     log_matching: log_matching::LogMatchingChecker,
@@ -123,7 +123,7 @@ impl InvariantCheckers {
         &mut self,
         world: &World,
         outcome: &SimStepOutcome,
-        new_commits: &[NewlyCommitted],
+        new_commits: &[NewlyCommittedBatches],
         before: Option<&MetadataImage>,
     ) -> Result<(), RuleViolation> {
         let (history, metadata) = (&self.history, &self.metadata);
@@ -160,7 +160,7 @@ impl InvariantCheckers {
     }
 
     /// What was committed.
-    pub fn history(&self) -> &CommittedLog {
+    pub fn committed_log(&self) -> &CommittedLog {
         &self.history
     }
 }

@@ -27,11 +27,11 @@ impl RecordLossChecker {
         for acked in &producer.acked[*checked..] {
             // The topic may have been deleted since, and another one may have its name.
             let mut topics =
-                history.topic_ids_by_name(&producer.load().topic).map(|id| PartitionId::new(id, acked.partition));
+                history.topic_ids_by_name(&producer.config().topic).map(|id| PartitionId::new(id, acked.partition));
             let matches = |batch: &CommittedBatch| batch.header.crc == acked.crc;
-            let (topic, partition, offset) = (&producer.load().topic, acked.partition, acked.base_offset);
+            let (topic, partition, offset) = (&producer.config().topic, acked.partition, acked.base_offset);
             let is_known = topics.any(|id| history.batch_at(id, offset).is_some_and(matches));
-            if !is_known && !history.is_skipped(topic, partition, offset) {
+            if !is_known && !history.was_removed_on_commit(topic, partition, offset) {
                 let what =
                     format!("client {}: acknowledged at {offset} of {topic}-{partition}, never committed there", id.0);
                 return Err(RuleViolation { rule: RULE, what });
@@ -50,7 +50,7 @@ pub(super) fn check_final(history: &CommittedLog, world: &World) -> Result<(), R
     };
     for (partition, committed) in history.partitions() {
         let Some(leader) = image.partition(*partition).and_then(|state| state.leader) else { continue };
-        let log = world.nodes[&leader].disk.log_of(*partition);
+        let log = world.nodes[&leader].disk.partition_log(*partition);
         // Earlier records were deleted; DeletedAsAsked checks whether that was allowed.
         let start_offset = log.map_or(0, |log| log.start_offset);
         let mut required = committed.iter().filter(|batch| batch.header.next_offset() > start_offset);

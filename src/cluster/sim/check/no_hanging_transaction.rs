@@ -2,7 +2,7 @@
 //! producer or its coordinator has ended it, and the last stable offset equals the high watermark (KIP-98, KIP-664).
 
 use crate::sim::world::{World, wall_time};
-use kafkarium_engine::observe::SnapshotScope;
+use kafkarium_engine::observe::BrokerSnapshotScope;
 
 /// The rule's name.
 pub const RULE: &str = "NoHangingTransaction";
@@ -15,19 +15,19 @@ pub fn find_hanging(world: &World) -> Option<String> {
     let now_ms = wall_time(world.now).0;
     for (id, node) in &world.nodes {
         let Some(broker) = &node.broker else { continue };
-        let open = broker.transactions().snapshot().into_iter().find(|transaction| {
+        let open = broker.transaction_coordinators().snapshot().into_iter().find(|transaction| {
             transaction.is_open()
                 && now_ms - transaction.state.updated_at_ms.max(transaction.state.started_at_ms) > HANGING_AFTER_MS
         });
         if let Some(open) = open {
             return Some(format!("{} is {} on its coordinator {id}", open.id, open.state.status.name()));
         }
-        for replica in broker.replicas().snapshot(&SnapshotScope::default()) {
+        for replica in broker.replicas().snapshot(&BrokerSnapshotScope::default()) {
             let stable = replica.last_stable_offset;
             if stable >= replica.high_watermark {
                 continue;
             }
-            let log = node.disk.log_of(replica.partition)?;
+            let log = node.disk.partition_log(replica.partition)?;
             let batch = &log.batches[log.batch_index(stable)];
             if now_ms - batch.header.max_timestamp > HANGING_AFTER_MS {
                 let producer = batch.header.producer_id;

@@ -10,7 +10,7 @@ use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProdu
 use kafka_protocol::messages::{FetchRequest, ProduceRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_engine::broker::Broker;
-use kafkarium_engine::observe::SnapshotScope;
+use kafkarium_engine::observe::BrokerSnapshotScope;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::PartitionId;
@@ -43,7 +43,7 @@ pub(super) fn check_final(world: &World) -> Result<(), RuleViolation> {
 
 /// The partitions that a broker leads, with their topics' names and the offsets at which they start.
 fn led_partitions(broker: &Broker) -> Vec<(PartitionId, String, i64)> {
-    let replicas = broker.replicas().snapshot(&SnapshotScope::default());
+    let replicas = broker.replicas().snapshot(&BrokerSnapshotScope::default());
     let led = replicas.into_iter().filter(|replica| broker.leader_log(replica.partition).is_some());
     let named = led.filter_map(|replica| {
         let topic = broker.image().topics.get(&replica.partition.topic)?;
@@ -55,7 +55,7 @@ fn led_partitions(broker: &Broker) -> Vec<(PartitionId, String, i64)> {
 /// How many requests of a client without ACLs are refused: one read and one write per partition.
 fn count_denied(world: &World, node: &SimBroker, led: &[(PartitionId, String, i64)]) -> usize {
     let name = |name: &str| TopicName(StrBytes::from_string(name.to_owned()));
-    let records = BatchBuilder::new().with_value(1, b"a stranger's").build().expect("a batch").to_bytes();
+    let records = BatchBuilder::new().with_keyless_record(1, b"a stranger's").build().expect("a batch").to_bytes();
     let read = led.iter().map(|(id, topic, start)| {
         let partition = FetchPartition::default().with_partition(id.partition).with_fetch_offset(*start);
         let partition = partition.with_partition_max_bytes(1 << 20);
@@ -80,5 +80,5 @@ fn count_denied(world: &World, node: &SimBroker, led: &[(PartitionId, String, i6
         }
         _ => 0,
     };
-    node.responses_without_acls(world.now, requests).into_iter().map(count).sum()
+    node.unauthorized_responses(world.now, requests).into_iter().map(count).sum()
 }

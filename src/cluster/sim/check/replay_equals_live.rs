@@ -56,7 +56,8 @@ fn check_producers(world: &World, id: BrokerId, partition: PartitionId) -> Resul
     };
     // Compaction keeps the batch of a producer's last record, but can remove its latest timestamp, as in Kafka. That
     // only changes when the producer expires.
-    let is_compacted = world.nodes.values().any(|node| node.disk.compacted().any(|rewritten| rewritten == partition));
+    let is_compacted =
+        world.nodes.values().any(|node| node.disk.compacted_partitions().any(|rewritten| rewritten == partition));
     let comparable = |producer: ProducerSummary| match is_compacted {
         false => producer,
         true => ProducerSummary { last_timestamp: 0, ..producer },

@@ -5,7 +5,7 @@
 use crate::sim::check::RuleViolation;
 use crate::sim::check::committed_metadata::CommittedMetadata;
 use crate::sim::world::{SimStepOutcome, World};
-use kafkarium_engine::observe::{EventKind, ReplicaRole, SnapshotScope};
+use kafkarium_engine::observe::{BrokerSnapshotScope, EventKind, ReplicaRole};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 
 const RULE: &str = "ReplicationQuorumSuperset";
@@ -40,7 +40,7 @@ fn check_leader(
 ) -> Result<(), RuleViolation> {
     let (Some(state), node) = (metadata.partition(id), &world.nodes[&leader]) else { return Ok(()) };
     let Some(broker) = node.broker.as_ref() else { return Ok(()) };
-    let scope = SnapshotScope { partitions: Some(vec![id]), ..SnapshotScope::default() };
+    let scope = BrokerSnapshotScope { partitions: Some(vec![id]), ..BrokerSnapshotScope::default() };
     for replica in broker.replicas().snapshot(&scope) {
         let is_this_term = replica.role == ReplicaRole::Leader && replica.leader_epoch == state.leader_epoch;
         let left_out = state.isr.iter().find(|member| !replica.maximal_isr.contains(member));

@@ -12,7 +12,7 @@ use crate::sim::clients::{SimClient, SimClientId, SimShareMember};
 use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::share::{AcknowledgeType, AcquiredOffsetRange, ShareAckStatus};
-use kafkarium_engine::observe::{ReplicaRole, SnapshotScope};
+use kafkarium_engine::observe::{BrokerSnapshotScope, ReplicaRole};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, PartitionId, TopicId};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -72,7 +72,7 @@ impl ShareGroupChecker {
 
     fn record_term(&mut self, world: &World, id: BrokerId, partition: PartitionId) {
         let node = &world.nodes[&id];
-        let scope = SnapshotScope { partitions: Some(vec![partition]), ..SnapshotScope::default() };
+        let scope = BrokerSnapshotScope { partitions: Some(vec![partition]), ..BrokerSnapshotScope::default() };
         let replica = node.broker.as_ref().and_then(|broker| broker.replicas().snapshot(&scope).pop());
         let Some(replica) = replica.filter(|replica| replica.role == ReplicaRole::Leader) else {
             self.terms.remove(&(id, partition));
@@ -142,7 +142,7 @@ impl ShareGroupChecker {
         if !self.terms.contains_key(&(delivery.broker, partition_key)) {
             self.record_term(world, delivery.broker, partition_key);
         }
-        if let Some(connection) = client.connections.plain_connection(delivery.broker) {
+        if let Some(connection) = client.connections.main_connection(delivery.broker) {
             self.connections.entry((client.id(), delivery.broker, delivery.session)).or_insert(connection.id);
         }
         if !self.is_from_current_leader(world, delivery) {
@@ -189,7 +189,7 @@ impl ShareGroupChecker {
     /// earlier connection can end it, without the member's knowledge.
     fn is_session_open(&self, world: &World, client: &SimClient, held: &AcquiredOffsetRange) -> bool {
         let then = self.connections.get(&(client.id(), held.broker, held.session));
-        let (now, node) = (client.connections.plain_connection(held.broker), &world.nodes[&held.broker]);
+        let (now, node) = (client.connections.main_connection(held.broker), &world.nodes[&held.broker]);
         let has_session = |id| node.broker.as_ref().is_some_and(|broker| broker.has_share_session(id));
         now.is_some_and(|now| Some(&now.id) == then && now.incarnation == node.incarnation && has_session(now.id))
     }

@@ -3,7 +3,7 @@
 //! is removed from the ISR (KIP-966).
 
 use crate::sim::check::committed_metadata::CommittedMetadata;
-use crate::sim::check::history::NewlyCommitted;
+use crate::sim::check::history::NewlyCommittedBatches;
 use crate::sim::check::{CommittedLog, RuleViolation};
 use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_engine::observe::EventKind;
@@ -25,7 +25,7 @@ impl StrongIsrChecker {
         history: &CommittedLog,
         world: &World,
         outcome: &SimStepOutcome,
-        new_commits: &[NewlyCommitted],
+        new_commits: &[NewlyCommittedBatches],
     ) -> Result<(), RuleViolation> {
         for event in &outcome.events {
             if let (EventKind::Registered { .. }, Some(broker)) = (&event.kind, outcome.stepped) {
@@ -39,7 +39,7 @@ impl StrongIsrChecker {
                 }
             }
         }
-        for NewlyCommitted { partition, leader, from } in new_commits {
+        for NewlyCommittedBatches { partition, leader, from } in new_commits {
             let isr = metadata.partition(*partition).map(|state| state.isr.clone()).unwrap_or_default();
             for member in isr {
                 let node = &world.nodes[&member];
@@ -49,7 +49,7 @@ impl StrongIsrChecker {
                 let missing = history
                     .batches(*partition)
                     .iter_from(*from)
-                    .find(|batch| !history.is_in_log(*partition, node.disk.log_of(*partition), batch));
+                    .find(|batch| !history.is_in_log(*partition, node.disk.partition_log(*partition), batch));
                 if let Some(batch) = missing {
                     let offset = batch.header.base_offset;
                     let what = format!(

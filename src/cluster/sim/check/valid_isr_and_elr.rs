@@ -53,7 +53,7 @@ impl IsrElrChecker {
             .collect();
         for (id, topic, state) in image.partitions() {
             check(image, cluster, &topic.name, id, state)?;
-            if let Some(wrong) = unclean_member(state, &restarted) {
+            if let Some(wrong) = describe_unclean_member(state, &restarted) {
                 return Err(violation(&topic.name, id, state, &wrong));
             }
         }
@@ -61,7 +61,7 @@ impl IsrElrChecker {
     }
 }
 
-fn unclean_member(state: &PartitionState, restarted: &[BrokerId]) -> Option<String> {
+fn describe_unclean_member(state: &PartitionState, restarted: &[BrokerId]) -> Option<String> {
     let member = restarted.iter().find(|broker| state.isr.contains(broker) || state.elr.contains(broker))?;
     Some(format!("broker {member} has just come back after an unclean stop"))
 }

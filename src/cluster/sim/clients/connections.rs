@@ -60,13 +60,13 @@ impl SimConnection {
     }
 
     /// When a message arrives: at `earliest`, but not before the previous one.
-    pub fn next_arrival(&mut self, earliest: Instant) -> Instant {
+    pub fn schedule_arrival(&mut self, earliest: Instant) -> Instant {
         self.last_arrival = earliest.max(Instant(self.last_arrival.0 + 1));
         self.last_arrival
     }
 
     /// Later messages do not arrive before this moment.
-    pub fn queue_behind(&mut self, at: Instant) {
+    pub fn hold_until(&mut self, at: Instant) {
         self.last_arrival = self.last_arrival.max(at);
     }
 
@@ -123,7 +123,7 @@ impl SimConnectionPool {
     }
 
     /// The plain connection to a broker, if there is one.
-    pub fn plain_connection(&self, broker: BrokerId) -> Option<&SimConnection> {
+    pub fn main_connection(&self, broker: BrokerId) -> Option<&SimConnection> {
         self.connections.get(&SimConnectionKey { broker, kind: SimConnectionKind::Plain })
     }
 
@@ -133,7 +133,7 @@ impl SimConnectionPool {
     }
 
     /// Adds a new connection.
-    pub fn open(&mut self, key: SimConnectionKey, connection: SimConnection) {
+    pub fn insert(&mut self, key: SimConnectionKey, connection: SimConnection) {
         self.connections.insert(key, connection);
     }
 

@@ -104,7 +104,7 @@ pub struct OwnedPartitions<'a> {
 }
 
 #[derive(Debug, Clone)]
-enum GroupWorker {
+enum GroupMemberClient {
     Consumer(Box<GroupConsumer>),
     Processor(Box<TransactionalProcessor>),
 }
@@ -116,7 +116,7 @@ pub struct SimGroupMember {
     pub config: SimMemberConfig,
     client: SimClientId,
     rng: Prng,
-    worker: Option<GroupWorker>,
+    worker: Option<GroupMemberClient>,
     /// How often it has started.
     starts: u32,
     /// When it joins or leaves next.
@@ -175,20 +175,26 @@ impl SimGroupMember {
         let member = self.consumer()?.member();
         let generation = member.valid_generation()?;
         let SimMemberConfig { group, is_mixed, .. } = &self.config;
-        Some(OwnedPartitions { group, member: member.id(), generation, is_mixed: *is_mixed, owned: member.owned() })
+        Some(OwnedPartitions {
+            group,
+            member: member.id(),
+            generation,
+            is_mixed: *is_mixed,
+            owned: member.owned_partitions(),
+        })
     }
 
     fn consumer(&self) -> Option<&GroupConsumer> {
         match self.worker.as_ref()? {
-            GroupWorker::Consumer(consumer) => Some(consumer),
-            GroupWorker::Processor(processor) => Some(&processor.consumer),
+            GroupMemberClient::Consumer(consumer) => Some(consumer),
+            GroupMemberClient::Processor(processor) => Some(&processor.consumer),
         }
     }
 
     pub(super) fn client_mut(&mut self) -> Option<&mut dyn Client> {
         match self.worker.as_mut()? {
-            GroupWorker::Consumer(consumer) => Some(consumer.as_mut()),
-            GroupWorker::Processor(processor) => Some(processor.as_mut()),
+            GroupMemberClient::Consumer(consumer) => Some(consumer.as_mut()),
+            GroupMemberClient::Processor(processor) => Some(processor.as_mut()),
         }
     }
 
@@ -211,7 +217,7 @@ impl SimGroupMember {
     }
 
     /// Whether it has to leave for good.
-    pub fn is_retired(&self) -> bool {
+    pub fn must_leave(&self) -> bool {
         self.is_retired
     }
 
@@ -228,10 +234,10 @@ impl SimGroupMember {
             let is_in = consumer.member().valid_generation().is_some();
             let settled_ms = since.plus_millis(SETTLING_MS).as_millis();
             let is_at_end = consumer.is_at_end() && consumer.is_stable_since(settled_ms);
-            let is_at_end = consumer.member().owned().is_empty() || is_at_end;
+            let is_at_end = consumer.member().owned_partitions().is_empty() || is_at_end;
             let is_idle = match self.worker.as_ref()? {
-                GroupWorker::Consumer(consumer) => consumer.member().is_committed(),
-                GroupWorker::Processor(processor) => processor.is_idle(),
+                GroupMemberClient::Consumer(consumer) => consumer.member().is_committed(),
+                GroupMemberClient::Processor(processor) => processor.is_idle(),
             };
             Some(!(is_in && is_at_end && is_idle && self.works_until.is_none()))
         };
@@ -257,13 +263,13 @@ impl SimGroupMember {
         }
         if self.works_until.is_some_and(|at| at <= now) {
             self.works_until = None;
-            if let Some(GroupWorker::Consumer(consumer)) = &mut self.worker {
+            if let Some(GroupMemberClient::Consumer(consumer)) = &mut self.worker {
                 consumer.mark_processed();
             }
         }
         if self.works_until.is_none()
             && !self.is_leaving
-            && let Some(GroupWorker::Processor(processor)) = &mut self.worker
+            && let Some(GroupMemberClient::Processor(processor)) = &mut self.worker
         {
             processor.begin_transaction(cx.wall);
         }
@@ -271,8 +277,10 @@ impl SimGroupMember {
 
     fn leave_group(&mut self, now: Instant) {
         match &mut self.worker {
-            Some(GroupWorker::Consumer(consumer)) => consumer.leave(now.as_millis(), LEAVE_TIMEOUT_MS),
-            Some(GroupWorker::Processor(processor)) => processor.consumer.leave(now.as_millis(), LEAVE_TIMEOUT_MS),
+            Some(GroupMemberClient::Consumer(consumer)) => consumer.leave(now.as_millis(), LEAVE_TIMEOUT_MS),
+            Some(GroupMemberClient::Processor(processor)) => {
+                processor.consumer.leave(now.as_millis(), LEAVE_TIMEOUT_MS)
+            }
             None => {}
         }
     }
@@ -301,7 +309,7 @@ impl SimGroupMember {
         let membership_ms = self
             .config
             .membership_ms
-            .map_or(NEVER_MS, |membership_ms| self.rng.range(membership_ms / 2, membership_ms * 2));
+            .map_or(NEVER_MS, |membership_ms| self.rng.next_between(membership_ms / 2, membership_ms * 2));
         if self.worker.is_none() {
             self.worker = Some(self.start_client());
             self.next_change_at = now.plus_millis(membership_ms);
@@ -309,7 +317,7 @@ impl SimGroupMember {
             self.next_change_at = now.plus_millis(membership_ms).min(self.config.until);
             match &mut self.worker {
                 // A member that has not finished leaving loses its connections.
-                Some(GroupWorker::Consumer(consumer)) if !self.is_leaving && self.rng.chance(1, 2) => {
+                Some(GroupMemberClient::Consumer(consumer)) if !self.is_leaving && self.rng.chance(1, 2) => {
                     consumer.leave(now.as_millis(), LEAVE_TIMEOUT_MS);
                     self.is_leaving = true;
                 }
@@ -320,7 +328,7 @@ impl SimGroupMember {
         }
     }
 
-    fn start_client(&mut self) -> GroupWorker {
+    fn start_client(&mut self) -> GroupMemberClient {
         self.starts += 1;
         let config = &self.config;
         let protocol = match config.rebalance_protocol {
@@ -354,7 +362,7 @@ impl SimGroupMember {
         };
         let consumer = GroupConsumer::new(member, options);
         match &config.output {
-            None => GroupWorker::Consumer(Box::new(consumer)),
+            None => GroupMemberClient::Consumer(Box::new(consumer)),
             Some((topic, partitions)) => {
                 let options = TxnProducerOptions {
                     transactional_id: format!("{}-{}", config.group, self.client.0),
@@ -362,7 +370,7 @@ impl SimGroupMember {
                     request_timeout_ms: REQUEST_TIMEOUT_MS,
                     retry_backoff_ms: 50,
                 };
-                GroupWorker::Processor(Box::new(TransactionalProcessor::new(
+                GroupMemberClient::Processor(Box::new(TransactionalProcessor::new(
                     consumer,
                     options,
                     config.group.clone(),
@@ -380,7 +388,7 @@ impl SimGroupMember {
         let can_take = self.works_until.is_none() && !self.is_leaving;
         let Some(worker) = &mut self.worker else { return };
         let (events, errors, taken) = match worker {
-            GroupWorker::Consumer(consumer) => {
+            GroupMemberClient::Consumer(consumer) => {
                 let (events, errors) = (consumer.take_events(), consumer.take_errors());
                 let taken: Vec<ConsumerRecord> = if can_take { consumer.take_records(100) } else { Vec::new() };
                 if can_take && taken.is_empty() {
@@ -389,7 +397,7 @@ impl SimGroupMember {
                 }
                 (events, errors, taken.len())
             }
-            GroupWorker::Processor(processor) => {
+            GroupMemberClient::Processor(processor) => {
                 let ((events, has_lost), errors) = (processor.take_events(), processor.consumer.take_errors());
                 let must_restart = processor.collect_outcome(trace) || has_lost;
                 let taken = if can_take && !must_restart { processor.take_batch() } else { 0 };
@@ -418,7 +426,7 @@ impl SimGroupMember {
             return;
         }
         let session_ms = u64::from(self.config.session_timeout_ms);
-        let pause_ms = self.rng.range(session_ms / 2, session_ms * 3);
+        let pause_ms = self.rng.next_between(session_ms / 2, session_ms * 3);
         if now.plus_millis(pause_ms) < self.config.until {
             self.stall = Some(Duration::from_millis(pause_ms));
         }
@@ -442,7 +450,7 @@ impl SimGroupMember {
                         }
                         // It can continue at a position that it has not committed, so only the coordinator's response counts.
                         let fetched =
-                            self.consumer().and_then(|consumer| consumer.member().fetched_offsets(&partition));
+                            self.consumer().and_then(|consumer| consumer.member().last_fetched_commit(&partition));
                         let offset = fetched.filter(|offset| *offset >= 0);
                         self.known_offsets.push(ObservedCommit { partition, generation, offset, is_fetched: true });
                     }
@@ -454,12 +462,12 @@ impl SimGroupMember {
             }
         }
         let committed: Vec<(TopicPartition, i64)> = match &mut self.worker {
-            Some(GroupWorker::Consumer(consumer)) => consumer
+            Some(GroupMemberClient::Consumer(consumer)) => consumer
                 .member()
                 .committed()
                 .map(|(partition, position)| (partition.clone(), position.offset))
                 .collect(),
-            Some(GroupWorker::Processor(processor)) => {
+            Some(GroupMemberClient::Processor(processor)) => {
                 let Some((generation, positions)) = processor.take_committed() else { return };
                 let known_offsets = positions.into_iter().map(|(partition, position)| ObservedCommit {
                     partition,

@@ -122,12 +122,12 @@ impl SimClient {
     }
 
     /// The client of a command, if it is one.
-    pub fn as_command(&self) -> Option<&SimWorkloadClient> {
+    pub fn as_workload(&self) -> Option<&SimWorkloadClient> {
         if let SimClientRole::Command(commanded) = &self.role { Some(commanded) } else { None }
     }
 
     /// The same, to be changed.
-    pub fn as_command_mut(&mut self) -> Option<&mut SimWorkloadClient> {
+    pub fn as_workload_mut(&mut self) -> Option<&mut SimWorkloadClient> {
         if let SimClientRole::Command(commanded) = &mut self.role { Some(commanded) } else { None }
     }
 
@@ -140,7 +140,7 @@ impl SimClient {
     }
 
     /// The operator, if it is one.
-    pub fn as_operator(&self) -> Option<&SimAdminClient> {
+    pub fn as_admin(&self) -> Option<&SimAdminClient> {
         match &self.role {
             SimClientRole::Operator(operator) => Some(operator),
             _ => None,
@@ -166,8 +166,8 @@ impl SimClient {
     /// Whether it is a member of a group and does not have to leave for good.
     pub fn stays_in_group(&self) -> bool {
         match &self.role {
-            SimClientRole::GroupMember(member) => !member.is_retired(),
-            SimClientRole::ShareMember(consumer) => !consumer.is_retired(),
+            SimClientRole::GroupMember(member) => !member.must_leave(),
+            SimClientRole::ShareMember(consumer) => !consumer.must_leave(),
             _ => false,
         }
     }
@@ -211,7 +211,7 @@ impl SimClient {
                 self.is_done(now)
             }
             SimClientRole::GroupMember(member) => {
-                !member.is_processor() || (member.is_retired() && member.is_done(now))
+                !member.is_processor() || (member.must_leave() && member.is_done(now))
             }
         }
     }

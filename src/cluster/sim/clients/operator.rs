@@ -8,7 +8,7 @@
 //! Not here: the producers of its topics (`run/clients`).
 
 use kafkarium_admin::runner::AdminRunner;
-use kafkarium_client::{Client, Output, RequestResult};
+use kafkarium_client::{Client, PollOutput, RequestResult};
 use kafkarium_command::values::{KeyValueArg, PartitionArg};
 use kafkarium_command::{
     Command, ConfigCommand, ConfigEntity, ElectCommand, ReassignCommand, ReassignOptions, Reply, TopicCommand,
@@ -125,7 +125,7 @@ impl SimAdminClient {
             return;
         }
         if now >= self.config.until && self.final_commands.is_none() {
-            self.final_commands = Some(self.final_commands());
+            self.final_commands = Some(self.build_final_commands());
         }
         let command = match &self.final_commands {
             Some(commands) => commands.front().cloned(),
@@ -150,7 +150,7 @@ impl SimAdminClient {
         trace(format_args!("`{}`: {message}", admin.operation()));
         self.record_reply(admin.operation(), reply);
         let pause_ms = match &mut self.final_commands {
-            None if now < self.config.until => self.rng.range(1, self.config.pause_ms),
+            None if now < self.config.until => self.rng.next_between(1, self.config.pause_ms),
             Some(commands) if reply.is_success() && commands.front() == Some(admin.operation()) => {
                 commands.pop_front();
                 if matches!(admin.operation(), Command::Config(_)) { RETENTION_ROUNDS_MS } else { 0 }
@@ -161,7 +161,7 @@ impl SimAdminClient {
     }
 
     /// Preferred leaders are elected before retention moves log start offsets: a new leader does not know those of its followers yet.
-    fn final_commands(&mut self) -> VecDeque<Command> {
+    fn build_final_commands(&mut self) -> VecDeque<Command> {
         let mut commands = VecDeque::from([elect_preferred(Vec::new())]);
         if let Some((topic, _)) = &self.config.expiring {
             let set = vec![KeyValueArg { key: "retention.ms".to_owned(), value: RETENTION_MS_MIN.to_string() }];
@@ -251,7 +251,7 @@ impl SimAdminClient {
             self.config.trimmed.iter().chain(&self.config.expiring).cloned().collect();
         let (topic, partitions) = self.rng.choose(&topics)?.clone();
         let partition = self.random_partition_of(topic, partitions);
-        let more = i64::try_from(self.rng.range(1, RECORDS_MAX)).expect("a few records");
+        let more = i64::try_from(self.rng.next_between(1, RECORDS_MAX)).expect("a few records");
         let is_all = self.rng.chance(1, 20);
         let (start, requested) = self.starts.entry(partition.clone()).or_default();
         let before = *start + more;
@@ -267,8 +267,8 @@ impl SimAdminClient {
             return Some(Command::Config(ConfigCommand::Alter { entity, set: Vec::new(), delete: vec![key] }));
         }
         let value = match by_size {
-            true => self.rng.range(RETENTION_BYTES_MIN, RETENTION_BYTES_MAX),
-            false => self.rng.range(RETENTION_MS_MIN, RETENTION_MS_MAX),
+            true => self.rng.next_between(RETENTION_BYTES_MIN, RETENTION_BYTES_MAX),
+            false => self.rng.next_between(RETENTION_MS_MIN, RETENTION_MS_MAX),
         };
         let set = vec![KeyValueArg { key, value: value.to_string() }];
         Some(Command::Config(ConfigCommand::Alter { entity, set, delete: Vec::new() }))
@@ -290,7 +290,7 @@ fn elect_preferred(partitions: Vec<PartitionArg>) -> Command {
 }
 
 impl Client for SimAdminClient {
-    fn poll(&mut self, now_ms: u64) -> Output {
+    fn poll(&mut self, now_ms: u64) -> PollOutput {
         self.admin.as_mut().map(|admin| admin.poll(now_ms)).unwrap_or_default()
     }
 

@@ -1,9 +1,9 @@
 //! Two clients in one process: the calls of the first get even numbers, those of the second odd ones.
 
-use kafkarium_client::Output;
+use kafkarium_client::PollOutput;
 
 /// The outputs of both clients as one.
-pub(super) fn merge_outputs(mut first: Output, mut second: Output) -> Output {
+pub(super) fn merge_outputs(mut first: PollOutput, mut second: PollOutput) -> PollOutput {
     first.requests.iter_mut().for_each(|call| call.id *= 2);
     second.requests.iter_mut().for_each(|call| call.id = call.id * 2 + 1);
     first.requests.append(&mut second.requests);

@@ -15,7 +15,7 @@ use kafkarium_client::producer::ProducerRecord;
 use kafkarium_client::transaction::{
     TransactionContent, TransactionOutcome, TransactionalProducer, TxnGroupOffsets, TxnProducerOptions,
 };
-use kafkarium_client::{Client, Output, RequestResult};
+use kafkarium_client::{Client, PollOutput, RequestResult};
 use kafkarium_engine::time::WallTime;
 use std::collections::BTreeMap;
 
@@ -204,7 +204,7 @@ fn is_revoked(event: &MembershipEvent, partition: &TopicPartition) -> bool {
 }
 
 impl Client for TransactionalProcessor {
-    fn poll(&mut self, now_ms: u64) -> Output {
+    fn poll(&mut self, now_ms: u64) -> PollOutput {
         merge_outputs(self.consumer.poll(now_ms), self.producer.poll(now_ms))
     }
 

@@ -118,7 +118,7 @@ impl SimProducer {
 
     fn register_load(&mut self, ledger: &mut Ledger) {
         if std::mem::take(&mut self.is_new) && self.load.acks == Acks::All && self.load.is_tracked {
-            ledger.start_load(self.id, self.load.acks);
+            ledger.start_workload(self.id, self.load.acks);
         }
     }
 
@@ -127,7 +127,7 @@ impl SimProducer {
     }
 
     /// What it writes.
-    pub fn load(&self) -> &SimProducerConfig {
+    pub fn config(&self) -> &SimProducerConfig {
         &self.load
     }
 
@@ -174,7 +174,7 @@ impl SimProducer {
         // Keys alone do not reach all partitions of a small topic evenly.
         let chosen = self.rng.chance(1, 3).then(|| self.rng.next_below(partitions));
         let partition = chosen.map(|partition| i32::try_from(partition).expect("a few partitions"));
-        for _ in 0..self.rng.range(1, BURST_MAX) {
+        for _ in 0..self.rng.next_between(1, BURST_MAX) {
             self.number += 1;
             let is_tombstone = self.load.is_compacted && self.rng.chance(1, 8);
             let tag = LedgerTag { load: self.id, number: self.number }.to_string();

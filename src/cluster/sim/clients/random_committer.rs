@@ -9,9 +9,9 @@ use kafka_protocol::messages::offset_delete_request::{OffsetDeleteRequestPartiti
 use kafka_protocol::messages::{FindCoordinatorRequest, GroupId, OffsetCommitRequest, OffsetDeleteRequest};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::member::OffsetAndEpoch;
-use kafkarium_client::metadata::{TopicPartition, topic_name};
+use kafkarium_client::metadata::{TopicPartition, to_topic_name};
 use kafkarium_client::transaction::{TransactionContent, TransactionalProducer, TxnGroupOffsets, TxnProducerOptions};
-use kafkarium_client::{Client, OutgoingRequest, Output, RequestResult, RequestTarget};
+use kafkarium_client::{Client, OutgoingRequest, PollOutput, RequestResult, RequestTarget};
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::codec::{Request, Response};
@@ -42,8 +42,8 @@ struct PlainOffsetCommitter {
 }
 
 impl PlainOffsetCommitter {
-    fn poll(&mut self, now_ms: u64) -> Output {
-        let mut output = Output { addresses: std::mem::take(&mut self.addresses), ..Output::default() };
+    fn poll(&mut self, now_ms: u64) -> PollOutput {
+        let mut output = PollOutput { addresses: std::mem::take(&mut self.addresses), ..PollOutput::default() };
         let Some(pending) = self.pending.as_ref().filter(|_| self.call.is_none()) else { return output };
         if now_ms < self.not_before_ms {
             output.wake_at(self.not_before_ms);
@@ -145,7 +145,7 @@ impl RandomOffsetCommitter {
         if now < self.next_at || now >= self.until {
             return;
         }
-        self.next_at = now.plus_millis(self.rng.range(1, PAUSE_MS_MAX));
+        self.next_at = now.plus_millis(self.rng.next_between(1, PAUSE_MS_MAX));
         let partitions = u64::try_from(self.partitions).expect("a few partitions");
         let partition = i32::try_from(self.rng.next_below(partitions)).expect("a few partitions");
         let offset = i64::try_from(self.rng.next_below(OFFSET_MAX)).expect("a small offset");
@@ -173,7 +173,8 @@ impl RandomOffsetCommitter {
             .with_partition_index(partition)
             .with_committed_offset(offset)
             .with_committed_metadata(Some(StrBytes::from_static_str("")));
-        let topic = OffsetCommitRequestTopic::default().with_name(topic_name(&self.topic)).with_partitions(vec![part]);
+        let topic =
+            OffsetCommitRequestTopic::default().with_name(to_topic_name(&self.topic)).with_partitions(vec![part]);
         Request::OffsetCommit(
             OffsetCommitRequest::default()
                 .with_group_id(GroupId(StrBytes::from_static_str(RANDOM_COMMITS_GROUP)))
@@ -184,7 +185,8 @@ impl RandomOffsetCommitter {
 
     fn delete_request(&self, partition: i32) -> Request {
         let part = OffsetDeleteRequestPartition::default().with_partition_index(partition);
-        let topic = OffsetDeleteRequestTopic::default().with_name(topic_name(&self.topic)).with_partitions(vec![part]);
+        let topic =
+            OffsetDeleteRequestTopic::default().with_name(to_topic_name(&self.topic)).with_partitions(vec![part]);
         Request::OffsetDelete(
             OffsetDeleteRequest::default()
                 .with_group_id(GroupId(StrBytes::from_static_str(RANDOM_COMMITS_GROUP)))
@@ -194,7 +196,7 @@ impl RandomOffsetCommitter {
 }
 
 impl Client for RandomOffsetCommitter {
-    fn poll(&mut self, now_ms: u64) -> Output {
+    fn poll(&mut self, now_ms: u64) -> PollOutput {
         merge_outputs(self.producer.poll(now_ms), self.committer.poll(now_ms))
     }
 

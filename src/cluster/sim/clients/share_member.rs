@@ -89,7 +89,7 @@ impl SimShareMember {
 
     /// The records it has not acknowledged.
     pub fn unacknowledged(&self) -> &[AcquiredOffsetRange] {
-        self.consumer.as_ref().map_or(&[], ShareConsumer::unacknowledged)
+        self.consumer.as_ref().map_or(&[], ShareConsumer::unacknowledged_ranges)
     }
 
     /// Makes it leave its group for good.
@@ -98,7 +98,7 @@ impl SimShareMember {
     }
 
     /// Whether it has to leave for good.
-    pub fn is_retired(&self) -> bool {
+    pub fn must_leave(&self) -> bool {
         self.is_retired
     }
 
@@ -146,7 +146,7 @@ impl SimShareMember {
         let membership_ms = self
             .config
             .membership_ms
-            .map_or(NEVER_MS, |membership_ms| self.rng.range(membership_ms / 2, membership_ms * 2));
+            .map_or(NEVER_MS, |membership_ms| self.rng.next_between(membership_ms / 2, membership_ms * 2));
         self.next_change_at = now.plus_millis(membership_ms);
         let is_over = now >= self.config.until;
         match &mut self.consumer {
@@ -182,8 +182,8 @@ impl SimShareMember {
 
     fn stop_client(&mut self, now: Instant) {
         if let Some(consumer) = self.consumer.take() {
-            self.last_call = consumer.last_call();
-            self.ack_results.extend(consumer.abandon(now.as_millis()));
+            self.last_call = consumer.last_request_id();
+            self.ack_results.extend(consumer.close_without_leaving(now.as_millis()));
         }
         self.planned_acks.clear();
         self.next_change_at = now.plus_millis(REJOIN_DELAY_MS);
@@ -226,12 +226,12 @@ impl SimShareMember {
         if now >= self.config.until {
             return self.planned_acks.push((now.plus_millis(1), delivery.clone(), AcknowledgeType::Accept));
         }
-        let at = now.plus_millis(self.rng.range(1, self.config.work_ms));
+        let at = now.plus_millis(self.rng.next_between(1, self.config.work_ms));
         match self.rng.next_below(20) {
             // No acknowledgement: others get them after the lock.
             0 => {}
             1 => {
-                let late = now.plus_millis(self.rng.range(self.config.lock_ms, 2 * self.config.lock_ms));
+                let late = now.plus_millis(self.rng.next_between(self.config.lock_ms, 2 * self.config.lock_ms));
                 self.planned_acks.push((late, delivery.clone(), AcknowledgeType::Accept));
             }
             2 => self.planned_acks.push((at, delivery.clone(), AcknowledgeType::Release)),

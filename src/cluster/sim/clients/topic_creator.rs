@@ -6,7 +6,7 @@ use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableT
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::RequestTarget;
 use kafkarium_client::admin::RetryingRequest;
-use kafkarium_client::metadata::topic_name;
+use kafkarium_client::metadata::to_topic_name;
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
@@ -45,7 +45,7 @@ impl SimTopicCreator {
         };
         let topic = |topic: &NewTopic| {
             CreatableTopic::default()
-                .with_name(topic_name(&topic.name))
+                .with_name(to_topic_name(&topic.name))
                 .with_num_partitions(topic.partitions)
                 .with_replication_factor(topic.replication_factor)
                 .with_configs(topic.configs.iter().map(config).collect())
@@ -57,17 +57,22 @@ impl SimTopicCreator {
 
     /// A client that creates topics with this request.
     pub fn from_request(request: Request) -> SimTopicCreator {
-        SimTopicCreator { admin: SimTopicCreator::new_admin(&request), request, retry_at: None, is_done: false }
+        SimTopicCreator {
+            admin: SimTopicCreator::new_retrying_request(&request),
+            request,
+            retry_at: None,
+            is_done: false,
+        }
     }
 
-    fn new_admin(request: &Request) -> RetryingRequest {
+    fn new_retrying_request(request: &Request) -> RetryingRequest {
         RetryingRequest::new(RequestTarget::Any, request.clone(), u64::MAX)
     }
 
     pub(super) fn prepare(&mut self, now: Instant) {
         if self.retry_at.is_some_and(|at| at <= now) {
             self.retry_at = None;
-            self.admin = SimTopicCreator::new_admin(&self.request);
+            self.admin = SimTopicCreator::new_retrying_request(&self.request);
         }
     }
 

@@ -113,8 +113,8 @@ impl BankTransferProducer {
         }
         let partitions = u64::try_from(self.config.partitions).expect("a few partitions");
         let from = self.rng.next_below(partitions);
-        let to = (from + self.rng.range(1, partitions - 1)) % partitions;
-        let amount = i64::try_from(self.rng.range(1, AMOUNT_MAX)).expect("a small amount");
+        let to = (from + self.rng.next_between(1, partitions - 1)) % partitions;
+        let amount = i64::try_from(self.rng.next_between(1, AMOUNT_MAX)).expect("a small amount");
         let number = self.outcomes.len();
         let record = |partition: u64, amount: i64| ProducerRecord {
             topic: self.config.topic.clone(),

@@ -4,7 +4,7 @@ use crate::sim::faults::links::{MIN_EXTRA_DELAY, SimLinkFault};
 use crate::sim::faults::{SimDiskFault, SimFault, corruption};
 use kafkarium_command::values::{ApiKeyArg, ByteRate, ByteSize, LinkSelector, Percentage, SkewMillis};
 use kafkarium_command::{
-    BrokerSelector, ClockCommand, ClockSkew, Command, DiskCommand, DropCommand, LinkCommand, MessageSelector,
+    BrokerSelector, ClockCommand, ClockSkew, Command, DiskCommand, DropMessageCommand, LinkCommand, MessageSelector,
     RequestOrResponse,
 };
 use kafkarium_protocol::ids::BrokerId;
@@ -55,7 +55,7 @@ fn to_command(fault: SimFault, brokers: i32) -> Command {
         SimFault::DropNext { broker, api, of_responses } => {
             let direction = if of_responses { RequestOrResponse::Response } else { RequestOrResponse::Request };
             let traffic = MessageSelector { direction, api: ApiKeyArg(api) };
-            Command::Drop(DropCommand::Next { traffic, broker: Some(broker), count: 1 })
+            Command::Drop(DropMessageCommand::Next { traffic, broker: Some(broker), count: 1 })
         }
         SimFault::Skew(id, millis) => {
             Command::Clock(ClockCommand::Skew(ClockSkew { brokers: who(id), skew: SkewMillis { millis } }))

@@ -48,9 +48,9 @@ pub(in crate::sim) fn plan_faults(
     let with_batches = *rng.choose(brokers).expect("a cluster has brokers");
     let mut at = from;
     loop {
-        at = at.plus_millis(rng.range(INTERVAL_MS_MIN, INTERVAL_MS_MAX));
+        at = at.plus_millis(rng.next_between(INTERVAL_MS_MIN, INTERVAL_MS_MAX));
         let Some(damage) = rng.choose(&kinds).copied().filter(|_| at < until) else { return };
-        let position = u32::try_from(rng.range(0, u64::from(u32::MAX))).expect("32 bits");
+        let position = u32::try_from(rng.next_between(0, u64::from(u32::MAX))).expect("32 bits");
         let kills_all = rng.chance(1, 2);
         let broker = match damage {
             DiskDamageKind::Batch => with_batches,
@@ -61,7 +61,7 @@ pub(in crate::sim) fn plan_faults(
             plan.faults.push((at, loss));
             continue;
         }
-        let back = at.plus_millis(rng.range(DOWN_MS_MIN, DOWN_MS_MAX)).min(until);
+        let back = at.plus_millis(rng.next_between(DOWN_MS_MIN, DOWN_MS_MAX)).min(until);
         if !kills_all && rng.chance(1, 4) {
             // After a controlled shutdown, if it is complete by then.
             plan.faults.extend([(at, SimFault::Stop(broker)), (back, loss), (back, SimFault::Start(broker))]);
@@ -71,12 +71,12 @@ pub(in crate::sim) fn plan_faults(
         plan.faults.extend([(at, end), (at, loss)]);
         let down = brokers.iter().copied().filter(|other| kills_all || *other == broker);
         let starts: Vec<(Instant, BrokerId)> =
-            down.map(|broker| (back.plus_millis(rng.range(0, START_DELAY_MS_MAX)).min(until), broker)).collect();
+            down.map(|broker| (back.plus_millis(rng.next_between(0, START_DELAY_MS_MAX)).min(until), broker)).collect();
         plan.faults.extend(starts.iter().map(|(at, broker)| (*at, SimFault::Start(*broker))));
         let started = starts.iter().find(|(_, started)| *started == broker).map(|(at, _)| *at);
         if let Some(started) = started.filter(|_| rng.chance(1, 3)) {
-            let end = started.plus_millis(rng.range(1, SHORT_RUN_MS_MAX));
-            let again = end.plus_millis(rng.range(1, 100)).min(until);
+            let end = started.plus_millis(rng.next_between(1, SHORT_RUN_MS_MAX));
+            let again = end.plus_millis(rng.next_between(1, 100)).min(until);
             plan.faults.extend([(end.min(until), SimFault::Kill(broker)), (again, SimFault::Start(broker))]);
         }
     }

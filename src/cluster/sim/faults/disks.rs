@@ -59,7 +59,7 @@ pub(in crate::sim) fn plan_faults(
     until: Instant,
 ) {
     let kinds = [
-        (swarm.slow, SimDiskFault::Slow(rng.range(SLOW_US_MIN, SLOW_US_MAX))),
+        (swarm.slow, SimDiskFault::Slow(rng.next_between(SLOW_US_MIN, SLOW_US_MAX))),
         (swarm.full, SimDiskFault::Full),
         (swarm.failing, SimDiskFault::Fail),
         (swarm.damaged_tails, SimDiskFault::DamageTail),
@@ -67,10 +67,10 @@ pub(in crate::sim) fn plan_faults(
     let possible: Vec<SimDiskFault> = kinds.into_iter().filter(|(on, _)| *on).map(|(_, fault)| fault).collect();
     let mut at = from;
     loop {
-        at = at.plus_millis(rng.range(INTERVAL_MS_MIN, INTERVAL_MS_MAX));
+        at = at.plus_millis(rng.next_between(INTERVAL_MS_MIN, INTERVAL_MS_MAX));
         let Some(fault) = rng.choose(&possible).copied().filter(|_| at < until) else { return };
         let broker = *rng.choose(brokers).expect("a cluster has brokers");
-        let back = at.plus_millis(rng.range(DURATION_MS_MIN, DURATION_MS_MAX)).min(until);
+        let back = at.plus_millis(rng.next_between(DURATION_MS_MIN, DURATION_MS_MAX)).min(until);
         let (heal, start) = (SimFault::Disk(broker, SimDiskFault::Heal), SimFault::Start(broker));
         match fault {
             SimDiskFault::DamageTail => {

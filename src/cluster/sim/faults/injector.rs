@@ -18,7 +18,7 @@ pub(in crate::sim) struct FaultInjector<'a> {
 
 impl FaultInjector<'_> {
     /// Schedules `fault` in `at_us` microseconds, and `recovery` in `recover_ms` milliseconds.
-    pub fn inject(&mut self, at_us: u64, fault: SimFault, recover_ms: u64, recovery: SimFault) {
+    pub fn schedule_with_recovery(&mut self, at_us: u64, fault: SimFault, recover_ms: u64, recovery: SimFault) {
         let at = round_to_microsecond(self.world.now, at_us);
         if at >= self.until {
             return;
@@ -48,7 +48,7 @@ impl FaultInjector<'_> {
 
     /// A number of milliseconds within a range.
     pub fn random_ms(&mut self, low: u64, high: u64) -> u64 {
-        self.rng.range(low, high)
+        self.rng.next_between(low, high)
     }
 }
 

@@ -129,12 +129,12 @@ pub(in crate::sim) fn plan_faults(
 ) {
     let mut at = from;
     loop {
-        at = at.plus_millis(rng.range(INTERVAL_MS_MIN, INTERVAL_MS_MAX));
+        at = at.plus_millis(rng.next_between(INTERVAL_MS_MIN, INTERVAL_MS_MAX));
         let possible = candidate_faults(swarm, &mut rng);
         let Some(kind) = rng.choose(&possible).copied().filter(|_| at < until) else { return };
         let broker = *rng.choose(brokers).expect("a cluster has brokers");
         let other = *rng.choose(brokers).expect("a cluster has brokers");
-        let back = at.plus_millis(rng.range(DURATION_MS_MIN, DURATION_MS_MAX)).min(until);
+        let back = at.plus_millis(rng.next_between(DURATION_MS_MIN, DURATION_MS_MAX)).min(until);
         match kind {
             FaultCandidate::Link(fault) if broker != other => {
                 plan.faults.push((at, SimFault::Link(broker, other, fault)));
@@ -152,14 +152,15 @@ pub(in crate::sim) fn plan_faults(
             }
             FaultCandidate::Clock => {
                 let range = SKEW_MS_MAX.unsigned_abs() * 2;
-                let skew_ms = i64::try_from(rng.range(0, range)).expect("a few minutes") - SKEW_MS_MAX;
+                let skew_ms = i64::try_from(rng.next_between(0, range)).expect("a few minutes") - SKEW_MS_MAX;
                 plan.faults.extend([(at, SimFault::Skew(broker, skew_ms)), (back, SimFault::Skew(broker, 0))]);
             }
             FaultCandidate::ProcessKill => {
                 plan.faults.push((at, SimFault::KillAll));
                 for id in brokers {
                     // Most return soon, each at its own time, some after every session has expired.
-                    let pause_ms = if rng.chance(2, 3) { rng.range(20, 600) } else { rng.range(600, 5_000) };
+                    let pause_ms =
+                        if rng.chance(2, 3) { rng.next_between(20, 600) } else { rng.next_between(600, 5_000) };
                     plan.faults.push((at.plus_millis(pause_ms).min(until), SimFault::Start(*id)));
                 }
             }
@@ -169,9 +170,9 @@ pub(in crate::sim) fn plan_faults(
 
 /// The faults that a seed's classes allow.
 fn candidate_faults(swarm: LinkSwarm, rng: &mut Prng) -> Vec<FaultCandidate> {
-    let late = SimLinkFault::Late(rng.range(DELAY_US_MIN, DELAY_US_MAX));
-    let lossy = SimLinkFault::Lose(u32::try_from(rng.range(LOSS_MIN, LOSS_MAX)).expect("less than a million"));
-    let narrow = SimLinkFault::Narrow(rng.range(BANDWIDTH_MIN, BANDWIDTH_MAX));
+    let late = SimLinkFault::Late(rng.next_between(DELAY_US_MIN, DELAY_US_MAX));
+    let lossy = SimLinkFault::Lose(u32::try_from(rng.next_between(LOSS_MIN, LOSS_MAX)).expect("less than a million"));
+    let narrow = SimLinkFault::Narrow(rng.next_between(BANDWIDTH_MIN, BANDWIDTH_MAX));
     let links = [(swarm.late, late), (swarm.lossy, lossy), (swarm.held, SimLinkFault::Hold), (swarm.narrow, narrow)];
     let links = links.into_iter().filter(|(on, _)| *on).map(|(_, fault)| fault);
     let mut kinds: Vec<FaultCandidate> = links.clone().map(FaultCandidate::Link).collect();
@@ -220,7 +221,7 @@ pub(in crate::sim) fn inject(world: &mut World, link: Link, fault: SimLinkFault)
 
 /// Drops the next request of an API to a broker, or the next response.
 pub(in crate::sim) fn drop_next(world: &mut World, broker: BrokerId, api: ApiKey, drops_responses: bool) {
-    world.links.drop_next(MessageDropRule {
+    world.links.add_drop_rule(MessageDropRule {
         drops_responses,
         api: format!("{api:?}"),
         sender: Some(broker),
@@ -241,7 +242,7 @@ pub(in crate::sim) fn heal(world: &mut World, clients_too: bool) {
 pub(in crate::sim) fn heal_all(world: &mut World) {
     world.network.heal();
     heal(world, true);
-    world.links.clear_drops();
+    world.links.clear_drop_rules();
     world.nodes.values_mut().for_each(|node| node.skew_ms = 0);
 }
 

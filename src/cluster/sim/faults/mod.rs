@@ -140,14 +140,14 @@ impl FaultPlan {
         let mut plan = FaultPlan::default();
         let mut at = from;
         loop {
-            at = at.plus_millis(rng.range(50, 2_500));
+            at = at.plus_millis(rng.next_between(50, 2_500));
             if at >= until {
                 return plan;
             }
             let broker = *rng.choose(brokers).expect("a cluster has brokers");
             let other = *rng.choose(brokers).expect("a cluster has brokers");
-            let back = at.plus_millis(rng.range(20, 4_000)).min(until);
-            let slow_us = rng.range(1_000, 60_000);
+            let back = at.plus_millis(rng.next_between(20, 4_000)).min(until);
+            let slow_us = rng.next_between(1_000, 60_000);
             let possible = candidate_faults(swarm, broker, other, slow_us);
             let Some((fault, recovery)) = rng.choose(&possible).copied() else { return plan };
             plan.faults.extend([(at, fault), (back, recovery)]);
@@ -161,12 +161,12 @@ impl FaultPlan {
         }
         let mut at = from;
         loop {
-            at = at.plus_millis(rng.range(1_000, 8_000));
+            at = at.plus_millis(rng.next_between(1_000, 8_000));
             if at >= until {
                 return;
             }
             let broker = *rng.choose(brokers).expect("a cluster has brokers");
-            let back = at.plus_millis(rng.range(20, 4_000)).min(until);
+            let back = at.plus_millis(rng.next_between(20, 4_000)).min(until);
             self.faults.extend([(at, SimFault::Wipe(broker)), (back, SimFault::Start(broker))]);
         }
     }
@@ -230,10 +230,10 @@ fn inject_if_allowed(world: &mut World, fault: &SimFault) -> SimStepOutcome {
         return SimStepOutcome::default();
     }
     world.trace.add_line(world.now, format_args!("fault {line}"));
-    let before = FaultSnapshot::capture(world);
+    let before = FaultTargetState::capture(world);
     let outcome = apply_fault(world, fault);
     // Faults without an effect do not count; a dropped message takes effect only later.
-    if matches!(fault, SimFault::DropNext { .. }) || before != FaultSnapshot::capture(world) {
+    if matches!(fault, SimFault::DropNext { .. }) || before != FaultTargetState::capture(world) {
         *world.counts.entry(summary_label(fault)).or_default() += 1;
     }
     outcome
@@ -241,14 +241,14 @@ fn inject_if_allowed(world: &mut World, fault: &SimFault) -> SimStepOutcome {
 
 /// What faults change.
 #[derive(PartialEq)]
-struct FaultSnapshot {
-    brokers: Vec<BrokerFaultSnapshot>,
+struct FaultTargetState {
+    brokers: Vec<BrokerFaultTargetState>,
     network: Vec<(Link, bool, u64)>,
     links: Vec<(Link, LinkFaults)>,
 }
 
 #[derive(PartialEq)]
-struct BrokerFaultSnapshot {
+struct BrokerFaultTargetState {
     power: SimProcessState,
     incarnation: u32,
     is_shutting_down: bool,
@@ -259,9 +259,9 @@ struct BrokerFaultSnapshot {
     disk: Option<DiskFailure>,
 }
 
-impl FaultSnapshot {
-    fn capture(world: &World) -> FaultSnapshot {
-        let broker = |node: &SimBroker| BrokerFaultSnapshot {
+impl FaultTargetState {
+    fn capture(world: &World) -> FaultTargetState {
+        let broker = |node: &SimBroker| BrokerFaultTargetState {
             power: node.power,
             incarnation: node.incarnation,
             is_shutting_down: node.broker.as_ref().is_some_and(Broker::is_shutting_down),
@@ -271,7 +271,7 @@ impl FaultSnapshot {
             write_delay: node.write_delay,
             disk: node.disk.fault(),
         };
-        FaultSnapshot {
+        FaultTargetState {
             brokers: world.nodes.values().map(broker).collect(),
             network: world.network.faulty_links().map(|(ends, link)| (ends, link.is_cut, link.delay_us_max)).collect(),
             links: world.links.faulty_links().collect(),
@@ -282,7 +282,7 @@ impl FaultSnapshot {
 fn apply_fault(world: &mut World, fault: &SimFault) -> SimStepOutcome {
     match *fault {
         SimFault::Kill(broker) => world.kill_broker(broker),
-        SimFault::PowerLoss(broker) => world.power_loss(broker),
+        SimFault::PowerLoss(broker) => world.cut_power(broker),
         SimFault::Wipe(broker) => world.wipe_disk(broker),
         SimFault::Stop(broker) => return world.stop_broker(broker),
         SimFault::Suspend(broker) => world.suspend_broker(broker),

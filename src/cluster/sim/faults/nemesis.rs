@@ -13,7 +13,7 @@ use crate::sim::faults::{FaultPlan, SimDiskFault, SimFault};
 use crate::sim::world::disk::DiskDamageKind;
 use crate::sim::world::{SimProcessState, SimStepOutcome, World};
 use kafkarium_engine::controller::record::PartitionState;
-use kafkarium_engine::observe::{EventKind, SnapshotScope};
+use kafkarium_engine::observe::{BrokerSnapshotScope, EventKind};
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::{BrokerId, LogId, PartitionId};
@@ -85,7 +85,7 @@ impl Nemesis {
         for event in &outcome.events {
             let mut injector = FaultInjector { rng: &mut self.rng, world, plan, until: self.until };
             if let Some(scenario) = &mut self.scenario
-                && scenario.next_phase(&mut injector, broker, &event.kind)
+                && scenario.on_event(&mut injector, broker, &event.kind)
             {
                 (self.scenario, self.cooldown_until) = (None, world.now.plus_millis(1_000));
                 continue;
@@ -110,9 +110,9 @@ impl Nemesis {
                 EventKind::LeaderElected { .. } | EventKind::IsrChanged { .. } | EventKind::TopicCreated { .. }
                     if self.kinds.controllers && injector.rng.chance(1, 12) =>
                 {
-                    let recover_ms = injector.rng.range(50, 3_000);
-                    let at_us = injector.rng.range(0, 1_500);
-                    injector.inject(at_us, SimFault::Kill(broker), recover_ms, SimFault::Start(broker));
+                    let recover_ms = injector.rng.next_between(50, 3_000);
+                    let at_us = injector.rng.next_between(0, 1_500);
+                    injector.schedule_with_recovery(at_us, SimFault::Kill(broker), recover_ms, SimFault::Start(broker));
                 }
                 EventKind::Appended { partition, .. } => self.on_append(world, plan, broker, partition),
                 EventKind::MetadataCommitted { offset } => {
@@ -142,11 +142,16 @@ impl Nemesis {
         let followers: Vec<BrokerId> = state.replicas.iter().copied().filter(|id| *id != leader).collect();
         let Some(follower) = injector.rng.choose(&followers).copied() else { return };
         if power_losses && injector.rng.chance(1, 100) {
-            let (at_us, recover_ms) = (injector.rng.range(500, 30_000), injector.rng.range(30, 400));
-            injector.inject(at_us, SimFault::PowerLoss(follower), recover_ms, SimFault::Start(follower));
+            let (at_us, recover_ms) = (injector.rng.next_between(500, 30_000), injector.rng.next_between(30, 400));
+            injector.schedule_with_recovery(
+                at_us,
+                SimFault::PowerLoss(follower),
+                recover_ms,
+                SimFault::Start(follower),
+            );
         } else if writers && injector.rng.chance(1, 400) {
-            let (at_us, recover_ms) = (injector.rng.range(60, 900), injector.rng.range(20, 1_500));
-            injector.inject(at_us, SimFault::Kill(follower), recover_ms, SimFault::Start(follower));
+            let (at_us, recover_ms) = (injector.rng.next_between(60, 900), injector.rng.next_between(20, 1_500));
+            injector.schedule_with_recovery(at_us, SimFault::Kill(follower), recover_ms, SimFault::Start(follower));
         } else if one_way_leaders && is_cooled_down && injector.rng.chance(1, 60) {
             cut_leader_from_controller(&mut injector, leader);
             self.cooldown_until = world.now.plus_millis(4_000);
@@ -172,13 +177,18 @@ fn inject_voter_restart(injector: &mut FaultInjector, votes: &mut Vec<(BrokerId,
     };
     let Some(rival) = candidates.into_iter().find(|rival| *rival != elected) else { return };
     votes.clear();
-    let end_ms = injector.rng.range(200, 500);
-    injector.inject(0, SimFault::Cut(elected, rival), end_ms, SimFault::HealLinks);
-    injector.inject(0, SimFault::CutOneWay(elected, voter), end_ms, SimFault::HealLinks);
-    let paused_ms = injector.rng.range(5, 9);
-    injector.inject(0, SimFault::CutOneWay(rival, voter), paused_ms + 1, SimFault::HealOneWay(rival, voter));
+    let end_ms = injector.rng.next_between(200, 500);
+    injector.schedule_with_recovery(0, SimFault::Cut(elected, rival), end_ms, SimFault::HealLinks);
+    injector.schedule_with_recovery(0, SimFault::CutOneWay(elected, voter), end_ms, SimFault::HealLinks);
+    let paused_ms = injector.rng.next_between(5, 9);
+    injector.schedule_with_recovery(
+        0,
+        SimFault::CutOneWay(rival, voter),
+        paused_ms + 1,
+        SimFault::HealOneWay(rival, voter),
+    );
     let end = if injector.rng.chance(1, 2) { SimFault::Kill(voter) } else { SimFault::PowerLoss(voter) };
-    injector.inject(4_000, end, paused_ms, SimFault::Start(voter));
+    injector.schedule_with_recovery(4_000, end, paused_ms, SimFault::Start(voter));
 }
 
 /// A metadata record is committed, and the voters without it are a majority together with one that forgets it. All
@@ -195,19 +205,24 @@ fn inject_vote_loss(injector: &mut FaultInjector, leader: BrokerId, committed: i
     let Some(damaged_voter) = with_record.first().copied().filter(|_| is_majority && injector.rng.chance(1, 8)) else {
         return false;
     };
-    let position = u32::try_from(injector.rng.range(0, u64::from(u32::MAX))).expect("32 bits");
+    let position = u32::try_from(injector.rng.next_between(0, u64::from(u32::MAX))).expect("32 bits");
     let (soon_ms, late_ms) = (injector.random_ms(20, 300), injector.random_ms(1_000, 2_500));
     let is_cut_off = injector.rng.chance(1, 2);
     if is_cut_off {
         let reconnect_ms = injector.random_ms(4_000, 8_000);
         let deaf = without_record.iter().map(|id| (leader, *id)).chain([(damaged_voter, leader)]);
         deaf.for_each(|(from, to)| {
-            injector.inject(0, SimFault::CutOneWay(from, to), reconnect_ms, SimFault::HealOneWay(from, to));
+            injector.schedule_with_recovery(
+                0,
+                SimFault::CutOneWay(from, to),
+                reconnect_ms,
+                SimFault::HealOneWay(from, to),
+            );
         });
     }
-    injector.inject(0, SimFault::KillAll, soon_ms, SimFault::Start(damaged_voter));
+    injector.schedule_with_recovery(0, SimFault::KillAll, soon_ms, SimFault::Start(damaged_voter));
     let damage = SimFault::Disk(damaged_voter, SimDiskFault::Damage(DiskDamageKind::Quorum, position));
-    injector.inject(0, damage, if is_cut_off { soon_ms } else { late_ms }, SimFault::Start(leader));
+    injector.schedule_with_recovery(0, damage, if is_cut_off { soon_ms } else { late_ms }, SimFault::Start(leader));
     let others: Vec<BrokerId> =
         injector.world.nodes.keys().copied().filter(|id| *id != leader && *id != damaged_voter).collect();
     for id in others {
@@ -225,9 +240,9 @@ fn isolate_new_broker(injector: &mut FaultInjector, broker: BrokerId) {
     if !injector.rng.chance(1, 2) {
         return;
     }
-    let recover_ms = injector.rng.range(100, 1_500);
+    let recover_ms = injector.rng.next_between(100, 1_500);
     for other in others {
-        injector.inject(0, SimFault::CutOneWay(broker, other), recover_ms, SimFault::HealLinks);
+        injector.schedule_with_recovery(0, SimFault::CutOneWay(broker, other), recover_ms, SimFault::HealLinks);
     }
 }
 
@@ -235,15 +250,15 @@ fn kill_new_leader(injector: &mut FaultInjector, broker: BrokerId, partition: Pa
     if !injector.rng.chance(1, 3) {
         return;
     }
-    let end_ms = injector.rng.range(20, 700);
+    let end_ms = injector.rng.next_between(20, 700);
     let Some(state) = injector.partition_state(broker, partition) else { return };
     for follower in state.replicas.into_iter().filter(|id| *id != broker) {
         if injector.rng.chance(2, 3) {
-            injector.inject(0, SimFault::CutOneWay(broker, follower), end_ms, SimFault::HealLinks);
+            injector.schedule_with_recovery(0, SimFault::CutOneWay(broker, follower), end_ms, SimFault::HealLinks);
         }
     }
-    let recover_ms = end_ms + injector.rng.range(500, 3_000);
-    injector.inject(end_ms * 1_000, SimFault::Kill(broker), recover_ms, SimFault::Start(broker));
+    let recover_ms = end_ms + injector.rng.next_between(500, 3_000);
+    injector.schedule_with_recovery(end_ms * 1_000, SimFault::Kill(broker), recover_ms, SimFault::Start(broker));
 }
 
 /// If a replica outside the ISR has almost caught up, cuts the leader off from its successor and kills it. Returns whether it did.
@@ -255,7 +270,7 @@ fn kill_leader_in_catch_up(
 ) -> bool {
     let world = &*injector.world;
     let is_up = |id: &BrokerId| world.nodes[id].power == SimProcessState::On;
-    let end = |id: &BrokerId| world.nodes[id].disk.log_of(partition).map_or(0, |log| log.end_offset);
+    let end = |id: &BrokerId| world.nodes[id].disk.partition_log(partition).map_or(0, |log| log.end_offset);
     let successor = state.isr.iter().copied().find(|id| *id != leader && is_up(id));
     let lagging = state.replicas.iter().copied().find(|id| !state.isr.contains(id) && is_up(id));
     let (Some(successor), Some(lagging)) = (successor, lagging) else { return false };
@@ -263,24 +278,34 @@ fn kill_leader_in_catch_up(
     if behind >= own_end || behind < high_watermark(world, successor, partition) {
         return false;
     }
-    let (at_us, recover_ms) = (injector.rng.range(300, 4_000), injector.rng.range(1_500, 4_000));
-    injector.inject(0, SimFault::CutOneWay(leader, successor), recover_ms, SimFault::HealLinks);
-    injector.inject(at_us, SimFault::Kill(leader), recover_ms, SimFault::Start(leader));
+    let (at_us, recover_ms) = (injector.rng.next_between(300, 4_000), injector.rng.next_between(1_500, 4_000));
+    injector.schedule_with_recovery(0, SimFault::CutOneWay(leader, successor), recover_ms, SimFault::HealLinks);
+    injector.schedule_with_recovery(at_us, SimFault::Kill(leader), recover_ms, SimFault::Start(leader));
     true
 }
 
 /// A leader and the controller are cut off until the leader is replaced. Then the leader reaches the controller, but still gets nothing.
 fn cut_leader_from_controller(injector: &mut FaultInjector, leader: BrokerId) {
     let Some(controller) = injector.controller().filter(|controller| *controller != leader) else { return };
-    let reconnect_ms = injector.rng.range(650, 1_000);
-    let end_ms = reconnect_ms + injector.rng.range(500, 1_800);
-    injector.inject(0, SimFault::CutOneWay(leader, controller), reconnect_ms, SimFault::HealOneWay(leader, controller));
-    injector.inject(0, SimFault::CutOneWay(controller, leader), end_ms, SimFault::HealOneWay(controller, leader));
+    let reconnect_ms = injector.rng.next_between(650, 1_000);
+    let end_ms = reconnect_ms + injector.rng.next_between(500, 1_800);
+    injector.schedule_with_recovery(
+        0,
+        SimFault::CutOneWay(leader, controller),
+        reconnect_ms,
+        SimFault::HealOneWay(leader, controller),
+    );
+    injector.schedule_with_recovery(
+        0,
+        SimFault::CutOneWay(controller, leader),
+        end_ms,
+        SimFault::HealOneWay(controller, leader),
+    );
 }
 
 fn high_watermark(world: &World, broker: BrokerId, partition: PartitionId) -> i64 {
     let node = &world.nodes[&broker];
-    let scope = SnapshotScope { partitions: Some(vec![partition]), ..SnapshotScope::default() };
+    let scope = BrokerSnapshotScope { partitions: Some(vec![partition]), ..BrokerSnapshotScope::default() };
     let snapshot = node.broker.as_ref().and_then(|broker| broker.replicas().snapshot(&scope).pop());
     snapshot.map_or(i64::MAX, |replica| replica.high_watermark)
 }

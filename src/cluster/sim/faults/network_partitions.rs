@@ -33,8 +33,8 @@ pub(in crate::sim) fn plan_faults(
     }
     let mut at = from;
     loop {
-        at = at.plus_millis(rng.range(INTERVAL_MS_MIN, INTERVAL_MS_MAX));
-        let heal_at = at.plus_millis(rng.range(DURATION_MS_MIN, DURATION_MS_MAX)).min(until);
+        at = at.plus_millis(rng.next_between(INTERVAL_MS_MIN, INTERVAL_MS_MAX));
+        let heal_at = at.plus_millis(rng.next_between(DURATION_MS_MIN, DURATION_MS_MAX)).min(until);
         if at >= until {
             return;
         }
@@ -51,7 +51,7 @@ fn random_cuts(rng: &mut Prng, brokers: &[BrokerId]) -> Vec<(BrokerId, BrokerId)
     let pairs = |sides: &[(usize, usize)]| sides.iter().map(|(one, other)| (order[*one], order[*other])).collect();
     let all = || (0..order.len()).flat_map(|one| (one + 1..order.len()).map(move |other| (one, other)));
     let half = order.len() / 2;
-    match rng.range(0, 2) {
+    match rng.next_between(0, 2) {
         0 => pairs(&all().filter(|(one, other)| (*one < half) != (*other < half)).collect::<Vec<_>>()),
         1 => {
             // The last one is the bridge.

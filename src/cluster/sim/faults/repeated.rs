@@ -68,7 +68,7 @@ pub(in crate::sim) fn plan_faults(
     for (_, kind) in kinds.into_iter().filter(|(on, _)| *on) {
         let mut at = from;
         loop {
-            at = at.plus_millis(rng.range(INTERVAL_MS_MIN, INTERVAL_MS_MAX));
+            at = at.plus_millis(rng.next_between(INTERVAL_MS_MIN, INTERVAL_MS_MAX));
             if at >= until {
                 break;
             }
@@ -80,8 +80,8 @@ pub(in crate::sim) fn plan_faults(
 /// A link reorders for a while.
 fn plan_reordering(plan: &mut FaultPlan, rng: &mut Prng, brokers: &[BrokerId], at: Instant, until: Instant) {
     let (from, to) = random_link(rng, brokers);
-    let share = u32::try_from(rng.range(REORDERED_MIN, REORDERED_MAX)).expect("less than a million");
-    let recover_at = at.plus_millis(rng.range(REORDERING_MS_MIN, REORDERING_MS_MAX)).min(until);
+    let share = u32::try_from(rng.next_between(REORDERED_MIN, REORDERED_MAX)).expect("less than a million");
+    let recover_at = at.plus_millis(rng.next_between(REORDERING_MS_MIN, REORDERING_MS_MAX)).min(until);
     let is_clients = from == CLIENTS || to == CLIENTS;
     let recovery =
         if is_clients { SimFault::Link(from, to, SimLinkFault::Heal) } else { SimFault::HealOneWay(from, to) };
@@ -100,19 +100,19 @@ fn random_link(rng: &mut Prng, brokers: &[BrokerId]) -> Link {
 fn plan_crash_loop(plan: &mut FaultPlan, rng: &mut Prng, brokers: &[BrokerId], at: Instant, until: Instant) {
     let broker = *rng.choose(brokers).expect("a cluster has brokers");
     let mut at = at;
-    for _ in 0..rng.range(RESTARTS_MIN, RESTARTS_MAX) {
-        let recover_at = at.plus_millis(rng.range(1, 100));
+    for _ in 0..rng.next_between(RESTARTS_MIN, RESTARTS_MAX) {
+        let recover_at = at.plus_millis(rng.next_between(1, 100));
         if recover_at >= until {
             return;
         }
         plan.faults.extend([(at, SimFault::Kill(broker)), (recover_at, SimFault::Start(broker))]);
-        at = recover_at.plus_millis(rng.range(UPTIME_MS_MIN, UPTIME_MS_MAX));
+        at = recover_at.plus_millis(rng.next_between(UPTIME_MS_MIN, UPTIME_MS_MAX));
     }
 }
 
 /// Clients get no responses for a while: all brokers are down, or all their links to clients are stopped.
 fn plan_outage(plan: &mut FaultPlan, rng: &mut Prng, brokers: &[BrokerId], at: Instant, until: Instant) {
-    let recover_at = at.plus_millis(rng.range(OUTAGE_MS_MIN, OUTAGE_MS_MAX)).min(until);
+    let recover_at = at.plus_millis(rng.next_between(OUTAGE_MS_MIN, OUTAGE_MS_MAX)).min(until);
     if rng.chance(1, 2) {
         plan.faults.push((at, SimFault::KillAll));
         plan.faults.extend(brokers.iter().map(|broker| (recover_at, SimFault::Start(*broker))));

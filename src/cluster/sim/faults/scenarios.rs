@@ -56,13 +56,13 @@ impl FaultScenario {
     }
 
     /// Handles an event. Returns whether the scenario is over.
-    pub fn next_phase(&mut self, injector: &mut FaultInjector, broker: BrokerId, event: &EventKind) -> bool {
+    pub fn on_event(&mut self, injector: &mut FaultInjector, broker: BrokerId, event: &EventKind) -> bool {
         match self {
             FaultScenario::DivergentTails { partition, first } => match *event {
                 EventKind::BecameLeader { partition: now, .. } if now == *partition && broker != *first => {
                     let end_ms = injector.random_ms(60, 700);
                     for id in other_brokers(injector, broker) {
-                        injector.inject(
+                        injector.schedule_with_recovery(
                             0,
                             SimFault::CutOneWay(broker, id),
                             end_ms + 300,
@@ -70,7 +70,12 @@ impl FaultScenario {
                         );
                     }
                     let recover_ms = end_ms + injector.random_ms(700, 1_800);
-                    injector.inject(end_ms * 1_000, SimFault::Kill(broker), recover_ms, SimFault::Start(broker));
+                    injector.schedule_with_recovery(
+                        end_ms * 1_000,
+                        SimFault::Kill(broker),
+                        recover_ms,
+                        SimFault::Start(broker),
+                    );
                     true
                 }
                 _ => false,
@@ -112,9 +117,14 @@ fn begin_divergent_tails(
     next: BrokerId,
 ) -> FaultScenario {
     let at_ms = injector.random_ms(60, 500);
-    injector.inject(0, SimFault::CutOneWay(leader, next), at_ms + 1, SimFault::HealOneWay(leader, next));
+    injector.schedule_with_recovery(
+        0,
+        SimFault::CutOneWay(leader, next),
+        at_ms + 1,
+        SimFault::HealOneWay(leader, next),
+    );
     let recover_ms = at_ms + injector.random_ms(1_500, PHASE_MS);
-    injector.inject(at_ms * 1_000, SimFault::Kill(leader), recover_ms, SimFault::Start(leader));
+    injector.schedule_with_recovery(at_ms * 1_000, SimFault::Kill(leader), recover_ms, SimFault::Start(leader));
     FaultScenario::DivergentTails { partition, first: leader }
 }
 
@@ -127,13 +137,28 @@ fn begin_stale_follower(
     other: BrokerId,
 ) -> FaultScenario {
     let at_ms = injector.random_ms(60, 500);
-    injector.inject(0, SimFault::CutOneWay(leader, other), at_ms + 1, SimFault::HealOneWay(leader, other));
+    injector.schedule_with_recovery(
+        0,
+        SimFault::CutOneWay(leader, other),
+        at_ms + 1,
+        SimFault::HealOneWay(leader, other),
+    );
     for id in other_brokers(injector, follower) {
-        injector.inject(at_ms * 1_000, SimFault::CutOneWay(id, follower), PHASE_MS, SimFault::HealOneWay(id, follower));
-        injector.inject(at_ms * 1_000, SimFault::CutOneWay(follower, id), PHASE_MS, SimFault::HealOneWay(follower, id));
+        injector.schedule_with_recovery(
+            at_ms * 1_000,
+            SimFault::CutOneWay(id, follower),
+            PHASE_MS,
+            SimFault::HealOneWay(id, follower),
+        );
+        injector.schedule_with_recovery(
+            at_ms * 1_000,
+            SimFault::CutOneWay(follower, id),
+            PHASE_MS,
+            SimFault::HealOneWay(follower, id),
+        );
     }
     let recover_ms = at_ms + injector.random_ms(50, 400);
-    injector.inject(at_ms * 1_000 + 500, SimFault::Kill(leader), recover_ms, SimFault::Start(leader));
+    injector.schedule_with_recovery(at_ms * 1_000 + 500, SimFault::Kill(leader), recover_ms, SimFault::Start(leader));
     FaultScenario::StaleFollower { partition, leader, follower, phase: StaleFollowerPhase::NewLeader }
 }
 
@@ -144,15 +169,15 @@ fn stop_current_leader(injector: &mut FaultInjector, partition: PartitionId, suc
     let (at_ms, is_controlled) = (injector.random_ms(20, 300), injector.rng.chance(2, 3));
     let fault = if is_controlled { SimFault::Stop(leader) } else { SimFault::Kill(leader) };
     let recover_ms = at_ms + injector.random_ms(1_500, 3_000);
-    injector.inject(at_ms * 1_000, fault, recover_ms, SimFault::Start(leader));
+    injector.schedule_with_recovery(at_ms * 1_000, fault, recover_ms, SimFault::Start(leader));
 }
 
 /// Reconnects the follower to its old leader first, and to the others a little later.
 fn reconnect_follower(injector: &mut FaultInjector, leader: BrokerId, follower: BrokerId) {
     let at_ms = injector.random_ms(2, 60);
     let all_ms = at_ms + injector.random_ms(80, 400);
-    injector.inject(at_ms * 1_000, SimFault::HealOneWay(leader, follower), all_ms, SimFault::HealLinks);
-    injector.inject(at_ms * 1_000, SimFault::HealOneWay(follower, leader), all_ms, SimFault::HealLinks);
+    injector.schedule_with_recovery(at_ms * 1_000, SimFault::HealOneWay(leader, follower), all_ms, SimFault::HealLinks);
+    injector.schedule_with_recovery(at_ms * 1_000, SimFault::HealOneWay(follower, leader), all_ms, SimFault::HealLinks);
 }
 
 fn other_brokers(injector: &FaultInjector, broker: BrokerId) -> Vec<BrokerId> {

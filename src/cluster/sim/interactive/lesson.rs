@@ -44,7 +44,7 @@ impl InteractiveSim {
         seed: u64,
         open: impl FnOnce(&mut SimTimeline) -> Box<dyn SimLessonDriver>,
     ) -> InteractiveSim {
-        let mut sim = InteractiveSim::paused(run, seed);
+        let mut sim = InteractiveSim::new_paused(run, seed);
         sim.lesson = Some(open(&mut sim.timeline));
         sim
     }

@@ -27,8 +27,9 @@ use kafkarium_observer::command_history::CommandHistory;
 use kafkarium_observer::messages::MessageCaptureRing;
 use kafkarium_observer::observation::Observer;
 use kafkarium_observer::view::{
-    ClockMode, ClusterView, CommandId, CommandReply, ConsoleBackend, LessonAction, MessageRow, MessagesViewRequest,
-    PredictedEffect, SimulationInfo, TailBatch, TailId, TopicReadRequest, TopicSummary, ViewChange, ViewRequest,
+    ClockMode, ClusterView, CommandId, CommandReply, ConsoleBackend, LessonAction, NetworkMessageRow,
+    NetworkMessagesRequest, PredictedEffect, SimulationInfo, TailBatch, TailId, TopicReadRequest, TopicSummary,
+    ViewChange, ViewRequest,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -67,7 +68,7 @@ pub struct InteractiveSim {
     has_reported_end: bool,
     tails: BTreeMap<TailId, SimTailReader>,
     /// The last forecast of messages, with its key.
-    prediction: Option<(PredictionCacheKey, Vec<MessageRow>)>,
+    prediction: Option<(PredictionCacheKey, Vec<NetworkMessageRow>)>,
     /// APIs at whose messages time is paused.
     breakpoints: BTreeSet<&'static str>,
     /// The lesson of this cluster.
@@ -94,7 +95,7 @@ impl BreakpointWatcher {
     }
 
     /// Whether a message with a breakpoint was sent since the last call.
-    fn has_hit(&mut self, world: &World) -> bool {
+    fn poll_hit(&mut self, world: &World) -> bool {
         let Some(ring) = world.wire.as_ref().filter(|_| !self.breakpoints.is_empty()) else { return false };
         let new = std::mem::replace(&mut self.next, ring.next_id())..ring.next_id();
         self.hit = new.filter_map(|id| ring.api_and_route(id)).find(|(api, _)| self.breakpoints.contains(api));
@@ -130,7 +131,7 @@ impl InteractiveSim {
     }
 
     /// A run to watch that is paused at its beginning.
-    pub fn paused(run: SimRun, seed: u64) -> InteractiveSim {
+    pub fn new_paused(run: SimRun, seed: u64) -> InteractiveSim {
         InteractiveSim { is_paused: true, ..InteractiveSim::new(run, seed) }
     }
 
@@ -184,7 +185,7 @@ impl InteractiveSim {
         let mut breakpoints = BreakpointWatcher::new(&self.breakpoints, self.timeline.world());
         let is_behind = self.timeline.run_until(due, |world, _| {
             events += 1;
-            breakpoints.has_hit(world) || events >= ROUND_EVENTS_MAX
+            breakpoints.poll_hit(world) || events >= ROUND_EVENTS_MAX
         });
         if let Some((api, route)) = breakpoints.hit {
             self.pause_here();
@@ -233,8 +234,8 @@ impl InteractiveSim {
                 Reply::done(format!("Time runs ×{speed}."))
             }
             Command::Speed { .. } => Reply::failed("a simulated world runs 0.01 to 1000 times as fast as real time"),
-            Command::Status => with_http_url(self.timeline.query(Command::Status), self.http_url.as_deref()),
-            command if command.is_query() => self.timeline.query(command),
+            Command::Status => with_http_url(self.timeline.execute_query(Command::Status), self.http_url.as_deref()),
+            command if command.is_query() => self.timeline.execute_query(command),
             command if command.needs_running_clock() && self.is_paused => Reply::failed("paused: `run` continues"),
             command => {
                 let reply = self.timeline.execute(command);
@@ -261,13 +262,13 @@ impl InteractiveSim {
         self.is_paused = true;
         self.target_time = self.timeline.now();
         let now = self.timeline.now().as_millis();
-        format!("T {}.{:03} s, step {}", now / 1_000, now % 1_000, self.timeline.steps())
+        format!("T {}.{:03} s, step {}", now / 1_000, now % 1_000, self.timeline.step_count())
     }
 
     fn run_for(&mut self, time: Duration) -> Reply {
         let end = self.timeline.now() + time;
         let mut breakpoints = BreakpointWatcher::new(&self.breakpoints, self.timeline.world());
-        self.timeline.run_until(end, |world, _| breakpoints.has_hit(world));
+        self.timeline.run_until(end, |world, _| breakpoints.poll_hit(world));
         if let Some((api, route)) = breakpoints.hit {
             return Reply::done(format!("Stopped at {api}: {route}. {}.", self.pause_here()));
         }
@@ -288,7 +289,7 @@ impl InteractiveSim {
     }
 
     fn step(&mut self, count: u64, back: bool) -> Reply {
-        let before = self.timeline.steps();
+        let before = self.timeline.step_count();
         if back {
             self.timeline.go_to_step(before.saturating_sub(count));
         } else {
@@ -299,7 +300,7 @@ impl InteractiveSim {
             }
         }
         let now = self.pause_here();
-        if self.timeline.steps() == before {
+        if self.timeline.step_count() == before {
             return Reply::failed(if back { "this is the beginning" } else { "this is the end of the run" });
         }
         Reply::done(format!("{now}."))
@@ -309,12 +310,12 @@ impl InteractiveSim {
     fn step_messages(&mut self, count: u64, filter: &str) -> Reply {
         let end = self.timeline.now() + RUN_UNTIL_MAX;
         for _ in 0..count {
-            let arrivals = |world: &World| world.wire.as_ref().map(MessageCaptureRing::arrivals);
+            let arrivals = |world: &World| world.wire.as_ref().map(MessageCaptureRing::arrival_progress);
             let mut last = arrivals(self.timeline.world());
             let is_reached = self.timeline.run_until(end, |world, _| {
                 let arrived = arrivals(world);
                 let is_new = std::mem::replace(&mut last, arrived) != arrived;
-                is_new && world.wire.as_ref().is_some_and(|ring| ring.matches_filter(ring.arrivals().1, filter))
+                is_new && world.wire.as_ref().is_some_and(|ring| ring.matches_filter(ring.arrival_progress().1, filter))
             });
             if !is_reached {
                 let now = self.pause_here();
@@ -368,10 +369,10 @@ impl InteractiveSim {
     }
 
     fn fork(&mut self) -> Reply {
-        if !self.timeline.fork() {
+        if !self.timeline.start_branch() {
             return Reply::failed("nothing has come after this moment: a branch begins in the past (`rewind 5s`)");
         }
-        Reply::done(format!("Branch {} begins here. {}.", self.timeline.branch() + 1, self.pause_here()))
+        Reply::done(format!("Branch {} begins here. {}.", self.timeline.branch_count() + 1, self.pause_here()))
     }
 
     /// Real time catches up with a command's virtual time, within [`AHEAD_MAX_MS`].
@@ -407,9 +408,9 @@ impl InteractiveSim {
     }
 
     /// The next messages, computed once for each moment and filter.
-    fn predict_messages(&mut self, request: &MessagesViewRequest) -> Vec<MessageRow> {
+    fn predict_messages(&mut self, request: &NetworkMessagesRequest) -> Vec<NetworkMessageRow> {
         let timeline = &self.timeline;
-        let moment = (timeline.steps(), timeline.now(), timeline.branch(), timeline.commands().len());
+        let moment = (timeline.step_count(), timeline.now(), timeline.branch_count(), timeline.commands().len());
         let key = (moment, request.routine, request.filter.clone());
         match &self.prediction {
             Some((known, messages)) if *known == key => messages.clone(),
@@ -460,7 +461,7 @@ impl InteractiveSim {
 impl ConsoleBackend for InteractiveSim {
     fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView> {
         let clock = self.clock_mode();
-        self.last_view = Some((self.timeline.steps(), self.timeline.now(), clock, self.timeline.branch()));
+        self.last_view = Some((self.timeline.step_count(), self.timeline.now(), clock, self.timeline.branch_count()));
         let mut view = self.timeline.refreshed_observer(clock, request).view(request);
         if let Some(request) = &request.wire {
             view.wire = self.timeline.world().wire.as_ref().map(|ring| ring.view(request, self.is_paused));
@@ -479,8 +480,8 @@ impl ConsoleBackend for InteractiveSim {
         }
         view.host.world = Some(SimulationInfo {
             seed: self.seed,
-            branch: self.timeline.branch() + 1,
-            steps: self.timeline.steps(),
+            branch: self.timeline.branch_count() + 1,
+            steps: self.timeline.step_count(),
             is_past: self.timeline.is_in_the_past(),
         });
         view.host.http.clone_from(&self.http_url);
@@ -499,11 +500,11 @@ impl ConsoleBackend for InteractiveSim {
     fn poll_change(&mut self) -> ViewChange {
         let Some((steps, at, clock, branch)) = self.last_view else { return ViewChange::State };
         let is_same_mode = std::mem::discriminant(&clock) == std::mem::discriminant(&self.clock_mode());
-        if !is_same_mode || branch != self.timeline.branch() || self.timeline.now() < at {
+        if !is_same_mode || branch != self.timeline.branch_count() || self.timeline.now() < at {
             return ViewChange::State;
         }
         if self.is_paused {
-            return if steps == self.timeline.steps() { ViewChange::Nothing } else { ViewChange::State };
+            return if steps == self.timeline.step_count() { ViewChange::Nothing } else { ViewChange::State };
         }
         match self.observer().change_since_last_view() {
             ViewChange::Progress if self.timeline.now() < at.plus_millis(VIEW_REFRESH_MS) => ViewChange::Nothing,
@@ -529,18 +530,18 @@ impl ConsoleBackend for InteractiveSim {
         self.observer().predict_effect(&parse_line(line).ok()?)
     }
 
-    fn undo_command(&self, line: &str) -> Option<String> {
+    fn inverse_command(&self, line: &str) -> Option<String> {
         let pinned =
             resolve_selector(parse_line(line).ok()?, |selector| resolve_brokers(self.timeline.world(), selector))
                 .ok()?;
-        pinned.undo().map(|undo| undo.to_string())
+        pinned.undo_command().map(|undo| undo.to_string())
     }
 
     fn complete(&self, line: &str) -> LineCompletion {
         kafkarium_command::complete(line, self.observer())
     }
 
-    fn commands(&self) -> &[CommandDoc] {
+    fn command_docs(&self) -> &[CommandDoc] {
         &self.commands
     }
 
@@ -551,7 +552,7 @@ impl ConsoleBackend for InteractiveSim {
     /// A query is independent of a lesson, and does not wait for it.
     fn send_query(&mut self, line: &str) {
         let reply = match parse_line(line) {
-            Ok(command) if command.is_query() => self.timeline.query(command),
+            Ok(command) if command.is_query() => self.timeline.execute_query(command),
             Ok(command) => Reply::failed(format!("`{command}` is no question")),
             Err(error) => Reply::failed(error.to_string()),
         };
@@ -562,13 +563,13 @@ impl ConsoleBackend for InteractiveSim {
         self.query_reply.take()
     }
 
-    fn lesson_action(&mut self, action: LessonAction) {
+    fn apply_lesson_action(&mut self, action: LessonAction) {
         self.handle_lesson_action(&action);
     }
 
     fn produce(&mut self, draft: &ProduceFormInput) -> CommandId {
         let id = self.next_id();
-        let command = Command::Produce(ProduceCommand::Records(ProduceOptions::from_draft(draft)));
+        let command = Command::Produce(ProduceCommand::Records(ProduceOptions::from_form(draft)));
         let line = command.to_string();
         let outcome = self.execute(command).into_outcome();
         self.push_reply(id, &line, outcome);
@@ -677,7 +678,7 @@ mod tests {
     }
 
     fn position(sim: &InteractiveSim) -> (u64, u64, u64) {
-        (sim.timeline().now().as_millis(), sim.timeline().steps(), sim.timeline().world().trace.hash())
+        (sim.timeline().now().as_millis(), sim.timeline().step_count(), sim.timeline().world().trace.hash())
     }
 
     #[test]
@@ -709,7 +710,7 @@ mod tests {
         assert!(execute_line(&mut sim, "rewind --to 1500ms").is_success());
         assert_eq!(sim.timeline().commands().len(), 2, "the demo load and the kill");
         assert!(execute_line(&mut sim, "branch").is_success());
-        assert_eq!((sim.timeline().branch(), sim.timeline().commands().len()), (1, 1));
+        assert_eq!((sim.timeline().branch_count(), sim.timeline().commands().len()), (1, 1));
         assert!(execute_line(&mut sim, "run 2s").is_success());
         assert_eq!(position(&sim).0, 3_500);
         assert!(sim.timeline().world().nodes.values().all(|node| node.power == crate::sim::world::SimProcessState::On));

@@ -93,7 +93,7 @@ const SHARE_PARTITIONS: i32 = 2;
 /// Changes the configuration of a cluster for its clients, before any broker has started.
 pub(in crate::sim) fn configure_cluster(world: &mut World, mut rng: Prng) {
     if rng.chance(1, 3) {
-        let mut bytes = || rng.range(COORDINATORS_SEGMENT_MIN, COORDINATORS_SEGMENT_MAX);
+        let mut bytes = || rng.next_between(COORDINATORS_SEGMENT_MIN, COORDINATORS_SEGMENT_MAX);
         let (offsets_bytes, txn_bytes) = (bytes(), bytes());
         world.configure(|cluster| {
             cluster.offsets_topic_segment_bytes = offsets_bytes;
@@ -120,26 +120,26 @@ pub(in crate::sim) fn add_transfer_clients(world: &mut World, mut rng: Prng, unt
     }
     create_topics(world, &[new_topic(ACCOUNTS_TOPIC, ACCOUNT_PARTITIONS, REPLICAS)]);
     let shares_name = rng.chance(1, 4);
-    for number in 0..rng.range(1, 2) {
-        let timeout_ms = rng.range(TRANSACTION_TIMEOUT_MS_MIN, TRANSACTION_TIMEOUT_MS_MAX);
+    for number in 0..rng.next_between(1, 2) {
+        let timeout_ms = rng.next_between(TRANSACTION_TIMEOUT_MS_MIN, TRANSACTION_TIMEOUT_MS_MAX);
         let transfers = BankTransferConfig {
             topic: ACCOUNTS_TOPIC.to_owned(),
             partitions: ACCOUNT_PARTITIONS,
             transactional_id: format!("bank-{}", if shares_name { 0 } else { number }),
             transaction_timeout_ms: i32::try_from(timeout_ms).expect("a few seconds"),
-            interval_ms: rng.range(1, 200),
-            from: world.now.plus_millis(rng.range(0, 5_000)),
+            interval_ms: rng.next_between(1, 200),
+            from: world.now.plus_millis(rng.next_between(0, 5_000)),
             until,
         };
         let transferring = BankTransferProducer::new(world.next_client_id(), transfers, rng.fork("transfers"));
         add_client(world, SimClientRole::TransferProducer(Box::new(transferring)));
     }
     if rng.chance(1, 2) {
-        world.late_ends_one_in = rng.range(LATE_ENDS_MIN, LATE_ENDS_MAX);
+        world.late_ends_one_in = rng.next_between(LATE_ENDS_MIN, LATE_ENDS_MAX);
     }
     let topics = vec![ACCOUNTS_TOPIC.to_owned()];
     let begins_at = world.now;
-    add_consumer(world, SimConsumerConfig { read_committed: true, ..reader(topics, begins_at, until) });
+    add_consumer(world, SimConsumerConfig { read_committed: true, ..reader_config(topics, begins_at, until) });
 }
 
 /// Adds clients that write values and tombstones of a few keys to a compacted topic with short segments, in a third of all seeds.
@@ -149,17 +149,17 @@ pub(in crate::sim) fn add_compaction_clients(world: &mut World, mut rng: Prng, u
     }
     let configs = vec![
         ("cleanup.policy", "compact".to_owned()),
-        ("segment.ms", rng.range(SEGMENT_MS_MIN, SEGMENT_MS_MAX).to_string()),
+        ("segment.ms", rng.next_between(SEGMENT_MS_MIN, SEGMENT_MS_MAX).to_string()),
         ("min.cleanable.dirty.ratio", "0.01".to_owned()),
     ];
     let topic = NewTopic { configs, ..new_topic(COMPACTED_TOPIC, 1, REPLICAS) };
     create_topics(world, &[topic]);
-    for _ in 0..rng.range(1, 2) {
+    for _ in 0..rng.next_between(1, 2) {
         let load = SimProducerConfig {
             until,
             is_tracked: false,
             is_compacted: true,
-            ..SimProducerConfig::new(COMPACTED_TOPIC, 1, rng.range(20, 200))
+            ..SimProducerConfig::new(COMPACTED_TOPIC, 1, rng.next_between(20, 200))
         };
         let acks = *rng.choose(&[Acks::All, Acks::All, Acks::Leader]).expect("a choice");
         add_producer(world, SimProducerConfig { acks, ..load }, rng.fork("producer"));
@@ -181,15 +181,15 @@ pub(in crate::sim) fn add_group_clients(world: &mut World, mut rng: Prng, until:
     let sharing = *rng.choose(&protocols).expect("a choice");
     let is_mixed = sharing != RebalanceProtocol::Cooperative && rng.chance(1, 5);
     let has_churn = rng.chance(2, 3);
-    let stalls_one_in = if rng.chance(1, 2) { rng.range(10, 60) } else { 0 };
+    let stalls_one_in = if rng.chance(1, 2) { rng.next_between(10, 60) } else { 0 };
     if processes {
         create_topics(world, &[new_topic(OUTPUT_TOPIC, OUTPUT_PARTITIONS, REPLICAS)]);
     }
-    for number in 0..rng.range(2, 4) {
+    for number in 0..rng.next_between(2, 4) {
         let is_other = is_mixed && rng.chance(1, 2);
         let other =
             if sharing == RebalanceProtocol::Eager { RebalanceProtocol::Consumer } else { RebalanceProtocol::Eager };
-        let timeout_ms = u32::try_from(rng.range(SESSION_MS_MIN, SESSION_MS_MAX)).expect("a few seconds");
+        let timeout_ms = u32::try_from(rng.next_between(SESSION_MS_MIN, SESSION_MS_MAX)).expect("a few seconds");
         let config = SimMemberConfig {
             group: READERS_GROUP.to_owned(),
             topics: vec!["topic-0".to_owned()],
@@ -198,11 +198,11 @@ pub(in crate::sim) fn add_group_clients(world: &mut World, mut rng: Prng, until:
             instance: rng.chance(1, 4).then(|| format!("instance-{number}")),
             session_timeout_ms: timeout_ms,
             rebalance_timeout_ms: timeout_ms,
-            work_ms: if rng.chance(1, 5) { rng.range(200, 2_000) } else { rng.range(1, 50) },
-            membership_ms: has_churn.then(|| rng.range(800, 8_000)),
+            work_ms: if rng.chance(1, 5) { rng.next_between(200, 2_000) } else { rng.next_between(1, 50) },
+            membership_ms: has_churn.then(|| rng.next_between(800, 8_000)),
             stalls_one_in,
             output: processes.then(|| (OUTPUT_TOPIC.to_owned(), OUTPUT_PARTITIONS)),
-            from: world.now.plus_millis(rng.range(0, 6_000)),
+            from: world.now.plus_millis(rng.next_between(0, 6_000)),
             until,
         };
         let membership = SimGroupMember::new(world.next_client_id(), config, rng.fork("member"));
@@ -211,7 +211,7 @@ pub(in crate::sim) fn add_group_clients(world: &mut World, mut rng: Prng, until:
     if processes {
         let topics = vec![OUTPUT_TOPIC.to_owned()];
         let begins_at = world.now;
-        add_consumer(world, SimConsumerConfig { read_committed: true, ..reader(topics, begins_at, until) });
+        add_consumer(world, SimConsumerConfig { read_committed: true, ..reader_config(topics, begins_at, until) });
     }
 }
 
@@ -221,15 +221,15 @@ pub(in crate::sim) fn add_share_clients(world: &mut World, mut rng: Prng, until:
         return;
     }
     let has_churn = rng.chance(2, 3);
-    for _ in 0..rng.range(2, 4) {
+    for _ in 0..rng.next_between(2, 4) {
         let config = ShareMemberConfig {
             group: SHARE_GROUP.to_owned(),
             topic: "topic-0".to_owned(),
-            work_ms: rng.range(2, 300),
+            work_ms: rng.next_between(2, 300),
             reads_ahead: rng.chance(1, 2),
             lock_ms: SHARE_LOCK_MS,
-            membership_ms: has_churn.then(|| rng.range(800, 8_000)),
-            from: world.now.plus_millis(rng.range(0, 4_000)),
+            membership_ms: has_churn.then(|| rng.next_between(800, 8_000)),
+            from: world.now.plus_millis(rng.next_between(0, 4_000)),
             until,
         };
         let reading = SimShareMember::new(world.next_client_id(), config, rng.fork("member"));
@@ -242,7 +242,7 @@ pub(in crate::sim) fn add_operator(world: &mut World, mut rng: Prng, until: Inst
     if !rng.chance(1, 3) {
         return;
     }
-    let written = world.clients.values().filter_map(|client| Some(client.as_producer()?.load()));
+    let written = world.clients.values().filter_map(|client| Some(client.as_producer()?.config()));
     let written: BTreeSet<(String, i32)> = written.map(|load| (load.topic.clone(), load.partitions)).collect();
     let coordinators = [(OFFSETS_TOPIC, GROUP_PARTITIONS), (TRANSACTIONS_TOPIC, TRANSACTION_PARTITIONS)];
     let coordinators = coordinators.map(|(name, partitions)| (name.to_owned(), partitions));
@@ -260,9 +260,9 @@ pub(in crate::sim) fn add_operator(world: &mut World, mut rng: Prng, until: Inst
         let load = SimProducerConfig {
             until,
             is_tracked: false,
-            ..SimProducerConfig::new(name, PARTITIONS, rng.range(20, 200))
+            ..SimProducerConfig::new(name, PARTITIONS, rng.next_between(20, 200))
         };
-        let delivery_timeout_ms = rng.range(SHORT_DELIVERY_MS_MIN, SHORT_DELIVERY_MS_MAX);
+        let delivery_timeout_ms = rng.next_between(SHORT_DELIVERY_MS_MIN, SHORT_DELIVERY_MS_MAX);
         add_producer(world, SimProducerConfig { delivery_timeout_ms, ..load }, rng.fork("producer"));
     }
     let config = SimAdminConfig {
@@ -272,8 +272,8 @@ pub(in crate::sim) fn add_operator(world: &mut World, mut rng: Prng, until: Inst
         trimmed,
         expiring,
         recreated,
-        pause_ms: rng.range(OPERATOR_PAUSE_MS_MIN, OPERATOR_PAUSE_MS_MAX),
-        from: world.now.plus_millis(rng.range(1_000, 5_000)),
+        pause_ms: rng.next_between(OPERATOR_PAUSE_MS_MIN, OPERATOR_PAUSE_MS_MAX),
+        from: world.now.plus_millis(rng.next_between(1_000, 5_000)),
         until,
     };
     add_client(world, SimClientRole::Operator(Box::new(SimAdminClient::new(config, rng.fork("operator")))));
@@ -285,17 +285,17 @@ pub(in crate::sim) fn add_rack_consumers(world: &mut World, mut rng: Prng, until
     for rack in RACKS.split(',').filter(|_| rng.chance(2, 3)).collect::<Vec<_>>() {
         let read_committed = transfers && rng.chance(1, 2);
         let topics = vec![if read_committed { ACCOUNTS_TOPIC } else { "topic-0" }.to_owned()];
-        let begins_at = world.now.plus_millis(rng.range(0, 10_000));
+        let begins_at = world.now.plus_millis(rng.next_between(0, 10_000));
         let rack = Some(rack.to_owned());
-        add_consumer(world, SimConsumerConfig { read_committed, rack, ..reader(topics, begins_at, until) });
+        add_consumer(world, SimConsumerConfig { read_committed, rack, ..reader_config(topics, begins_at, until) });
     }
 }
 
 /// Adds many clients that write seldom and retry soon without a response.
 pub(in crate::sim) fn add_retry_storm_clients(world: &mut World, mut rng: Prng, until: Instant) {
-    for _ in 0..rng.range(STORM_CLIENTS_MIN, STORM_CLIENTS_MAX) {
-        let interval_ms = rng.range(STORM_INTERVAL_MS_MIN, STORM_INTERVAL_MS_MAX);
-        let retry_backoff_ms = rng.range(STORM_BACKOFF_MS_MIN, STORM_BACKOFF_MS_MAX);
+    for _ in 0..rng.next_between(STORM_CLIENTS_MIN, STORM_CLIENTS_MAX) {
+        let interval_ms = rng.next_between(STORM_INTERVAL_MS_MIN, STORM_INTERVAL_MS_MAX);
+        let retry_backoff_ms = rng.next_between(STORM_BACKOFF_MS_MIN, STORM_BACKOFF_MS_MAX);
         let load =
             SimProducerConfig { until, retry_backoff_ms, ..SimProducerConfig::new("topic-0", PARTITIONS, interval_ms) };
         add_producer(world, load, rng.fork("producer"));
@@ -311,12 +311,12 @@ pub(in crate::sim) fn plan_client_pauses(world: &mut World, mut rng: Prng, until
     let clients: Vec<SimClientId> = world.clients.keys().copied().collect();
     let mut at = world.now;
     loop {
-        at = at.plus_millis(rng.range(500, 8_000));
+        at = at.plus_millis(rng.next_between(500, 8_000));
         if at >= until {
             return;
         }
         let client = *rng.choose(&clients).expect("a seed has clients");
-        let pause_ms = if rng.chance(1, 3) { rng.range(2_000, 15_000) } else { rng.range(10, 2_000) };
+        let pause_ms = if rng.chance(1, 3) { rng.next_between(2_000, 15_000) } else { rng.next_between(10, 2_000) };
         world.schedule(at, SimEvent::ClientPause { client });
         world.schedule(at.plus_millis(pause_ms).min(until), SimEvent::ClientResume { client });
     }
@@ -324,38 +324,39 @@ pub(in crate::sim) fn plan_client_pauses(world: &mut World, mut rng: Prng, until
 
 /// Adds the clients that a seed draws; they write until a moment.
 pub(in crate::sim) fn add_base_clients(world: &mut World, choices: &mut Prng, until: Instant) {
-    let producers = choices.range(1, 3);
+    let producers = choices.next_between(1, 3);
     let names: Vec<String> = (0..producers.min(2)).map(|number| format!("topic-{number}")).collect();
     let topics: Vec<NewTopic> = names.iter().map(|name| new_topic(name, PARTITIONS, REPLICAS)).collect();
     create_topics(world, &topics);
     for number in 0..producers {
-        let interval_ms = if choices.chance(1, 4) { choices.range(300, 2_000) } else { choices.range(10, 60) };
+        let interval_ms =
+            if choices.chance(1, 4) { choices.next_between(300, 2_000) } else { choices.next_between(10, 60) };
         let topic = if number == 0 { &names[0] } else { choices.choose(&names).expect("a topic") };
         let mut load = SimProducerConfig { until, ..SimProducerConfig::new(topic, PARTITIONS, interval_ms) };
         if number > 0 {
             // The first producer starts at once, with `acks=all`.
             if choices.chance(1, 2) {
-                load.from = world.now.plus_millis(choices.range(1_000, 15_000));
+                load.from = world.now.plus_millis(choices.next_between(1_000, 15_000));
             }
             load.acks =
                 *choices.choose(&[Acks::All, Acks::All, Acks::All, Acks::Leader, Acks::None]).expect("a choice");
         }
         if choices.chance(1, 4) {
-            load.delivery_timeout_ms = choices.range(SHORT_DELIVERY_MS_MIN, SHORT_DELIVERY_MS_MAX);
+            load.delivery_timeout_ms = choices.next_between(SHORT_DELIVERY_MS_MIN, SHORT_DELIVERY_MS_MAX);
         }
         if choices.chance(1, 3) {
-            load.renewed_every_ms = Some(choices.range(RESTART_MS_MIN, RESTART_MS_MAX));
+            load.renewed_every_ms = Some(choices.next_between(RESTART_MS_MIN, RESTART_MS_MAX));
         }
         let rng = choices.fork("producer");
         add_producer(world, load, rng);
     }
-    add_consumer(world, SimConsumerConfig { is_tracked: true, ..reader(names.clone(), world.now, until) });
+    add_consumer(world, SimConsumerConfig { is_tracked: true, ..reader_config(names.clone(), world.now, until) });
     if choices.chance(1, 3) {
-        let begins_at = world.now.plus_millis(choices.range(1_000, 15_000));
+        let begins_at = world.now.plus_millis(choices.next_between(1_000, 15_000));
         let start = *choices
             .choose(&[StartOffset::Earliest, StartOffset::Latest, StartOffset::BeforeEnd(50)])
             .expect("a choice");
-        add_consumer(world, SimConsumerConfig { start, ..reader(names, begins_at, until) });
+        add_consumer(world, SimConsumerConfig { start, ..reader_config(names, begins_at, until) });
     }
 }
 
@@ -368,7 +369,7 @@ fn create_topics(world: &mut World, topics: &[NewTopic]) {
 }
 
 /// A reader of all records from the leaders, which does not report to the ledger.
-fn reader(topics: Vec<String>, begins_at: Instant, until: Instant) -> SimConsumerConfig {
+fn reader_config(topics: Vec<String>, begins_at: Instant, until: Instant) -> SimConsumerConfig {
     let start = StartOffset::Earliest;
     SimConsumerConfig { topics, start, begins_at, until, is_tracked: false, read_committed: false, rack: None }
 }

@@ -49,7 +49,7 @@ impl LogDirMovePlanner {
             return None;
         }
         let mut rng = Prng::new(options.seed).fork("log dirs");
-        let dirs = rng.range(DIRS_MIN, DIRS_MAX);
+        let dirs = rng.next_between(DIRS_MIN, DIRS_MAX);
         world.set_log_dirs(u8::try_from(dirs).expect("a few directories"));
         if rng.chance(1, 2) {
             world.configure(|cluster| cluster.replica_fetch_max_bytes = SMALL_STEP_BYTES);
@@ -61,16 +61,16 @@ impl LogDirMovePlanner {
     pub fn schedule(self, world: &mut World, until: Instant) {
         let LogDirMovePlanner { dirs, mut rng } = self;
         let brokers: Vec<BrokerId> = world.nodes.keys().copied().collect();
-        let pause_ms = rng.range(PAUSE_MS_MIN, PAUSE_MS_MAX);
+        let pause_ms = rng.next_between(PAUSE_MS_MIN, PAUSE_MS_MAX);
         let mut at = world.now;
         loop {
-            at = at.plus_millis(rng.range(1, pause_ms));
+            at = at.plus_millis(rng.next_between(1, pause_ms));
             if at >= until {
                 return;
             }
             let broker = *rng.choose(&brokers).expect("a cluster has brokers");
             let index = usize::try_from(rng.next_below(1 << 16)).expect("a small number");
-            let dir = LogDirNumber(u8::try_from(rng.range(1, dirs)).expect("a few directories"));
+            let dir = LogDirNumber(u8::try_from(rng.next_between(1, dirs)).expect("a few directories"));
             world.schedule(at, SimEvent::Fault(Arc::new(LogDirMove { broker, index, dir })));
         }
     }

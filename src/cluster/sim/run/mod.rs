@@ -91,13 +91,13 @@ impl SimOptions {
     }
 
     /// How long the faults last, in virtual milliseconds.
-    fn safety_ms(&self) -> u64 {
+    fn fault_phase_ms(&self) -> u64 {
         self.seconds.map_or(SAFETY_MS, |seconds| seconds * 1_000)
     }
 
     /// The longest virtual time that a run can take, in milliseconds.
-    pub fn end_ms(&self) -> u64 {
-        self.safety_ms() + 2 * LIVENESS_MS + 2 * CHECK_INTERVAL_MS
+    pub fn max_duration_ms(&self) -> u64 {
+        self.fault_phase_ms() + 2 * LIVENESS_MS + 2 * CHECK_INTERVAL_MS
     }
 }
 
@@ -202,13 +202,13 @@ fn randomize_sizes(world: &mut World, choices: &mut Prng, seed: u64) {
     // Forked from the seed, not from `choices`, so that the seed's other choices stay the same.
     let mut snapshots = Prng::new(seed).fork("snapshots");
     if snapshots.chance(1, 3) {
-        let bytes = snapshots.range(SNAPSHOT_BYTES_MIN, SNAPSHOT_BYTES_MAX);
+        let bytes = snapshots.next_between(SNAPSHOT_BYTES_MIN, SNAPSHOT_BYTES_MAX);
         world.configure(|cluster| cluster.metadata_snapshot_bytes = bytes);
     }
     let mut portions = Prng::new(seed).fork("portions");
     if portions.chance(1, 2) {
         let portion =
-            usize::try_from(portions.range(STEP_PARTITIONS_MIN, STEP_PARTITIONS_MAX)).expect("a small number");
+            usize::try_from(portions.next_between(STEP_PARTITIONS_MIN, STEP_PARTITIONS_MAX)).expect("a small number");
         world.configure(|cluster| cluster.partitions_per_step = portion);
     }
 }
@@ -225,7 +225,7 @@ fn add_optional_clients(world: &mut World, options: SimOptions, until: Instant) 
 impl SimRun {
     /// The same run without a nemesis, healing or an end. Faults that are already scheduled still happen.
     #[must_use]
-    pub fn without_plan(mut self) -> SimRun {
+    pub fn into_interactive(mut self) -> SimRun {
         (self.phase, self.nemesis) = (SimPhase::Interactive, None);
         self
     }
@@ -248,7 +248,7 @@ impl SimRun {
         }
         let moves = LogDirMovePlanner::random(&mut world, options);
         let mut run = SimRun::start(world);
-        run.end_of_faults = run.world.now.plus_millis(options.safety_ms());
+        run.end_of_faults = run.world.now.plus_millis(options.fault_phase_ms());
         run.phase = SimPhase::Safety;
         clients::add_base_clients(&mut run.world, &mut choices, run.end_of_faults);
         add_optional_clients(&mut run.world, options, run.end_of_faults);
@@ -275,10 +275,10 @@ impl SimRun {
             ..Swarm::random(&mut choices)
         };
         run.world.nodes.values_mut().for_each(|node| node.disk.has_torn_writes = swarm.disks.torn_writes);
-        let first_fault = run.world.now.plus_millis(choices.range(0, 2_000));
+        let first_fault = run.world.now.plus_millis(choices.next_between(0, 2_000));
         let ids: Vec<BrokerId> = run.world.nodes.keys().copied().collect();
         let rng = run.world.rng().fork("plan");
-        run.fetch_probe = Some(ReadConsistencyProbe::new(choices.fork("reader"), choices.range(10, 100)));
+        run.fetch_probe = Some(ReadConsistencyProbe::new(choices.fork("reader"), choices.next_between(10, 100)));
         if plan.is_none() {
             let forgetting = stream("forgetting");
             run.nemesis = Some(Nemesis::random(choices.fork("nemesis"), forgetting, run.end_of_faults));
@@ -377,9 +377,9 @@ impl SimRun {
                 }
                 self.checkers.check(&self.world, &outcome)?;
                 // After a permitted loss of records it is unknown what a reader has to get.
-                let has_lost = self.checkers.history().was_reset();
+                let has_lost = self.checkers.committed_log().was_reset();
                 if let Some(reader) = self.fetch_probe.as_mut().filter(|_| !has_lost) {
-                    reader.poll(&mut self.world, self.checkers.history())?;
+                    reader.poll(&mut self.world, self.checkers.committed_log())?;
                 }
                 Ok(Some(outcome))
             }
@@ -444,7 +444,7 @@ impl SimRun {
         down: BrokerId,
         deadline: Instant,
     ) -> Result<Option<SimStepOutcome>, RuleViolation> {
-        match liveness::pending_with_broker_down(&self.world, down) {
+        match liveness::find_degraded_blocker(&self.world, down) {
             None => {
                 self.start_all_but(None);
                 return self.check_recovery(self.world.now.plus_millis(LIVENESS_MS));
@@ -464,7 +464,7 @@ impl SimRun {
     }
 
     fn check_recovery(&mut self, deadline: Instant) -> Result<Option<SimStepOutcome>, RuleViolation> {
-        match liveness::pending_recovery(&mut self.world) {
+        match liveness::find_recovery_blocker(&mut self.world) {
             None => {
                 self.phase = SimPhase::Done;
                 self.checkers.check_final(&self.world)?;
@@ -503,7 +503,7 @@ fn add_clock_drift(world: &mut World, mut rng: Prng) {
     }
     let ids: Vec<BrokerId> = world.nodes.keys().copied().collect();
     for id in ids {
-        let faster = rng.range(0, 2 * DRIFT_MAX).cast_signed() - DRIFT_MAX.cast_signed();
+        let faster = rng.next_between(0, 2 * DRIFT_MAX).cast_signed() - DRIFT_MAX.cast_signed();
         world.set_drift(id, faster);
     }
 }

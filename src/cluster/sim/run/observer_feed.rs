@@ -215,7 +215,7 @@ impl SimObserver {
         let faults = self.update_faults(world);
         self.observer.set_faults(faults);
         self.observer.set_links(active_faults::link_reports(&world.links, &BTreeMap::new()));
-        self.observer.set_ledger(world.ledger_report());
+        self.observer.set_ledger_report(world.ledger_report());
         self.observer.take_deleted_topics();
     }
 
@@ -291,14 +291,16 @@ fn broker_faults(world: &World) -> Vec<FaultDescription> {
         if world.expired_certs.as_ref().is_some_and(|expired| expired.contains(id)) {
             let text = format!("certificate of {id} expired");
             found.push(
-                FaultDescription::new(FaultKind::Access, text, &format!("cert renew {id}")).with_chip(*id, "expired"),
+                FaultDescription::new(FaultKind::Access, text, &format!("cert renew {id}"))
+                    .with_broker_label(*id, "expired"),
             );
         }
         if node.skew_ms != 0 {
             let by = active_faults::format_signed_ms(node.skew_ms);
             let undo = format!("clock skew {id} +0s");
             found.push(
-                FaultDescription::new(FaultKind::Clock, format!("clock of {id} {by}"), &undo).with_chip(*id, &by),
+                FaultDescription::new(FaultKind::Clock, format!("clock of {id} {by}"), &undo)
+                    .with_broker_label(*id, &by),
             );
         }
         let undo = format!("disk heal {id}");
@@ -307,12 +309,16 @@ fn broker_faults(world: &World) -> Vec<FaultDescription> {
                 DiskFailure::Full => "full",
                 DiskFailure::Failing => "failing",
             };
-            found
-                .push(FaultDescription::new(FaultKind::Disk, format!("disk of {id} {how}"), &undo).with_chip(*id, how));
+            found.push(
+                FaultDescription::new(FaultKind::Disk, format!("disk of {id} {how}"), &undo)
+                    .with_broker_label(*id, how),
+            );
         }
         if !node.write_delay.is_zero() {
             let by = active_faults::format_delay(node.write_delay);
-            found.push(FaultDescription::new(FaultKind::Slow, format!("disk of {id} {by}"), &undo).with_chip(*id, &by));
+            found.push(
+                FaultDescription::new(FaultKind::Slow, format!("disk of {id} {by}"), &undo).with_broker_label(*id, &by),
+            );
         }
     }
     found
@@ -327,13 +333,13 @@ fn link_faults(world: &World) -> Vec<FaultDescription> {
             let text = format!("link {from} → {to} cut");
             FaultDescription::new(FaultKind::Cut, text, &undo)
                 .with_links(vec![(from, to)])
-                .with_chip(from, &format!("cut {to}"))
-                .with_chip(to, &format!("cut {from}"))
+                .with_broker_label(from, &format!("cut {to}"))
+                .with_broker_label(to, &format!("cut {from}"))
         } else {
             let by = format!("+{}", format_duration(link.delay_us_max / 1_000));
             FaultDescription::new(FaultKind::Slow, format!("link {from} → {to} {by}"), &undo)
                 .with_links(vec![(from, to)])
-                .with_chip(from, &by)
+                .with_broker_label(from, &by)
         });
     }
     found

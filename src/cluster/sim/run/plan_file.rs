@@ -12,7 +12,7 @@ use crate::sim::run::{BROKER_COUNTS, FAULT_SECONDS, SimOptions, SimRun, SimRunRe
 use kafkarium_command::link_faults::CLIENTS;
 use kafkarium_command::values::format_duration_arg;
 use kafkarium_command::{
-    BrokerSelector, ClockCommand, Command, DiskCommand, DropCommand, LinkCommand, RequestOrResponse, parse_line,
+    BrokerSelector, ClockCommand, Command, DiskCommand, DropMessageCommand, LinkCommand, RequestOrResponse, parse_line,
 };
 use kafkarium_engine::mutant::Mutant;
 use kafkarium_engine::time::Instant;
@@ -145,7 +145,10 @@ impl FaultPlanFile {
             add_step("Up to here every rule holds:", before_ms);
             add_step(&format!("Now {rule} is broken, unless that has been mended:"), 2 * PAUSE_BEFORE_MS);
         }
-        add_step("To the end of the run, when everything is healed and the cluster is whole:", self.options.end_ms());
+        add_step(
+            "To the end of the run, when everything is healed and the cluster is whole:",
+            self.options.max_duration_ms(),
+        );
         text
     }
 }
@@ -264,11 +267,13 @@ fn command_to_fault(command: &Command) -> Option<SimFault> {
         Command::Clock(ClockCommand::Skew(skew)) => {
             Some(SimFault::Skew(single_broker(&skew.brokers)?, skew.skew.millis))
         }
-        Command::Drop(DropCommand::Next { traffic, broker: Some(broker), count: 1 }) => Some(SimFault::DropNext {
-            broker: *broker,
-            api: traffic.api.0,
-            of_responses: traffic.direction == RequestOrResponse::Response,
-        }),
+        Command::Drop(DropMessageCommand::Next { traffic, broker: Some(broker), count: 1 }) => {
+            Some(SimFault::DropNext {
+                broker: *broker,
+                api: traffic.api.0,
+                of_responses: traffic.direction == RequestOrResponse::Response,
+            })
+        }
         _ => None,
     }
 }

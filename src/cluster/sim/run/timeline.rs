@@ -22,7 +22,7 @@ use kafkarium_observer::cluster_api::{ClusterReport, ReportScope};
 use kafkarium_observer::command_history::{CommandHistory, HistoryEntry};
 use kafkarium_observer::messages::MessageCaptureRing;
 use kafkarium_observer::observation::Observer;
-use kafkarium_observer::view::{BrokerState, ClockMode, MessageRow, MessagesViewRequest, ViewRequest};
+use kafkarium_observer::view::{BrokerState, ClockMode, NetworkMessageRow, NetworkMessagesRequest, ViewRequest};
 use kafkarium_protocol::ids::BrokerId;
 use std::any::Any;
 use std::fmt;
@@ -125,10 +125,10 @@ impl SimTimeline {
     /// next `max_steps` steps.
     pub fn predict_messages(
         &self,
-        request: &MessagesViewRequest,
+        request: &NetworkMessagesRequest,
         messages: usize,
         max_steps: usize,
-    ) -> Vec<MessageRow> {
+    ) -> Vec<NetworkMessageRow> {
         let mut run = self.run.clone();
         let Some(first) = run.world.wire.as_ref().map(MessageCaptureRing::next_id) else { return Vec::new() };
         let new_messages = |run: &SimRun| {
@@ -208,12 +208,12 @@ impl SimTimeline {
     }
 
     /// The number of steps up to now.
-    pub fn steps(&self) -> u64 {
+    pub fn step_count(&self) -> u64 {
         self.steps
     }
 
     /// How often a command in the past started a new branch.
-    pub fn branch(&self) -> u32 {
+    pub fn branch_count(&self) -> u32 {
         self.branch
     }
 
@@ -222,7 +222,7 @@ impl SimTimeline {
         self.latest_time
     }
 
-    fn update_latest(&mut self) {
+    fn update_latest_position(&mut self) {
         self.latest_time = self.latest_time.max(self.now());
         self.latest_step = self.latest_step.max(self.steps);
     }
@@ -314,7 +314,7 @@ impl SimTimeline {
         self.run_until(end, |_, _| false);
         if self.phase() == SimPhase::Interactive {
             self.run.world.advance_to(end.max(self.now()));
-            self.update_latest();
+            self.update_latest_position();
         }
     }
 
@@ -364,8 +364,8 @@ impl SimTimeline {
 
     /// Runs a query on a copy of the run, so that neither time nor history changes. The copy has the observer, which
     /// knows how a broker has ended.
-    pub fn query(&self, query: Command) -> Reply {
-        SimTimeline { observer: self.observer.clone(), ..SimTimeline::new(self.run.clone().without_plan()) }
+    pub fn execute_query(&self, query: Command) -> Reply {
+        SimTimeline { observer: self.observer.clone(), ..SimTimeline::new(self.run.clone().into_interactive()) }
             .execute(query)
     }
 
@@ -383,7 +383,7 @@ impl SimTimeline {
                 Err(reason) => return Reply::failed(reason),
             };
         self.checkpoint_if_due();
-        self.fork();
+        self.start_branch();
         self.commands.push(ExecutedCommand {
             step: self.steps,
             at: self.now(),
@@ -395,7 +395,7 @@ impl SimTimeline {
     }
 
     /// Discards what came after this moment, and starts a new branch. Returns false if nothing did.
-    pub fn fork(&mut self) -> bool {
+    pub fn start_branch(&mut self) -> bool {
         let has_failed_assertion = self.failed_assertion.take().is_some();
         let discards = self.is_in_the_past() || self.next_command < self.commands.len() || has_failed_assertion;
         self.commands.truncate(self.next_command);
@@ -432,7 +432,7 @@ impl SimTimeline {
         if !matches!(outcome, Ok(None)) {
             self.steps += 1;
         }
-        self.update_latest();
+        self.update_latest_position();
         let outcome = outcome.unwrap_or_else(|violation| {
             self.record_violation(self.steps, violation);
             Some(SimStepOutcome::default())
@@ -519,9 +519,9 @@ impl SimTimeline {
             }
             reply = Some(done);
             self.is_in_command = false;
-            let undo = command.undo().filter(|_| !matches!(command, Command::Undo | Command::Resume { .. }));
+            let undo = command.undo_command().filter(|_| !matches!(command, Command::Undo | Command::Resume { .. }));
             if reply.as_ref().is_some_and(Reply::is_success) {
-                self.undo.retain(|undo| !command.completes_undo(undo));
+                self.undo.retain(|undo| !command.covers_undo(undo));
                 self.undo.extend(undo);
             }
             self.update_observer();
@@ -588,17 +588,17 @@ mod tests {
     fn a_rewound_run_comes_to_the_same_state_again() {
         let mut timeline = SimTimeline::new(SimRun::new(SimOptions::for_seed(5), None));
         timeline.go_to(at(4_000));
-        let (steps, hash) = (timeline.steps(), timeline.world().trace.hash());
+        let (steps, hash) = (timeline.step_count(), timeline.world().trace.hash());
         timeline.go_to(at(9_000));
         timeline.go_to(at(4_000));
-        assert_eq!((timeline.steps(), timeline.world().trace.hash()), (steps, hash));
+        assert_eq!((timeline.step_count(), timeline.world().trace.hash()), (steps, hash));
         timeline.go_to_step(steps - 1);
         assert!(timeline.is_in_the_past());
         timeline.step();
-        assert_eq!((timeline.steps(), timeline.world().trace.hash()), (steps, hash));
+        assert_eq!((timeline.step_count(), timeline.world().trace.hash()), (steps, hash));
         timeline.go_to(at(9_000));
         assert!(!timeline.is_in_the_past());
-        assert_eq!((timeline.branch(), timeline.violation()), (0, None));
+        assert_eq!((timeline.branch_count(), timeline.violation()), (0, None));
     }
 
     #[test]
@@ -607,7 +607,7 @@ mod tests {
         timeline.run_to(at(1_500));
         assert!(execute_line(&mut timeline, "kill 3").is_success());
         timeline.run_to(at(2_700));
-        let before = (timeline.steps(), timeline.now(), timeline.world().trace.hash());
+        let before = (timeline.step_count(), timeline.now(), timeline.world().trace.hash());
         let command = parse_line("start 3").expect("a command");
         let (step, at) = (timeline.steps, timeline.now());
         timeline.commands.push(ExecutedCommand { step, at, command, outcome: None, end_step: step });
@@ -615,7 +615,7 @@ mod tests {
         // What a panic may leave behind.
         timeline.run.world.nodes.clear();
         assert!(!timeline.roll_back_command(1, &"a broker has an end").is_success());
-        assert_eq!((timeline.steps(), timeline.now(), timeline.world().trace.hash()), before);
+        assert_eq!((timeline.step_count(), timeline.now(), timeline.world().trace.hash()), before);
         assert_eq!(timeline.violation().expect("it is noted").violation.rule, run::ASSERTION_RULE);
         assert!(execute_line(&mut timeline, "start 3").is_success());
     }
@@ -624,25 +624,28 @@ mod tests {
     fn rewinding_into_a_command_goes_to_its_start() {
         let mut timeline = SimTimeline::new(SimRun::interactive(3, 3));
         timeline.run_to(at(2_000));
-        let entry = timeline.steps();
+        let entry = timeline.step_count();
         assert!(!execute_line(&mut timeline, "wait alive = 9 --within 3s").is_success());
         let end = timeline.now();
         assert!(end > at(4_900), "{end}");
-        let done = (timeline.steps(), timeline.world().trace.hash());
+        let done = (timeline.step_count(), timeline.world().trace.hash());
         for go_back in [
             |timeline: &mut SimTimeline| timeline.go_to(at(4_000)),
-            |timeline: &mut SimTimeline| timeline.go_to_step(timeline.steps() - 1),
+            |timeline: &mut SimTimeline| timeline.go_to_step(timeline.step_count() - 1),
         ] {
             go_back(&mut timeline);
-            assert_eq!((timeline.steps(), timeline.now() <= at(2_000), timeline.commands().len()), (entry, true, 1));
+            assert_eq!(
+                (timeline.step_count(), timeline.now() <= at(2_000), timeline.commands().len()),
+                (entry, true, 1)
+            );
             timeline.go_to(at(1_500));
             assert_eq!(timeline.now(), at(1_500));
             timeline.go_to(end);
-            assert_eq!((timeline.steps(), timeline.world().trace.hash()), done);
+            assert_eq!((timeline.step_count(), timeline.world().trace.hash()), done);
         }
         timeline.go_to(at(3_000));
-        assert!(timeline.query(parse_line("topic list").expect("a question")).is_success());
-        assert!(timeline.is_in_the_past() && timeline.branch() == 0, "a question changes nothing");
+        assert!(timeline.execute_query(parse_line("topic list").expect("a question")).is_success());
+        assert!(timeline.is_in_the_past() && timeline.branch_count() == 0, "a question changes nothing");
     }
 
     #[test]
@@ -654,9 +657,9 @@ mod tests {
         assert!(execute_line(&mut timeline, "expect leader orders-0 != none").is_success());
         timeline.go_to(at(1_500));
         assert!(!execute_line(&mut timeline, "expect leader orders-0 != none").is_success());
-        assert_eq!((timeline.branch(), timeline.commands().len()), (0, 1));
+        assert_eq!((timeline.branch_count(), timeline.commands().len()), (0, 1));
         assert!(execute_line(&mut timeline, "kill 3").is_success());
-        assert_eq!((timeline.branch(), timeline.commands().len()), (1, 1));
+        assert_eq!((timeline.branch_count(), timeline.commands().len()), (1, 1));
         timeline.run_to(at(6_000));
         assert!(!execute_line(&mut timeline, "expect leader orders-0 != none").is_success());
         assert!(execute_line(&mut timeline, "kill 2").is_success());

@@ -173,9 +173,10 @@ mod tests {
             let (mut chunks, mut plain, mut next) = (ChunkedList::default(), Vec::new(), 0);
             for _ in 0..200 {
                 let copy = (chunks.clone(), plain.clone());
-                let index = |rng: &mut Prng| usize::try_from(rng.range(0, plain.len() as u64 + 2)).expect("small");
+                let index =
+                    |rng: &mut Prng| usize::try_from(rng.next_between(0, plain.len() as u64 + 2)).expect("small");
                 let (from, to) = (index(&mut rng), index(&mut rng));
-                match rng.range(0, 9) {
+                match rng.next_between(0, 9) {
                     0 => {
                         chunks.truncate(from);
                         plain.truncate(from);
@@ -191,7 +192,7 @@ mod tests {
                         plain.splice(from..to, items);
                     }
                     _ => {
-                        for _ in 0..rng.range(0, 60) {
+                        for _ in 0..rng.next_between(0, 60) {
                             next += 1;
                             chunks.push(next);
                             plain.push(next);
@@ -200,7 +201,7 @@ mod tests {
                 }
                 assert_same(&chunks, &plain);
                 assert_same(&copy.0, &copy.1);
-                let target = rng.range(0, next + 1);
+                let target = rng.next_between(0, next + 1);
                 assert_eq!(chunks.partition_point(|item| *item < target), plain.partition_point(|item| *item < target));
                 assert_eq!(chunks.get(from), plain.get(from));
                 let part = plain.get(from..to.min(plain.len())).unwrap_or_default();

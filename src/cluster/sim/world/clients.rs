@@ -60,16 +60,16 @@ impl SimRequest {
         self.broker
     }
 
-    pub(super) fn key(&self) -> InFlightMessageKey {
+    pub(super) fn message_key(&self) -> InFlightMessageKey {
         InFlightMessageKey::Client(self.connection, self.attempt, RpcDirection::Request)
     }
 
     /// Its data for the ring of messages.
-    pub(super) fn capture_fields(&self) -> (SimClientId, BrokerId, InFlightMessageKey, RequestHeader, &Request) {
+    pub(super) fn fields_for_capture(&self) -> (SimClientId, BrokerId, InFlightMessageKey, RequestHeader, &Request) {
         let (api, version) = (self.request.api(), self.version);
-        let correlation_id = correlation_id(self.attempt);
+        let correlation_id = to_correlation_id(self.attempt);
         let header = RequestHeader { api, version, correlation_id, client_id: None, client_host: None };
-        (self.client, self.broker, self.key(), header, &self.request)
+        (self.client, self.broker, self.message_key(), header, &self.request)
     }
 }
 
@@ -144,7 +144,7 @@ impl World {
     }
 
     /// Returns whether the event's client runs. If the client is paused, this defers the event.
-    pub(super) fn run_or_defer(&mut self, event: &SimEvent) -> bool {
+    pub(super) fn admit_client_event(&mut self, event: &SimEvent) -> bool {
         let Some(client) = event.client().and_then(|id| self.clients.get_mut(&id)) else { return true };
         if client.is_paused {
             self.deferred.entry(client.id()).or_default().push(event.clone());
@@ -158,7 +158,7 @@ impl World {
             self.schedule(until, SimEvent::Request(Box::new(sent)));
             return SimStepOutcome::default();
         }
-        let key = sent.key();
+        let key = sent.message_key();
         let SimRequest { client, connection, broker, incarnation, attempt, version, request } = sent;
         if self
             .nodes
@@ -166,17 +166,17 @@ impl World {
             .is_none_or(|node| node.incarnation != incarnation || node.power == SimProcessState::Off)
         {
             let at = Instant(self.now.0 + CONNECTION_REFUSED_NS);
-            self.with_message_ring(|ring, now| ring.record_dropped(key, now, "no listener"));
+            self.record_in_ring(|ring, now| ring.record_dropped(key, now, "no listener"));
             self.schedule(at, SimEvent::Response { client, connection, attempt, response: None });
             return SimStepOutcome::default();
         }
         let label = request.api().name();
         if self.links.consume_drop(broker, false, label) {
             self.trace.add_line(self.now, format_args!("{broker} never gets {label}"));
-            self.with_message_ring(|ring, now| ring.record_dropped(key, now, "dropped"));
+            self.record_in_ring(|ring, now| ring.record_dropped(key, now, "dropped"));
             return SimStepOutcome::default();
         }
-        self.with_message_ring(|ring, now| ring.record_delivered(key, now));
+        self.record_in_ring(|ring, now| ring.record_delivered(key, now));
         let dialer = self.clients.get(&client).map(|client| &client.connections);
         if dialer.is_some_and(|dialer| dialer.has_newer_connection(broker, connection)) {
             *self.counts.entry("clients' requests overtaken").or_default() += 1;
@@ -214,14 +214,14 @@ impl World {
         self.count_response(broker, (connection, token), Some(&response));
         let key = self.record_response_sent((client, connection, attempt), broker, &header, &response);
         if self.links.consume_drop(broker, true, header.api.name()) {
-            self.with_message_ring(|ring, now| ring.record_dropped(key, now, "dropped"));
+            self.record_in_ring(|ring, now| ring.record_dropped(key, now, "dropped"));
             return self.trace.add_line(self.now, format_args!("{broker} answers {} to nobody", header.api.name()));
         }
         let response = if self.uses_codec { response_round_trip(&header, &response) } else { response };
         let mut at = self.random_arrival();
         if let Some(client) = self.clients.get(&client) {
             if client.drops_responses {
-                self.with_message_ring(|ring, now| ring.record_dropped(key, now, "client hears nothing"));
+                self.record_in_ring(|ring, now| ring.record_dropped(key, now, "client hears nothing"));
                 return;
             }
             at = at + client.delay;
@@ -229,10 +229,8 @@ impl World {
         let bytes = || frame_len(codec::encode_response(&header, &response).map(|frame| frame.to_bytes().len()));
         let link = (broker, CLIENTS);
         let at = if client == ADMIN_CLIENT { at } else { self.arrival_with_faults(link, at, bytes) };
-        let is_stopped = client != ADMIN_CLIENT && self.links.faults(link).is_stopped();
-        self.with_message_ring(
-            |ring, _| if is_stopped { ring.record_held(key) } else { ring.set_arrival_time(key, at) },
-        );
+        let is_stopped = client != ADMIN_CLIENT && self.links.faults(link).is_blocked();
+        self.record_in_ring(|ring, _| if is_stopped { ring.record_held(key) } else { ring.set_arrival_time(key, at) });
         let event = SimEvent::Response { client, connection, attempt, response: Some(Box::new(response)) };
         if client == ADMIN_CLIENT { self.schedule(at, event) } else { self.send_over_link(link, at, event) }
     }
@@ -281,7 +279,7 @@ impl World {
 
     /// Sends a message between a broker and a client. On a stopped link it waits, as in a TCP connection.
     fn send_over_link(&mut self, link: Link, at: Instant, event: SimEvent) {
-        if self.links.faults(link).is_stopped() {
+        if self.links.faults(link).is_blocked() {
             self.stalled_messages.push((link, event));
         } else {
             self.schedule(at, event);
@@ -297,7 +295,7 @@ impl World {
 
     /// Sends the messages that waited for a link, if it is open again.
     pub fn release_stalled(&mut self, link: Link) {
-        if self.links.faults(link).is_stopped() {
+        if self.links.faults(link).is_blocked() {
             return;
         }
         for (stopped, event) in std::mem::take(&mut self.stalled_messages) {
@@ -307,7 +305,7 @@ impl World {
 
     /// When a message between a client and a broker arrives.
     fn random_arrival(&mut self) -> Instant {
-        Instant(self.now.0 + self.rng.range(20, 200) * 1_000)
+        Instant(self.now.0 + self.rng.next_between(20, 200) * 1_000)
     }
 
     /// A response arrives, or the end of a connection.
@@ -319,7 +317,7 @@ impl World {
         response: Option<Box<Response>>,
     ) {
         let key = InFlightMessageKey::Client(connection, attempt, RpcDirection::Response);
-        self.with_message_ring(|ring, now| ring.record_delivered(key, now));
+        self.record_in_ring(|ring, now| ring.record_delivered(key, now));
         if id == ADMIN_CLIENT {
             self.admin_responses.insert(attempt, response.map(|response| *response));
             return;
@@ -331,7 +329,7 @@ impl World {
                 None => self.fail_connection(&mut client, route, "connection reset"),
                 Some(response) if attempt == API_VERSIONS_CALL_ID => {
                     for call in client.connections.on_api_versions(route, &response) {
-                        self.send_versioned(&mut client, route, call);
+                        self.send_negotiated_request(&mut client, route, call);
                     }
                 }
                 Some(response) => {
@@ -368,7 +366,7 @@ impl World {
         }
         let is_quiet = self.clients.values().all(|other| other.has_stopped_writing(now));
         let is_source_quiet = self.clients.values().all(|other| other.is_processor() || other.has_stopped_writing(now));
-        let ledger = if client.as_command().is_some() { &mut self.command_ledger } else { &mut self.ledger };
+        let ledger = if client.as_workload().is_some() { &mut self.command_ledger } else { &mut self.ledger };
         let mut cx = ClientContext { now, wall: wall_time(now), is_quiet, is_source_quiet, ledger };
         client.prepare(&cx);
         let output = client.client_mut(now).map(|inner| inner.poll(now.as_millis())).unwrap_or_default();
@@ -408,20 +406,24 @@ impl World {
             .route(call.to, client.is_producer_call(call.id))
             .filter(|route| self.nodes.contains_key(&route.broker));
         let Some(route) = route else {
-            client.on_result(now, call.id, RequestResult::Failed(RequestError::connection("the address is not known")));
+            client.on_result(
+                now,
+                call.id,
+                RequestResult::Failed(RequestError::connection_failed("the address is not known")),
+            );
             return false;
         };
         if client.connections.connection(route).is_none() {
             if self.expired_certs.as_ref().is_some_and(|expired| expired.contains(&route.broker)) {
                 let reason = format!("broker {}: its certificate has expired", route.broker);
-                client.on_result(now, call.id, RequestResult::Failed(RequestError::connection(reason)));
+                client.on_result(now, call.id, RequestResult::Failed(RequestError::connection_failed(reason)));
                 return false;
             }
             self.connections += 1;
             let connection = SimConnection::new(ConnectionId(self.connections), self.nodes[&route.broker].incarnation);
             let id = connection.id;
-            client.connections.open(route, connection);
-            if let Some(held_ms) = self.connection_throttle_ms(route.broker) {
+            client.connections.insert(route, connection);
+            if let Some(held_ms) = self.throttle_new_connection(route.broker) {
                 let (client, attempt) = (client.id(), API_VERSIONS_CALL_ID);
                 let closed = SimEvent::Response { client, connection: id, attempt, response: None };
                 self.schedule(now.plus_millis(held_ms), closed);
@@ -431,13 +433,18 @@ impl World {
             }
         }
         if client.connections.enqueue(now, route, &call) {
-            return self.send_versioned(client, route, call);
+            return self.send_negotiated_request(client, route, call);
         }
         true
     }
 
     /// Sends a call in the version that both sides support; false if there is none.
-    fn send_versioned(&mut self, client: &mut SimClient, route: SimConnectionKey, call: OutgoingRequest) -> bool {
+    fn send_negotiated_request(
+        &mut self,
+        client: &mut SimClient,
+        route: SimConnectionKey,
+        call: OutgoingRequest,
+    ) -> bool {
         let api: ApiKey = call.request.api();
         let version = client.connections.connection(route).and_then(|connection| connection.usable_version(api));
         let Some(version) = version else {
@@ -446,7 +453,7 @@ impl World {
             client.on_result(
                 now,
                 call.id,
-                RequestResult::Failed(RequestError::connection(format!("{} is not served", api.name()))),
+                RequestResult::Failed(RequestError::connection_failed(format!("{} is not served", api.name()))),
             );
             return false;
         };
@@ -468,12 +475,12 @@ impl World {
         let bytes = || frame_len(codec::encode_request(&header, &request).map(|frame| frame.to_bytes().len()));
         let is_end = matches!(request, Request::EndTxn(_)) && self.late_ends_one_in > 0;
         let is_late = is_end && self.rng.chance(1, self.late_ends_one_in);
-        let late_ms = if is_late { self.rng.range(LATE_MS_MIN, LATE_MS_MAX) } else { 0 };
+        let late_ms = if is_late { self.rng.next_between(LATE_MS_MIN, LATE_MS_MAX) } else { 0 };
         let base_arrival = self.random_arrival().plus_millis(late_ms) + client.delay;
         let base_arrival = self.arrival_with_faults(link, base_arrival, bytes);
         let id = client.id();
         let connection = client.connections.connection(route).expect("a connection that was opened");
-        let (at, incarnation) = (connection.next_arrival(base_arrival), connection.incarnation);
+        let (at, incarnation) = (connection.schedule_arrival(base_arrival), connection.incarnation);
         let sent = SimRequest {
             client: id,
             connection: connection.id,
@@ -483,7 +490,7 @@ impl World {
             version,
             request,
         };
-        let arrives = Some(at).filter(|_| !self.links.faults(link).is_stopped());
+        let arrives = Some(at).filter(|_| !self.links.faults(link).is_blocked());
         self.record_request_sent(client.client_id(), &sent, arrives);
         self.send_over_link(link, at, SimEvent::Request(Box::new(sent)));
     }
@@ -496,10 +503,10 @@ impl World {
             self.record_client_failure(client.id());
         }
         for call in calls {
-            client.on_result(now, call, RequestResult::Failed(RequestError::connection(reason)));
+            client.on_result(now, call, RequestResult::Failed(RequestError::connection_failed(reason)));
         }
         // The broker notices it after all earlier messages.
-        let at = connection.next_arrival(Instant(now.0 + CONNECTION_REFUSED_NS) + client.delay);
+        let at = connection.schedule_arrival(Instant(now.0 + CONNECTION_REFUSED_NS) + client.delay);
         let (incarnation, connection) = (connection.incarnation, connection.id);
         self.send_over_link(
             (CLIENTS, route.broker),
@@ -569,6 +576,6 @@ fn response_round_trip(header: &RequestHeader, response: &Response) -> Response 
 }
 
 /// The number of a request on its connection as a correlation id. The simulation's own request numbers depend on all clients.
-pub(super) fn correlation_id(attempt: u64) -> i32 {
+pub(super) fn to_correlation_id(attempt: u64) -> i32 {
     i32::try_from(attempt % 1_000_000).expect("six digits")
 }

@@ -34,7 +34,7 @@ use kafkarium_observer::ledger::{Ledger, LedgerReport};
 use kafkarium_protocol::codec::{RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, DirectoryId};
 use kafkarium_protocol::peer::{EventId, PeerMessage};
-use names::{event_name, message_name};
+use names::{event_counter_name, message_name};
 use node::broker_config;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -278,7 +278,7 @@ impl World {
     /// Gives each broker several log directories, before any of them has started.
     pub fn set_log_dirs(&mut self, log_dirs: u8) {
         self.configure(|cluster| cluster.log_dirs = log_dirs);
-        self.nodes.values_mut().for_each(|node| node.disk.set_dirs(log_dirs));
+        self.nodes.values_mut().for_each(|node| node.disk.set_dir_count(log_dirs));
     }
 
     /// What became of the records of all clients; `None` if no client ever wrote.
@@ -338,7 +338,7 @@ impl World {
             self.nodes.get_mut(&broker).expect("a broker").deferred.push((now, event));
             return SimStepOutcome::default();
         }
-        if !self.run_or_defer(&event) {
+        if !self.admit_client_event(&event) {
             return SimStepOutcome::default();
         }
         match event {
@@ -357,12 +357,12 @@ impl World {
                     // The crash has already decided whether this write survives, and steps are counted from 1 again.
                     return SimStepOutcome::default();
                 }
-                let had_capacity = node.disk.has_capacity();
-                match node.disk.finish_step(seq, sync) {
+                let had_capacity = node.disk.has_write_capacity();
+                match node.disk.complete_writes(seq, sync) {
                     Ok(()) => {}
                     Err(fault) => return self.on_storage_failed(broker, fault.to_string()),
                 }
-                if !had_capacity && node.disk.has_capacity() {
+                if !had_capacity && node.disk.has_write_capacity() {
                     self.schedule(self.now, SimEvent::HasCapacity { broker, incarnation });
                 }
                 self.step_broker(broker, incarnation, Input::Persisted { seq }, "persisted")
@@ -370,7 +370,7 @@ impl World {
             SimEvent::Flush { broker, incarnation } => {
                 let node = self.nodes.get_mut(&broker).expect("a broker");
                 if node.incarnation == incarnation {
-                    node.disk.flush();
+                    node.disk.sync_persisted();
                     let at = self.now.plus_millis(FLUSH_INTERVAL_MS);
                     self.schedule(at, SimEvent::Flush { broker, incarnation });
                 }
@@ -452,7 +452,8 @@ impl World {
         for effect in effects {
             match effect {
                 Effect::Persist { seq, sync } => {
-                    let delay_us = if sync { self.rng.range(300, 3_000) } else { self.rng.range(10, 200) };
+                    let delay_us =
+                        if sync { self.rng.next_between(300, 3_000) } else { self.rng.next_between(10, 200) };
                     let node = self.nodes.get_mut(&id).expect("a broker");
                     node.disk.end_step(seq);
                     let done = Instant(self.now.0 + delay_us * 1_000) + node.write_delay;
@@ -470,7 +471,7 @@ impl World {
                 Effect::CloseConnection(connection) => self.close_connection(connection),
                 Effect::Mute { connection, milliseconds } => self.mute_connection(connection, milliseconds),
                 Effect::Emit(event) => {
-                    *self.counts.entry(event_name(&event.kind)).or_default() += 1;
+                    *self.counts.entry(event_counter_name(&event.kind)).or_default() += 1;
                     self.trace.add_event(self.now, id, &event.kind);
                     has_failed |= matches!(event.kind, EventKind::StorageFailed { .. });
                     if let Some(observed) = self.observed_events.as_mut().filter(|_| event.kind.is_state_change()) {
@@ -524,8 +525,8 @@ impl World {
                 self.record_overtaken((from, to), at, &message);
                 self.schedule_delivery(from, to, at, message);
             }
-            LinkDelivery::Held => self.with_message_ring(|ring, _| ring.record_held(key)),
-            LinkDelivery::Lost => self.with_message_ring(|ring, now| ring.record_dropped(key, now, "lost on the link")),
+            LinkDelivery::Held => self.record_in_ring(|ring, _| ring.record_held(key)),
+            LinkDelivery::Lost => self.record_in_ring(|ring, now| ring.record_dropped(key, now, "lost on the link")),
         }
     }
 
@@ -540,15 +541,15 @@ impl World {
         let Some(target) = self.nodes.get(&to) else { return };
         let (power, incarnation) = (target.power, target.incarnation);
         let key = wire_capture::peer_message_key(from, to, &message);
-        let Some(arrival) = self.network.send(from, to, self.now, &mut self.rng) else {
-            return self.with_message_ring(|ring, now| ring.record_dropped(key, now, "link is cut"));
+        let Some(arrival) = self.network.reserve_arrival(from, to, self.now, &mut self.rng) else {
+            return self.record_in_ring(|ring, now| ring.record_dropped(key, now, "link is cut"));
         };
         let arrival = arrival.max(not_before);
-        self.with_message_ring(|ring, _| ring.set_arrival_time(key, arrival));
+        self.record_in_ring(|ring, _| ring.set_arrival_time(key, arrival));
         if power == SimProcessState::Off {
             // The broker is down: the connection is refused.
             let incarnation = self.nodes[&from].incarnation;
-            self.with_message_ring(|ring, now| ring.record_dropped(key, now, "no listener"));
+            self.record_in_ring(|ring, now| ring.record_dropped(key, now, "no listener"));
             return self.schedule(arrival, SimEvent::LinkDown { at: from, incarnation, peer: to });
         }
         self.schedule(arrival, SimEvent::Deliver { from, to, incarnation, message: Box::new(message) });
@@ -669,12 +670,12 @@ impl World {
     /// kill −9: the process ends, its peers' connections are reset, what was persisted stays.
     pub fn kill_broker(&mut self, id: BrokerId) {
         self.crash_broker(id, |node, rng| node.disk.kill(rng));
-        self.reset_connections(id);
+        self.reset_peer_connections(id);
         self.reset_client_connections(id);
     }
 
     /// The machine loses power: no connection is reset, and unsynced writes can be lost.
-    pub fn power_loss(&mut self, id: BrokerId) {
+    pub fn cut_power(&mut self, id: BrokerId) {
         self.crash_broker(id, |node, rng| {
             node.power_losses += 1;
             node.has_lost_records |= node.disk.has_unsynced_data();
@@ -735,11 +736,11 @@ impl World {
         self.drop_requests(id);
     }
 
-    fn reset_connections(&mut self, id: BrokerId) {
+    fn reset_peer_connections(&mut self, id: BrokerId) {
         let peers: Vec<(BrokerId, u32)> =
             self.nodes.iter().filter(|(peer, _)| **peer != id).map(|(peer, node)| (*peer, node.incarnation)).collect();
         for (peer, incarnation) in peers {
-            if let Some(at) = self.network.send(id, peer, self.now, &mut self.rng) {
+            if let Some(at) = self.network.reserve_arrival(id, peer, self.now, &mut self.rng) {
                 self.schedule(at, SimEvent::LinkDown { at: peer, incarnation, peer: id });
             }
         }

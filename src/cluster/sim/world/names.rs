@@ -15,7 +15,7 @@ pub(super) fn message_name(message: &PeerMessage) -> &'static str {
 }
 
 /// An event's name, for counting.
-pub(super) fn event_name(kind: &EventKind) -> &'static str {
+pub(super) fn event_counter_name(kind: &EventKind) -> &'static str {
     match kind {
         EventKind::Started { .. } => "starts",
         EventKind::Registered { .. } => "registrations",

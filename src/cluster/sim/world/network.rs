@@ -40,9 +40,9 @@ impl SimNetwork {
     }
 
     /// When a message that is sent now arrives; `None` if it is lost.
-    pub fn send(&mut self, from: BrokerId, to: BrokerId, now: Instant, rng: &mut Prng) -> Option<Instant> {
+    pub fn reserve_arrival(&mut self, from: BrokerId, to: BrokerId, now: Instant, rng: &mut Prng) -> Option<Instant> {
         let link = self.link_mut(from, to);
-        let mut delay_us = rng.range(link.delay_us_min, link.delay_us_max);
+        let mut delay_us = rng.next_between(link.delay_us_min, link.delay_us_max);
         if link.tail_one_in > 0 && rng.chance(1, link.tail_one_in) {
             delay_us *= 10;
         }

@@ -82,7 +82,7 @@ pub(super) fn broker_config(
 impl SimBroker {
     pub(super) fn new(config: BrokerConfig, rng: Prng) -> SimBroker {
         let mut disk = SimDisk::new();
-        disk.set_dirs(config.cluster.log_dirs);
+        disk.set_dir_count(config.cluster.log_dirs);
         SimBroker {
             config,
             power: SimProcessState::Off,
@@ -123,7 +123,7 @@ impl SimBroker {
 
     /// The responses of its broker to a client without ACLs, if it had an authorizer. A copy responds, so neither state
     /// nor random numbers change.
-    pub fn responses_without_acls(&self, now: Instant, requests: Vec<(i16, Request)>) -> Vec<Response> {
+    pub fn unauthorized_responses(&self, now: Instant, requests: Vec<(i16, Request)>) -> Vec<Response> {
         let mut copy = self.clone();
         let Some(mut broker) = copy.broker.take().map(Broker::with_authorizer) else { return Vec::new() };
         let mut out = Vec::new();

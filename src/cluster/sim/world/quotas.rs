@@ -56,7 +56,7 @@ impl World {
     }
 
     /// Opens a client's connection. Returns after how long it is closed, in milliseconds; `None` if it is served.
-    pub(super) fn connection_throttle_ms(&mut self, id: BrokerId) -> Option<u64> {
+    pub(super) fn throttle_new_connection(&mut self, id: BrokerId) -> Option<u64> {
         let broker = self.nodes.get(&id)?.broker.as_ref()?;
         let (quotas, windows) = (&broker.image().quotas, broker.config().cluster.clients.quota);
         if quotas.is_empty() {

@@ -6,13 +6,13 @@
 //!
 //! Not here: the ring buffer (`observer::messages`).
 
-use super::clients::{SimRequest, correlation_id};
+use super::clients::{SimRequest, to_correlation_id};
 use super::{SimEvent, World};
 use crate::sim::clients::SimClientId;
 use kafkarium_command::{MessageCommand, values};
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::messages::{CapturedBody, InFlightMessageKey, MessageCaptureRing, RpcDirection};
-use kafkarium_observer::view::{MessageDelivery, MessageEndpoint};
+use kafkarium_observer::view::{NetworkEndpoint, NetworkMessageState};
 use kafkarium_protocol::codec::{RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
 use kafkarium_protocol::peer::{PeerMessage, PeerMessageBody};
@@ -47,7 +47,7 @@ impl MessageChannel {
 fn message_key(event: &SimEvent) -> Option<InFlightMessageKey> {
     match event {
         SimEvent::Deliver { from, to, message, .. } => Some(peer_message_key(*from, *to, message)),
-        SimEvent::Request(sent) => Some(sent.key()),
+        SimEvent::Request(sent) => Some(sent.message_key()),
         SimEvent::Response { connection, attempt, response: Some(_), .. } => {
             Some(InFlightMessageKey::Client(*connection, *attempt, RpcDirection::Response))
         }
@@ -66,12 +66,12 @@ impl World {
         let (key, state) = found.ok_or_else(|| format!("no message {id} is known: the Wire screen shows them"))?;
         let (api, route) = self.wire.as_ref().and_then(|ring| ring.api_and_route(*id)).expect("it was found");
         match state {
-            MessageDelivery::Delivered(_) => return Err(format!("{api} {route} has arrived already")),
-            MessageDelivery::Dropped(_, reason) => return Err(format!("{api} {route} never arrives: {reason}")),
-            MessageDelivery::Held => {
+            NetworkMessageState::Delivered(_) => return Err(format!("{api} {route} has arrived already")),
+            NetworkMessageState::Dropped(_, reason) => return Err(format!("{api} {route} never arrives: {reason}")),
+            NetworkMessageState::Held => {
                 return Err(format!("the link holds {api} {route}: `link release` or `heal` lets it go"));
             }
-            MessageDelivery::InFlight(_) => {}
+            NetworkMessageState::InFlight(_) => {}
         }
         let planned = self.queue.iter().find(|(_, event)| message_key(event) == Some(key)).map(|(planned, _)| *planned);
         let planned = planned.ok_or_else(|| format!("{api} {route} waits for its receiver, which is suspended"))?;
@@ -83,7 +83,7 @@ impl World {
             }
             MessageCommand::Drop { .. } => {
                 self.queue.remove(&planned);
-                self.with_message_ring(|ring, now| ring.record_dropped(key, now, "dropped"));
+                self.record_in_ring(|ring, now| ring.record_dropped(key, now, "dropped"));
                 format!("{api} {route} is dropped.")
             }
             MessageCommand::Delay { by, .. } => {
@@ -112,7 +112,7 @@ impl World {
         for (planned, key) in selected {
             let event = self.queue.remove(&planned).expect("just seen");
             self.schedule(to, event);
-            self.with_message_ring(|ring, _| ring.set_arrival_time(key, to));
+            self.record_in_ring(|ring, _| ring.set_arrival_time(key, to));
         }
     }
 
@@ -126,14 +126,14 @@ impl World {
                     client.connections.connection(route)
                 });
                 if let Some(open) = open {
-                    open.queue_behind(at);
+                    open.hold_until(at);
                 }
             }
         }
     }
 
     /// Calls `record` with the ring of captured messages, if there is one.
-    pub(super) fn with_message_ring<R>(&mut self, record: impl FnOnce(&mut MessageCaptureRing, Instant) -> R) {
+    pub(super) fn record_in_ring<R>(&mut self, record: impl FnOnce(&mut MessageCaptureRing, Instant) -> R) {
         let now = self.now;
         if let Some(ring) = self.wire.as_mut() {
             record(ring, now);
@@ -149,8 +149,8 @@ impl World {
     ) -> InFlightMessageKey {
         let key = peer_message_key(from, to, message);
         let body = || CapturedBody::Peer(message.clone());
-        self.with_message_ring(|ring, now| {
-            ring.record_sent(now, key, MessageEndpoint::Broker(from), MessageEndpoint::Broker(to), body())
+        self.record_in_ring(|ring, now| {
+            ring.record_sent(now, key, NetworkEndpoint::Broker(from), NetworkEndpoint::Broker(to), body())
         });
         key
     }
@@ -159,15 +159,15 @@ impl World {
     pub(super) fn record_peer_arrived(&mut self, key: InFlightMessageKey, to: BrokerId, incarnation: u32) {
         let is_running =
             self.nodes.get(&to).is_some_and(|node| node.incarnation == incarnation && node.broker.is_some());
-        self.with_message_ring(|ring, now| match is_running {
+        self.record_in_ring(|ring, now| match is_running {
             true => ring.record_delivered(key, now),
             false => ring.record_dropped(key, now, "connection reset"),
         });
     }
 
-    fn client_endpoint(&self, client: SimClientId, name: Option<&str>) -> MessageEndpoint {
+    fn client_endpoint(&self, client: SimClientId, name: Option<&str>) -> NetworkEndpoint {
         let name = name.or_else(|| self.clients.get(&client).and_then(|client| client.client_id()));
-        MessageEndpoint::Client(match name {
+        NetworkEndpoint::Client(match name {
             Some(name) => name.into(),
             None if client.0 == u32::MAX => "admin".into(),
             None => format!("client {}", client.0).into(),
@@ -179,15 +179,15 @@ impl World {
         if self.wire.is_none() {
             return;
         }
-        let (client, broker, key, header, request) = sent.capture_fields();
+        let (client, broker, key, header, request) = sent.fields_for_capture();
         let from = self.client_endpoint(client, name);
         let header = RequestHeader { client_id: name.map(str::to_owned), ..header };
-        self.with_message_ring(|ring, now| {
+        self.record_in_ring(|ring, now| {
             ring.record_sent(
                 now,
                 key,
                 from,
-                MessageEndpoint::Broker(broker),
+                NetworkEndpoint::Broker(broker),
                 CapturedBody::Request(header, request.clone()),
             );
             match arrives {
@@ -208,9 +208,9 @@ impl World {
         let key = InFlightMessageKey::Client(connection, attempt, RpcDirection::Response);
         if self.wire.is_some() {
             let to = self.client_endpoint(client, None);
-            let header = RequestHeader { correlation_id: correlation_id(attempt), ..header.clone() };
+            let header = RequestHeader { correlation_id: to_correlation_id(attempt), ..header.clone() };
             let body = CapturedBody::Response(header, response.clone());
-            self.with_message_ring(|ring, now| ring.record_sent(now, key, MessageEndpoint::Broker(broker), to, body));
+            self.record_in_ring(|ring, now| ring.record_sent(now, key, NetworkEndpoint::Broker(broker), to, body));
         }
         key
     }

@@ -4,7 +4,7 @@ use super::topics::filter_cluster_operations;
 use super::{AuthorizationRule, Authorizer, AuthzResult, remove_denied};
 use crate::access::acl::Operation::{Alter, AlterConfigs, ClusterAction, Describe, DescribeConfigs};
 use crate::api::find_coordinator::{BATCHED_KEYS_FROM, GROUP_KEY, SHARE_KEY, TRANSACTION_KEY};
-use crate::api::{AdminErrorResponse, alter_replica_log_dirs, describe_acls};
+use crate::api::{ToErrorResponse, alter_replica_log_dirs, describe_acls};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::find_coordinator_response::Coordinator;
 use kafka_protocol::protocol::StrBytes;
@@ -146,9 +146,8 @@ impl AuthorizationRule for m::FindCoordinatorRequest {
         let kind = if version >= 1 { self.key_type } else { GROUP_KEY };
         let denied = |key: &str| match kind {
             GROUP_KEY => (!rights.allows_group(Describe, key)).then_some(ErrorCode::GroupAuthorizationFailed),
-            TRANSACTION_KEY => {
-                (!rights.allows_transaction(Describe, key)).then_some(ErrorCode::TransactionalIdAuthorizationFailed)
-            }
+            TRANSACTION_KEY => (!rights.allows_transactional_id(Describe, key))
+                .then_some(ErrorCode::TransactionalIdAuthorizationFailed),
             SHARE_KEY => (!rights.allows_cluster(ClusterAction)).then_some(ErrorCode::ClusterAuthorizationFailed),
             _ => None,
         };

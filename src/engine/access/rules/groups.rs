@@ -31,7 +31,7 @@ use kafkarium_protocol::messages::{
     StreamsGroupDescribeRequest, StreamsGroupDescribeResponse, StreamsGroupHeartbeatRequest,
     StreamsGroupHeartbeatResponse,
 };
-use kafkarium_protocol::topic_ids::{TOPIC_IDS_FROM, name_to_id};
+use kafkarium_protocol::topic_ids::{TOPIC_IDS_FROM, placeholder_to_id};
 
 const GROUP_AUTH_FAILED: i16 = ErrorCode::GroupAuthorizationFailed as i16;
 const TOPIC_AUTH_FAILED: i16 = ErrorCode::TopicAuthorizationFailed as i16;
@@ -247,7 +247,7 @@ impl AuthorizationRule for DeleteGroupsRequest {
 
 /// The topic in a request or response about offsets, which has a name, or an id as text. An unknown id has no name.
 fn resolve_topic_name<'a>(rights: &Authorizer<'a>, has_ids: bool, name: &'a str) -> Option<&'a str> {
-    match name_to_id(name).filter(|_| has_ids) {
+    match placeholder_to_id(name).filter(|_| has_ids) {
         Some(id) => rights.topic_name(name, id.0),
         None => Some(name),
     }

@@ -81,7 +81,7 @@ impl<'a> Authorizer<'a> {
     /// Whether it may perform an operation on a resource.
     pub fn allows(&self, operation: Operation, on: ResourceType, name: &str) -> bool {
         let decision =
-            self.image.access.acls.authorize(&self.config.access, self.client.acl_subject(), operation, (on, name));
+            self.image.access.acls.authorize(&self.config.access, self.client.as_acl_client(), operation, (on, name));
         if !decision.is_allowed() {
             self.record_denial(operation, on, name, matches!(decision, AclDecision::Denied(_)));
         }
@@ -116,7 +116,7 @@ impl<'a> Authorizer<'a> {
     }
 
     /// Whether it may perform an operation on a transactional id.
-    pub fn allows_transaction(&self, operation: Operation, id: &str) -> bool {
+    pub fn allows_transactional_id(&self, operation: Operation, id: &str) -> bool {
         self.allows(operation, ResourceType::TransactionalId, id)
     }
 
@@ -125,7 +125,7 @@ impl<'a> Authorizer<'a> {
         let on = ResourceType::Topic;
         let is_allowed = self.image.access.acls.authorize_by_resource_type(
             &self.config.access,
-            self.client.acl_subject(),
+            self.client.as_acl_client(),
             operation,
             on,
         );

@@ -36,7 +36,7 @@ impl AuthorizationRule for ProduceRequest {
             self.topic_data.iter().flat_map(|topic| &topic.partition_data).filter_map(|data| data.records.as_ref());
         if records.any(is_transactional) {
             let id = self.transactional_id.as_ref();
-            if !id.is_some_and(|id| rights.allows_transaction(Write, id)) {
+            if !id.is_some_and(|id| rights.allows_transactional_id(Write, id)) {
                 let error = ErrorCode::TransactionalIdAuthorizationFailed;
                 return AuthzResult::Denied(
                     produce_error_response(std::mem::take(&mut self.topic_data), |_| error).into(),

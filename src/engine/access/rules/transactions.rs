@@ -37,7 +37,7 @@ impl AuthorizationRule for InitProducerIdRequest {
     /// A client that may write to some topic may do so as an idempotent producer.
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         let (may, error) = match &self.transactional_id {
-            Some(id) => (rights.allows_transaction(Write, id), TXN_ID_AUTH_FAILED),
+            Some(id) => (rights.allows_transactional_id(Write, id), TXN_ID_AUTH_FAILED),
             None => (rights.allows_cluster(IdempotentWrite) || rights.allows_any_topic(Write), CLUSTER_AUTH_FAILED),
         };
         AuthzResult::allow_if(may, || InitProducerIdResponse::default().with_error_code(error).with_producer_epoch(-1))
@@ -55,7 +55,7 @@ impl AuthorizationRule for AddPartitionsToTxnRequest {
             });
         }
         let topics = &self.v3_and_below_topics;
-        if !rights.allows_transaction(Write, &self.v3_and_below_transactional_id) {
+        if !rights.allows_transactional_id(Write, &self.v3_and_below_transactional_id) {
             return AuthzResult::Denied(add_partitions_error_response(topics, |_| TXN_ID_AUTH_FAILED).into());
         }
         // One refused topic excludes all others.
@@ -91,7 +91,7 @@ impl AuthorizationRule for AddOffsetsToTxnRequest {
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
         let error_response = |error| move || AddOffsetsToTxnResponse::default().with_error_code(error);
-        match rights.allows_transaction(Write, &self.transactional_id) {
+        match rights.allows_transactional_id(Write, &self.transactional_id) {
             true => AuthzResult::allow_if(rights.allows_group(Read, &self.group_id), error_response(GROUP_AUTH_FAILED)),
             false => AuthzResult::allow_if(false, error_response(TXN_ID_AUTH_FAILED)),
         }
@@ -102,7 +102,7 @@ impl AuthorizationRule for EndTxnRequest {
     type Response = EndTxnResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
-        let may = rights.allows_transaction(Write, &self.transactional_id);
+        let may = rights.allows_transactional_id(Write, &self.transactional_id);
         AuthzResult::allow_if(may, || EndTxnResponse::default().with_error_code(TXN_ID_AUTH_FAILED))
     }
 }
@@ -144,7 +144,7 @@ impl AuthorizationRule for TxnOffsetCommitRequest {
             });
             TxnOffsetCommitResponse::default().with_topics(topics.collect())
         };
-        let error = match rights.allows_transaction(Write, &self.transactional_id) {
+        let error = match rights.allows_transactional_id(Write, &self.transactional_id) {
             true => (!rights.allows_group(Read, &self.group_id)).then_some(GROUP_AUTH_FAILED),
             false => Some(TXN_ID_AUTH_FAILED),
         };
@@ -167,7 +167,7 @@ impl AuthorizationRule for DescribeTransactionsRequest {
     type Response = DescribeTransactionsResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
-        let denied = remove_denied(&mut self.transactional_ids, |id| !rights.allows_transaction(Describe, id));
+        let denied = remove_denied(&mut self.transactional_ids, |id| !rights.allows_transactional_id(Describe, id));
         let state = |id: TransactionalId| {
             TransactionState::default().with_transactional_id(id).with_error_code(TXN_ID_AUTH_FAILED)
         };
@@ -195,6 +195,6 @@ impl AuthorizationRule for ListTransactionsRequest {
     }
 
     fn filter_response(response: &mut ListTransactionsResponse, rights: &Authorizer, _version: i16) {
-        response.transaction_states.retain(|state| rights.allows_transaction(Describe, &state.transactional_id));
+        response.transaction_states.retain(|state| rights.allows_transactional_id(Describe, &state.transactional_id));
     }
 }

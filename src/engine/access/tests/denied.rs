@@ -11,8 +11,8 @@ use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::TopicId;
-use kafkarium_protocol::messages::{StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest, text};
-use kafkarium_protocol::topic_ids::{TOPIC_IDS_FROM, id_to_name};
+use kafkarium_protocol::messages::{StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest, to_str_bytes};
+use kafkarium_protocol::topic_ids::{TOPIC_IDS_FROM, id_to_placeholder};
 use std::collections::BTreeSet;
 use uuid::Uuid;
 
@@ -58,7 +58,7 @@ fn populated_cluster() -> Cluster {
         config.transaction_topic_num_partitions = 1;
     });
     let [consumers, sharers, streamers, payments] = EXISTING_IDS;
-    let name = |name: &str| m::TopicName(text(name));
+    let name = |name: &str| m::TopicName(to_str_bytes(name));
     cluster.add_topic(UUID_LIKE_TOPIC);
     cluster.request(9, produce(&["orders"], 1));
     let offset = with!(m::offset_commit_request::OffsetCommitRequestPartition, committed_offset = OFFSET);
@@ -70,7 +70,7 @@ fn populated_cluster() -> Cluster {
         cluster,
         OffsetCommit,
         8,
-        with!(m::OffsetCommitRequest, group_id = m::GroupId(text(consumers)), topics = topics)
+        with!(m::OffsetCommitRequest, group_id = m::GroupId(to_str_bytes(consumers)), topics = topics)
     );
     let join = requests::consumer_join(consumers, "a").with_subscribed_topic_names(Some(vec![name("orders")]));
     call!(cluster, ConsumerGroupHeartbeat, 1, join);
@@ -79,9 +79,9 @@ fn populated_cluster() -> Cluster {
         cluster,
         FindCoordinator,
         3,
-        with!(m::FindCoordinatorRequest, key_type = TRANSACTION_KEY, key = text(payments))
+        with!(m::FindCoordinatorRequest, key_type = TRANSACTION_KEY, key = to_str_bytes(payments))
     );
-    let id = m::TransactionalId(text(payments));
+    let id = m::TransactionalId(to_str_bytes(payments));
     let init = with!(m::InitProducerIdRequest, transactional_id = Some(id.clone()), transaction_timeout_ms = 60_000);
     // The first attempts request producer ids, and create the topic of the share coordinators.
     for _ in 0..2 {
@@ -105,7 +105,7 @@ fn populated_cluster() -> Cluster {
 fn listing_requests(orders: Uuid, version: i16) -> Vec<Request> {
     use m::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup as ShareOffsets;
     use m::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
-    let [consumers, sharers, streamers, payments] = EXISTING_IDS.map(text);
+    let [consumers, sharers, streamers, payments] = EXISTING_IDS.map(to_str_bytes);
     let (consumers, sharers) = (m::GroupId(consumers), m::GroupId(sharers));
     let offsets = |topics| {
         let group = with!(OffsetFetchRequestGroup, group_id = consumers.clone(), topics = topics);
@@ -128,7 +128,7 @@ fn listing_requests(orders: Uuid, version: i16) -> Vec<Request> {
         Request::ShareGroupDescribe(with!(m::ShareGroupDescribeRequest, group_ids = vec![sharers])),
         Request::DescribeShareGroupOffsets(with!(m::DescribeShareGroupOffsetsRequest, groups = vec![share_offsets])),
         Request::StreamsGroupDescribe(StreamsGroupDescribeRequest { group_ids: vec![streamers], ..Default::default() }),
-        Request::StreamsGroupHeartbeat(StreamsGroupHeartbeatRequest { member_id: text("b"), ..stale }),
+        Request::StreamsGroupHeartbeat(StreamsGroupHeartbeatRequest { member_id: to_str_bytes("b"), ..stale }),
         Request::DescribeTransactions(with!(
             m::DescribeTransactionsRequest,
             transactional_ids = vec![m::TransactionalId(payments)]
@@ -136,7 +136,8 @@ fn listing_requests(orders: Uuid, version: i16) -> Vec<Request> {
         Request::DescribeLogDirs(with!(m::DescribeLogDirsRequest, topics = None)),
     ];
     if version >= TOPIC_IDS_FROM {
-        let topic = with!(OffsetFetchRequestTopics, name = id_to_name(TopicId(orders)), partition_indexes = vec![0]);
+        let topic =
+            with!(OffsetFetchRequestTopics, name = id_to_placeholder(TopicId(orders)), partition_indexes = vec![0]);
         all.extend([offsets(Some(vec![topic])), Request::Metadata(requests::metadata("", orders))]);
     }
     all.retain(|request| request.api().supports_version(version));
@@ -265,8 +266,8 @@ fn a_removed_right_ends_at_the_next_request() {
 fn lists_are_empty_for_a_client_without_describe_rights() {
     let mut cluster = secured_cluster(|_| {});
     let joined = m::JoinGroupRequest::default().with_group_id(group()).with_session_timeout_ms(3_000);
-    let protocol = m::join_group_request::JoinGroupRequestProtocol::default().with_name(text("range"));
-    let joined = joined.with_protocol_type(text("consumer")).with_protocols(vec![protocol]);
+    let protocol = m::join_group_request::JoinGroupRequestProtocol::default().with_name(to_str_bytes("range"));
+    let joined = joined.with_protocol_type(to_str_bytes("consumer")).with_protocols(vec![protocol]);
     cluster.send(1, Request::JoinGroup(joined));
     cluster.advance(10);
     let groups = |cluster: &mut Cluster| match cluster.request(4, Request::ListGroups(m::ListGroupsRequest::default()))

@@ -13,7 +13,7 @@ use kafka_protocol::messages as m;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::fetch::FetchReply;
-use kafkarium_protocol::messages::text;
+use kafkarium_protocol::messages::to_str_bytes;
 use uuid::Uuid;
 
 const TOPIC_AUTH_FAILED: ErrorCode = ErrorCode::TopicAuthorizationFailed;
@@ -118,7 +118,8 @@ fn a_fetch_session_forgets_a_refused_partition_completely() {
     cluster.allow_only(&[(Read, Topic, "news")]);
     assert_eq!(errors(&cluster.fetch_reply(fetch(session, 1, &["orders"]))), [("orders", TOPIC_AUTH_FAILED)]);
     let Request::Fetch(request) = fetch(session, 2, &[]) else { panic!("another API") };
-    let forgotten = with!(m::fetch_request::ForgottenTopic, topic = m::TopicName(text("orders")), partitions = vec![0]);
+    let forgotten =
+        with!(m::fetch_request::ForgottenTopic, topic = m::TopicName(to_str_bytes("orders")), partitions = vec![0]);
     cluster.fetch_reply(Request::Fetch(request.with_forgotten_topics_data(vec![forgotten])));
     cluster.append("orders");
     assert_eq!(errors(&cluster.fetch_reply(fetch(session, 3, &[]))), []);
@@ -141,7 +142,8 @@ fn a_regular_expression_loses_a_topic_even_if_a_member_leaves_first() {
     let mut cluster = secured_cluster(|_| {});
     cluster.allow_only(&[(Read, Group, "billing"), (Read, Topic, "orders")]);
     cluster.connect_as(7, "app");
-    let join = |member| requests::consumer_join("billing", member).with_subscribed_topic_regex(Some(text(".*")));
+    let join =
+        |member| requests::consumer_join("billing", member).with_subscribed_topic_regex(Some(to_str_bytes(".*")));
     let assigned =
         |response: m::ConsumerGroupHeartbeatResponse| response.assignment.map(|all| all.topic_partitions.len());
     let joined = call!(cluster, ConsumerGroupHeartbeat, 1, join("a"));
@@ -209,7 +211,7 @@ fn describe_does_not_delete_a_topic_that_only_the_controller_has() {
         cluster.send(7, Request::CreateTopics(requests::create_topic("new")));
         assert!(!cluster.has_topic("new"));
         cluster.connect_as(7, "app");
-        let name = m::TopicName(text("new"));
+        let name = m::TopicName(to_str_bytes("new"));
         let delete = match version {
             5 => with!(m::DeleteTopicsRequest, topic_names = vec![name]),
             _ => with!(

@@ -27,7 +27,7 @@ use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::fetch::FetchReply;
 use kafkarium_protocol::ids::ConnectionId;
-use kafkarium_protocol::messages::text;
+use kafkarium_protocol::messages::to_str_bytes;
 use std::num::NonZeroU32;
 use std::sync::Arc;
 use uuid::Uuid;
@@ -70,7 +70,7 @@ impl Cluster {
         let hash = SaslMechanism::ScramSha256.scram_hash().expect("one of SCRAM");
         let salted = hash.salted_password(password, b"salt", NonZeroU32::new(ITERATIONS).expect("not zero"));
         let credential = m::alter_user_scram_credentials_request::ScramCredentialUpsertion::default()
-            .with_name(text(user))
+            .with_name(to_str_bytes(user))
             .with_mechanism(1)
             .with_iterations(4_096)
             .with_salt(Bytes::from_static(b"salt"))
@@ -81,7 +81,7 @@ impl Cluster {
     }
 
     fn handshake(&mut self, mechanism: &str) -> ErrorCode {
-        let request = m::SaslHandshakeRequest::default().with_mechanism(text(mechanism));
+        let request = m::SaslHandshakeRequest::default().with_mechanism(to_str_bytes(mechanism));
         let response = call!(self, SaslHandshake, 1, request);
         ErrorCode::from_code(response.error_code)
     }
@@ -142,10 +142,10 @@ impl Cluster {
         let connection = std::mem::replace(&mut self.connection, PLAIN);
         let creation = m::create_acls_request::AclCreation::default()
             .with_resource_type(acl.resource.code())
-            .with_resource_name(text(&acl.name))
+            .with_resource_name(to_str_bytes(&acl.name))
             .with_resource_pattern_type(acl.pattern.code())
-            .with_principal(text(&acl.principal))
-            .with_host(text(&acl.host))
+            .with_principal(to_str_bytes(&acl.principal))
+            .with_host(to_str_bytes(&acl.host))
             .with_operation(acl.operation.code())
             .with_permission_type(acl.permission.code());
         let create = m::CreateAclsRequest::default().with_creations(vec![creation]);
@@ -200,8 +200,8 @@ fn a_client_is_served_once_it_has_logged_in() {
     assert_eq!(refused.error_message.as_deref(), Some("Authentication failed: Invalid username or password"));
     assert_eq!(cluster.closed.last(), Some(&ConnectionId(9)));
     cluster.connect(10, sasl_connection());
-    let software = m::ApiVersionsRequest::default().with_client_software_name(text("a"));
-    cluster.request(3, Request::ApiVersions(software.with_client_software_version(text("1"))));
+    let software = m::ApiVersionsRequest::default().with_client_software_name(to_str_bytes("a"));
+    cluster.request(3, Request::ApiVersions(software.with_client_software_version(to_str_bytes("1"))));
     assert_eq!(cluster.log_in("app", "pencil").error_code, 0);
     assert!(cluster.is_served());
     assert_eq!(cluster.handshake("PLAIN"), ErrorCode::IllegalSaslState, "this login does not end");
@@ -252,8 +252,9 @@ fn metadata_lists_describable_topics_and_the_authorized_operations() {
     cluster.grant(&allow(Operation::Read, ResourceType::Topic, "orders"));
     cluster.grant(&allow(Operation::Describe, ResourceType::Cluster, "kafka-cluster"));
     assert_eq!(cluster.visible_topics(), ["orders"]);
-    let topic =
-        |name: &str| m::metadata_request::MetadataRequestTopic::default().with_name(Some(m::TopicName(text(name))));
+    let topic = |name: &str| {
+        m::metadata_request::MetadataRequestTopic::default().with_name(Some(m::TopicName(to_str_bytes(name))))
+    };
     let both = m::MetadataRequest::default()
         .with_topics(Some(vec![topic("orders"), topic("secrets")]))
         .with_include_topic_authorized_operations(true)
@@ -268,12 +269,15 @@ fn metadata_lists_describable_topics_and_the_authorized_operations() {
 }
 
 fn produce(topics: &[&str], acks: i16) -> Request {
-    let batch =
-        kafkarium_protocol::records::BatchBuilder::new().with_value(1, b"v").build().expect("a batch").to_bytes();
+    let batch = kafkarium_protocol::records::BatchBuilder::new()
+        .with_keyless_record(1, b"v")
+        .build()
+        .expect("a batch")
+        .to_bytes();
     let data = m::produce_request::PartitionProduceData::default().with_records(Some(batch));
     let topic = |name: &&str| {
         m::produce_request::TopicProduceData::default()
-            .with_name(m::TopicName(text(name)))
+            .with_name(m::TopicName(to_str_bytes(name)))
             .with_partition_data(vec![data.clone()])
     };
     let topics = topics.iter().map(topic).collect();
@@ -303,7 +307,7 @@ fn fetch(session_id: i32, session_epoch: i32, topics: &[&str]) -> Request {
     let partition = m::fetch_request::FetchPartition::default().with_partition_max_bytes(1_000_000);
     let topic = |name: &&str| {
         m::fetch_request::FetchTopic::default()
-            .with_topic(m::TopicName(text(name)))
+            .with_topic(m::TopicName(to_str_bytes(name)))
             .with_partitions(vec![partition.clone()])
     };
     let request = m::FetchRequest::default().with_session_id(session_id).with_session_epoch(session_epoch);
@@ -336,21 +340,21 @@ fn a_fetch_session_reads_only_while_its_client_is_authorized() {
 #[test]
 fn a_regex_matches_only_topics_that_the_member_may_describe() {
     let mut cluster = secured_cluster(|_| {});
-    let secrets = m::create_topics_request::CreatableTopic::default().with_name(m::TopicName(text("secrets")));
+    let secrets = m::create_topics_request::CreatableTopic::default().with_name(m::TopicName(to_str_bytes("secrets")));
     let secrets = secrets.with_num_partitions(1).with_replication_factor(1);
     cluster.request(7, Request::CreateTopics(m::CreateTopicsRequest::default().with_topics(vec![secrets])));
     cluster.grant(&allow(Operation::Read, ResourceType::Group, "billing"));
     cluster.grant(&allow(Operation::Read, ResourceType::Topic, "orders"));
     cluster.connect_as(7, "app");
     let heartbeat = m::ConsumerGroupHeartbeatRequest::default()
-        .with_group_id(m::GroupId(text("billing")))
-        .with_member_id(text("a"))
+        .with_group_id(m::GroupId(to_str_bytes("billing")))
+        .with_member_id(to_str_bytes("a"))
         .with_rebalance_timeout_ms(10_000)
         .with_topic_partitions(Some(Vec::new()));
-    let of_name = heartbeat.clone().with_subscribed_topic_names(Some(vec![m::TopicName(text("secrets"))]));
+    let of_name = heartbeat.clone().with_subscribed_topic_names(Some(vec![m::TopicName(to_str_bytes("secrets"))]));
     let refused = call!(cluster, ConsumerGroupHeartbeat, 1, of_name);
     assert_eq!(refused.error_code, ErrorCode::TopicAuthorizationFailed.code());
-    let all = heartbeat.with_subscribed_topic_regex(Some(text(".*")));
+    let all = heartbeat.with_subscribed_topic_regex(Some(to_str_bytes(".*")));
     let joined = call!(cluster, ConsumerGroupHeartbeat, 1, all);
     let orders = cluster.broker().image().topic_ids["orders"].0;
     let assigned = joined.assignment.expect("it has joined").topic_partitions;

@@ -6,9 +6,9 @@ use crate::api::find_coordinator::{GROUP_KEY, SHARE_KEY, TRANSACTION_KEY};
 use kafka_protocol::messages as m;
 use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::messages::streams::{Endpoint, Subtopology, TopicInfo, Topology};
-use kafkarium_protocol::messages::{StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest, text};
+use kafkarium_protocol::messages::{StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest, to_str_bytes};
 use kafkarium_protocol::records::BatchBuilder;
-use kafkarium_protocol::topic_ids::{TOPIC_IDS_FROM, id_to_name};
+use kafkarium_protocol::topic_ids::{TOPIC_IDS_FROM, id_to_placeholder};
 use uuid::Uuid;
 
 /// A consumer, a share and a Streams group, and a transactional id. In a populated cluster all of them use `orders`.
@@ -69,13 +69,14 @@ pub fn required_rights(request: &Request, version: i16) -> &'static [(Operation,
 }
 
 pub fn create_topic(name: &str) -> m::CreateTopicsRequest {
-    let topic = m::create_topics_request::CreatableTopic::default().with_name(m::TopicName(text(name)));
+    let topic = m::create_topics_request::CreatableTopic::default().with_name(m::TopicName(to_str_bytes(name)));
     with!(m::CreateTopicsRequest, topics = vec![topic.with_num_partitions(1).with_replication_factor(1)])
 }
 
 /// A Metadata request that allows automatic creation.
 pub fn metadata(name: &str, id: Uuid) -> m::MetadataRequest {
-    let topic = with!(m::metadata_request::MetadataRequestTopic, name = Some(m::TopicName(text(name))), topic_id = id);
+    let topic =
+        with!(m::metadata_request::MetadataRequestTopic, name = Some(m::TopicName(to_str_bytes(name))), topic_id = id);
     with!(m::MetadataRequest, topics = Some(vec![topic]), allow_auto_topic_creation = true)
 }
 
@@ -84,8 +85,8 @@ pub fn share_fetch(group: &str, epoch: i32, topics: &[Uuid]) -> m::ShareFetchReq
     let topic =
         |id: &Uuid| with!(m::share_fetch_request::FetchTopic, topic_id = *id, partitions = vec![Default::default()]);
     m::ShareFetchRequest::default()
-        .with_group_id(Some(m::GroupId(text(group))))
-        .with_member_id(Some(text("a")))
+        .with_group_id(Some(m::GroupId(to_str_bytes(group))))
+        .with_member_id(Some(to_str_bytes("a")))
         .with_share_session_epoch(epoch)
         .with_min_bytes(1)
         .with_max_records(100)
@@ -95,52 +96,52 @@ pub fn share_fetch(group: &str, epoch: i32, topics: &[Uuid]) -> m::ShareFetchReq
 /// The member `a` joins a share group.
 pub fn share_join(group: &str, topic: &str) -> m::ShareGroupHeartbeatRequest {
     m::ShareGroupHeartbeatRequest::default()
-        .with_group_id(m::GroupId(text(group)))
-        .with_member_id(text("a"))
-        .with_subscribed_topic_names(Some(vec![m::TopicName(text(topic))]))
+        .with_group_id(m::GroupId(to_str_bytes(group)))
+        .with_member_id(to_str_bytes("a"))
+        .with_subscribed_topic_names(Some(vec![m::TopicName(to_str_bytes(topic))]))
 }
 
 /// A member joins a consumer group, without a subscription.
 pub fn consumer_join(group: &str, member: &str) -> m::ConsumerGroupHeartbeatRequest {
     m::ConsumerGroupHeartbeatRequest::default()
-        .with_group_id(m::GroupId(text(group)))
-        .with_member_id(text(member))
+        .with_group_id(m::GroupId(to_str_bytes(group)))
+        .with_member_id(to_str_bytes(member))
         .with_rebalance_timeout_ms(10_000)
         .with_topic_partitions(Some(Vec::new()))
 }
 
 /// The member `a` joins a Streams group.
 pub fn streams_join(group: &str, sources: &[&str], changelogs: &[&str]) -> StreamsGroupHeartbeatRequest {
-    let changelog = |name: &&str| TopicInfo { name: text(name), ..TopicInfo::default() };
+    let changelog = |name: &&str| TopicInfo { name: to_str_bytes(name), ..TopicInfo::default() };
     let subtopology = Subtopology {
-        source_topics: sources.iter().map(|name| text(name)).collect(),
+        source_topics: sources.iter().map(|name| to_str_bytes(name)).collect(),
         state_changelog_topics: changelogs.iter().map(changelog).collect(),
         ..Subtopology::default()
     };
     StreamsGroupHeartbeatRequest {
-        group_id: text(group),
-        member_id: text("a"),
+        group_id: to_str_bytes(group),
+        member_id: to_str_bytes("a"),
         endpoint_information_epoch: -1,
         rebalance_timeout_ms: 10_000,
         topology: Some(Topology { epoch: 1, subtopologies: vec![subtopology] }),
         active_tasks: Some(Vec::new()),
         standby_tasks: Some(Vec::new()),
         warmup_tasks: Some(Vec::new()),
-        user_endpoint: Some(Endpoint { host: text("localhost"), port: 8080 }),
+        user_endpoint: Some(Endpoint { host: to_str_bytes("localhost"), port: 8080 }),
         ..StreamsGroupHeartbeatRequest::default()
     }
 }
 
 fn topic() -> m::TopicName {
-    m::TopicName(text("orders"))
+    m::TopicName(to_str_bytes("orders"))
 }
 
 pub fn group() -> m::GroupId {
-    m::GroupId(text("billing"))
+    m::GroupId(to_str_bytes("billing"))
 }
 
 fn transaction() -> m::TransactionalId {
-    m::TransactionalId(text("tx"))
+    m::TransactionalId(to_str_bytes("tx"))
 }
 
 /// Requests about topics and their records.
@@ -148,13 +149,13 @@ fn topic_requests(id: Uuid, version: i16) -> Vec<Request> {
     let fetched = with!(m::fetch_request::FetchTopic, partitions = vec![Default::default()]);
     let fetched = if version >= 13 { fetched.with_topic_id(id) } else { fetched.with_topic(topic()) };
     let produce = |batch: BatchBuilder| {
-        let records = Some(batch.with_value(1, b"v").build().expect("a batch").to_bytes());
+        let records = Some(batch.with_keyless_record(1, b"v").build().expect("a batch").to_bytes());
         let data = with!(m::produce_request::PartitionProduceData, records = records);
         let written = with!(m::produce_request::TopicProduceData, partition_data = vec![data]);
         let written = if version >= 13 { written.with_topic_id(id) } else { written.with_name(topic()) };
         with!(m::ProduceRequest, acks = 1, topic_data = vec![written])
     };
-    let transactional = produce(BatchBuilder::new().producer(99, 0, 0).transactional());
+    let transactional = produce(BatchBuilder::new().with_producer(99, 0, 0).mark_transactional());
     let listed =
         with!(m::list_offsets_request::ListOffsetsTopic, name = topic(), partitions = vec![Default::default()]);
     let cut =
@@ -183,8 +184,9 @@ fn topic_requests(id: Uuid, version: i16) -> Vec<Request> {
 /// Requests about groups and their offsets.
 fn group_requests(id: Uuid, version: i16) -> Vec<Request> {
     let [consumers, _, streamers, _] = EXISTING_IDS;
-    let consumer_group = || m::GroupId(text(consumers));
-    let name = if version >= TOPIC_IDS_FROM { id_to_name(kafkarium_protocol::ids::TopicId(id)) } else { topic() };
+    let consumer_group = || m::GroupId(to_str_bytes(consumers));
+    let name =
+        if version >= TOPIC_IDS_FROM { id_to_placeholder(kafkarium_protocol::ids::TopicId(id)) } else { topic() };
     let committed = with!(
         m::offset_commit_request::OffsetCommitRequestTopic,
         name = name.clone(),
@@ -199,7 +201,11 @@ fn group_requests(id: Uuid, version: i16) -> Vec<Request> {
     } else {
         with!(m::OffsetFetchRequest, groups = vec![requested])
     };
-    let find = with!(m::FindCoordinatorRequest, key = text("billing"), coordinator_keys = vec![text("billing")]);
+    let find = with!(
+        m::FindCoordinatorRequest,
+        key = to_str_bytes("billing"),
+        coordinator_keys = vec![to_str_bytes("billing")]
+    );
     let deleted = with!(
         m::offset_delete_request::OffsetDeleteRequestTopic,
         name = topic(),
@@ -222,7 +228,7 @@ fn group_requests(id: Uuid, version: i16) -> Vec<Request> {
         Request::ConsumerGroupDescribe(with!(m::ConsumerGroupDescribeRequest, group_ids = vec![consumer_group()])),
         Request::StreamsGroupHeartbeat(streams_join(streamers, &["orders"], &[])),
         Request::StreamsGroupDescribe(StreamsGroupDescribeRequest {
-            group_ids: vec![text(streamers)],
+            group_ids: vec![to_str_bytes(streamers)],
             ..Default::default()
         }),
     ]
@@ -247,7 +253,7 @@ fn share_group_requests(id: Uuid) -> Vec<Request> {
     let acknowledge = with!(
         m::ShareAcknowledgeRequest,
         group_id = Some(group()),
-        member_id = Some(text("a")),
+        member_id = Some(to_str_bytes("a")),
         share_session_epoch = 1,
         topics = vec![acknowledged]
     );
@@ -262,7 +268,10 @@ fn share_group_requests(id: Uuid) -> Vec<Request> {
         with!(m::read_share_group_state_summary_request::ReadStateSummaryData, partitions = vec![Default::default()]);
     vec![
         Request::ShareGroupHeartbeat(share_join(sharers, "orders")),
-        Request::ShareGroupDescribe(with!(m::ShareGroupDescribeRequest, group_ids = vec![m::GroupId(text(sharers))])),
+        Request::ShareGroupDescribe(with!(
+            m::ShareGroupDescribeRequest,
+            group_ids = vec![m::GroupId(to_str_bytes(sharers))]
+        )),
         Request::ShareFetch(share_fetch("billing", 0, &[id])),
         Request::ShareAcknowledge(acknowledge),
         Request::InitializeShareGroupState(with!(m::InitializeShareGroupStateRequest, topics = vec![initialized])),
@@ -309,7 +318,7 @@ fn transaction_requests() -> Vec<Request> {
 
 /// Requests that change or describe the cluster.
 fn cluster_requests(id: Uuid, version: i16) -> Vec<Request> {
-    let (kind, name) = (2, text("orders"));
+    let (kind, name) = (2, to_str_bytes("orders"));
     let grown = with!(m::create_partitions_request::CreatePartitionsTopic, name = topic(), count = 9);
     let delete = if version >= 6 {
         with!(m::DeleteTopicsRequest, topics = vec![with!(m::delete_topics_request::DeleteTopicState, topic_id = id)])

@@ -18,7 +18,7 @@ use kafka_protocol::messages::create_delegation_token_request::CreatableRenewers
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::ConnectionId;
-use kafkarium_protocol::messages::text;
+use kafkarium_protocol::messages::to_str_bytes;
 use kafkarium_protocol::sasl::ScramHash;
 
 fn cluster_with_tokens() -> Cluster {
@@ -27,10 +27,12 @@ fn cluster_with_tokens() -> Cluster {
 
 impl Cluster {
     fn create_token(&mut self, owner: Option<&str>, renewer: &str) -> m::CreateDelegationTokenResponse {
-        let renewer = CreatableRenewers::default().with_principal_type(text("User")).with_principal_name(text(renewer));
+        let renewer = CreatableRenewers::default()
+            .with_principal_type(to_str_bytes("User"))
+            .with_principal_name(to_str_bytes(renewer));
         let create = m::CreateDelegationTokenRequest::default()
-            .with_owner_principal_type(owner.map(|_| text("User")))
-            .with_owner_principal_name(owner.map(text))
+            .with_owner_principal_type(owner.map(|_| to_str_bytes("User")))
+            .with_owner_principal_name(owner.map(to_str_bytes))
             .with_renewers(vec![renewer])
             .with_max_lifetime_ms(-1);
         match self.request(3, Request::CreateDelegationToken(create)) {

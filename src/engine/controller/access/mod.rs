@@ -4,7 +4,7 @@
 use crate::access::acl::{Acl, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType};
 use crate::access::filter::AclBindingFilter;
 use crate::access::scram::{ITERATIONS_MAX, ScramCredential, mechanism_from_code};
-use crate::api::{AdminErrorResponse, ControllerHandler};
+use crate::api::{ControllerHandler, ToErrorResponse};
 use crate::controller::admin_context::AdminContext;
 use crate::controller::decision_builder::DecisionBuilder;
 use crate::controller::record::MetadataRecord;
@@ -30,7 +30,7 @@ type ApiError = (ErrorCode, String);
 
 const NO_AUTHORIZER: &str = "No Authorizer is configured.";
 
-fn text(text: impl Into<String>) -> StrBytes {
+fn to_str_bytes(text: impl Into<String>) -> StrBytes {
     StrBytes::from_string(text.into())
 }
 
@@ -38,7 +38,7 @@ fn invalid_request<T>(message: impl Into<String>) -> Result<T, ApiError> {
     Err((ErrorCode::InvalidRequest, message.into()))
 }
 
-impl AdminErrorResponse for CreateAclsRequest {
+impl ToErrorResponse for CreateAclsRequest {
     fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
         create_acls_response(self.creations.iter().map(|_| Err((error, error.name().to_owned()))))
     }
@@ -66,7 +66,7 @@ fn create_acls_response(results: impl Iterator<Item = Result<(), ApiError>>) -> 
     let result = |result: Result<(), ApiError>| match result {
         Ok(()) => AclCreationResult::default(),
         Err((error, message)) => {
-            AclCreationResult::default().with_error_code(error.code()).with_error_message(Some(text(message)))
+            AclCreationResult::default().with_error_code(error.code()).with_error_message(Some(to_str_bytes(message)))
         }
     };
     CreateAclsResponse::default().with_results(results.map(result).collect()).into()
@@ -102,7 +102,7 @@ fn parse_acl(creation: &AclCreation) -> Result<Acl, ApiError> {
     Ok(Acl { resource, name, pattern, principal, host, operation, permission })
 }
 
-impl AdminErrorResponse for DeleteAclsRequest {
+impl ToErrorResponse for DeleteAclsRequest {
     fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
         delete_acls_response(self.filters.iter().map(|_| Err((error, error.name().to_owned()))))
     }
@@ -135,10 +135,10 @@ fn delete_acls_response<'a>(results: impl Iterator<Item = Result<Vec<&'a Acl>, A
         DeleteAclsMatchingAcl::default()
             .with_error_message(None)
             .with_resource_type(acl.resource.code())
-            .with_resource_name(text(&*acl.name))
+            .with_resource_name(to_str_bytes(&*acl.name))
             .with_pattern_type(acl.pattern.code())
-            .with_principal(text(&*acl.principal))
-            .with_host(text(&*acl.host))
+            .with_principal(to_str_bytes(&*acl.principal))
+            .with_host(to_str_bytes(&*acl.host))
             .with_operation(acl.operation.code())
             .with_permission_type(acl.permission.code())
     };
@@ -147,14 +147,14 @@ fn delete_acls_response<'a>(results: impl Iterator<Item = Result<Vec<&'a Acl>, A
             let matching = found.into_iter().map(matching_acl).collect();
             DeleteAclsFilterResult::default().with_error_message(None).with_matching_acls(matching)
         }
-        Err((error, message)) => {
-            DeleteAclsFilterResult::default().with_error_code(error.code()).with_error_message(Some(text(message)))
-        }
+        Err((error, message)) => DeleteAclsFilterResult::default()
+            .with_error_code(error.code())
+            .with_error_message(Some(to_str_bytes(message))),
     };
     DeleteAclsResponse::default().with_filter_results(results.map(result).collect()).into()
 }
 
-impl AdminErrorResponse for AlterUserScramCredentialsRequest {
+impl ToErrorResponse for AlterUserScramCredentialsRequest {
     fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
         let users = self
             .deletions
@@ -190,9 +190,9 @@ fn alter_credentials_response<'a>(results: impl Iterator<Item = (&'a str, Result
     let result = |(user, result): (&str, Result<(), ApiError>)| {
         let (error, message) = match result {
             Ok(()) => (ErrorCode::None, None),
-            Err((error, message)) => (error, Some(text(message))),
+            Err((error, message)) => (error, Some(to_str_bytes(message))),
         };
-        let result = AlterUserScramCredentialsResult::default().with_user(text(user));
+        let result = AlterUserScramCredentialsResult::default().with_user(to_str_bytes(user));
         result.with_error_code(error.code()).with_error_message(message)
     };
     AlterUserScramCredentialsResponse::default().with_results(results.map(result).collect()).into()

@@ -6,8 +6,8 @@ use crate::access::acl::{Operation, ResourceType};
 use crate::access::delegation::{DelegationToken, USER_TYPE, split_principal};
 use crate::access::login::ANONYMOUS;
 use crate::access::rules::Authorizer;
-use crate::api::delegation_tokens::{authorizer_for, token_requester};
-use crate::api::{AdminErrorResponse, ControllerHandler, MetadataView, RequestContext};
+use crate::api::delegation_tokens::{authorizer_for, check_token_requester};
+use crate::api::{ControllerHandler, MetadataView, RequestContext, ToErrorResponse};
 use crate::controller::admin_context::AdminContext;
 use crate::controller::decision_builder::DecisionBuilder;
 use crate::controller::record::MetadataRecord;
@@ -18,7 +18,7 @@ use kafka_protocol::messages::{
 };
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::messages::text;
+use kafkarium_protocol::messages::to_str_bytes;
 
 /// From this version on, a token can be for another user, and the response names both.
 const REQUESTER_FROM: i16 = 3;
@@ -43,8 +43,8 @@ fn create_token_response(
     let ((kind, name), (requester_kind, requester_name)) = (split_principal(owner), split_principal(requester));
     let response = CreateDelegationTokenResponse::default()
         .with_error_code(error.code())
-        .with_principal_type(text(kind))
-        .with_principal_name(text(name))
+        .with_principal_type(to_str_bytes(kind))
+        .with_principal_name(to_str_bytes(name))
         .with_issue_timestamp_ms(ERROR_TIMESTAMP)
         .with_expiry_timestamp_ms(ERROR_TIMESTAMP)
         .with_max_timestamp_ms(ERROR_TIMESTAMP);
@@ -52,11 +52,11 @@ fn create_token_response(
         return response;
     }
     response
-        .with_token_requester_principal_type(text(requester_kind))
-        .with_token_requester_principal_name(text(requester_name))
+        .with_token_requester_principal_type(to_str_bytes(requester_kind))
+        .with_token_requester_principal_name(to_str_bytes(requester_name))
 }
 
-impl AdminErrorResponse for CreateDelegationTokenRequest {
+impl ToErrorResponse for CreateDelegationTokenRequest {
     fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
         CreateDelegationTokenResponse::default().with_error_code(error.code()).into()
     }
@@ -81,7 +81,7 @@ impl ControllerHandler for CreateDelegationTokenRequest {
             format!("{}:{}", one.principal_type, one.principal_name)
         };
         let token = DelegationToken {
-            id: config.clients.random_key.uuid(context.rng).to_string(),
+            id: config.clients.random_key.generate_uuid(context.rng).to_string(),
             owner: token_owner(self, &requester),
             requester,
             renewers: self.renewers.iter().map(renewer).collect(),
@@ -93,7 +93,7 @@ impl ControllerHandler for CreateDelegationTokenRequest {
             .with_issue_timestamp_ms(token.issued_ms)
             .with_expiry_timestamp_ms(token.expires_ms)
             .with_max_timestamp_ms(token.max_ms)
-            .with_token_id(text(&token.id))
+            .with_token_id(to_str_bytes(&token.id))
             .with_hmac(Bytes::from(key.hmac(&token.id)));
         context.draft.push_record(MetadataRecord::DelegationToken { token });
         response.into()
@@ -111,21 +111,21 @@ fn check_owner_or_renewer(context: &AdminContext, token: &DelegationToken) -> Re
     if token.is_owner_or_renewer(context.principal) { Ok(()) } else { Err(ErrorCode::DelegationTokenOwnerMismatch) }
 }
 
-fn renew_response(result: Result<i64, ErrorCode>) -> Response {
+fn renew_token_response(result: Result<i64, ErrorCode>) -> Response {
     let error = result.err().unwrap_or(ErrorCode::None).code();
     let expires_ms = result.unwrap_or(ERROR_TIMESTAMP);
     RenewDelegationTokenResponse::default().with_error_code(error).with_expiry_timestamp_ms(expires_ms).into()
 }
 
-impl AdminErrorResponse for RenewDelegationTokenRequest {
+impl ToErrorResponse for RenewDelegationTokenRequest {
     fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
-        renew_response(Err(error))
+        renew_token_response(Err(error))
     }
 }
 
 impl ControllerHandler for RenewDelegationTokenRequest {
     fn validate_on_broker(&self, view: &MetadataView, caller: &RequestContext) -> Option<Response> {
-        token_requester(view, caller).err().map(|error| self.error_response(caller.header.version, error))
+        check_token_requester(view, caller).err().map(|error| self.error_response(caller.header.version, error))
     }
 
     fn decide(&self, context: &mut AdminContext) -> Response {
@@ -143,25 +143,25 @@ impl ControllerHandler for RenewDelegationTokenRequest {
                 .push_record(MetadataRecord::DelegationToken { token: DelegationToken { expires_ms, ..token } });
             Ok(expires_ms)
         };
-        renew_response(renew())
+        renew_token_response(renew())
     }
 }
 
-fn expire_response(result: Result<i64, ErrorCode>) -> Response {
+fn expire_token_response(result: Result<i64, ErrorCode>) -> Response {
     let error = result.err().unwrap_or(ErrorCode::None).code();
     let expires_ms = result.unwrap_or(ERROR_TIMESTAMP);
     ExpireDelegationTokenResponse::default().with_error_code(error).with_expiry_timestamp_ms(expires_ms).into()
 }
 
-impl AdminErrorResponse for ExpireDelegationTokenRequest {
+impl ToErrorResponse for ExpireDelegationTokenRequest {
     fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
-        expire_response(Err(error))
+        expire_token_response(Err(error))
     }
 }
 
 impl ControllerHandler for ExpireDelegationTokenRequest {
     fn validate_on_broker(&self, view: &MetadataView, caller: &RequestContext) -> Option<Response> {
-        token_requester(view, caller).err().map(|error| self.error_response(caller.header.version, error))
+        check_token_requester(view, caller).err().map(|error| self.error_response(caller.header.version, error))
     }
 
     fn decide(&self, context: &mut AdminContext) -> Response {
@@ -181,7 +181,7 @@ impl ControllerHandler for ExpireDelegationTokenRequest {
                 .push_record(MetadataRecord::DelegationToken { token: DelegationToken { expires_ms, ..token } });
             Ok(expires_ms)
         };
-        expire_response(expire())
+        expire_token_response(expire())
     }
 }
 
@@ -199,7 +199,7 @@ fn validate_create_token(
     request: &CreateDelegationTokenRequest,
 ) -> Option<Response> {
     let version = caller.header.version;
-    let client = match token_requester(view, caller) {
+    let client = match check_token_requester(view, caller) {
         Ok((_, client)) => client,
         Err(error) => {
             let requester = caller.login.as_deref().map_or(ANONYMOUS, |client| client.principal.as_str());

@@ -330,7 +330,7 @@ fn clear_elr_on_min_isr_change(draft: &mut DecisionBuilder, dynamic: &DynamicCon
         if before == after {
             continue;
         }
-        let rules = draft.topic_rules(&topic.name);
+        let rules = draft.election_rules(&topic.name);
         for (number, partition) in &topic.partitions {
             if !partition.elr.is_empty() && !partition.isr.is_empty() {
                 let id = PartitionId::new(topic.id, *number);

@@ -1,6 +1,6 @@
 //! Changes of configurations: what is allowed, what is written, what else changes with it.
 
-use crate::controller::harness::{ControllerHarness, ids};
+use crate::controller::harness::{ControllerHarness, broker_ids};
 use crate::controller::record::{ConfigResource, MetadataRecord};
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use kafka_protocol::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
@@ -180,7 +180,7 @@ fn a_new_min_isr_clears_the_elr_before_it_applies() {
     let partition = cluster.create_topic("payments", &[&[1, 2, 3]]);
     cluster.request_isr(partition, &[1, 2]);
     cluster.request_isr(partition, &[1]);
-    assert_eq!(cluster.partition_state(partition).elr, ids(&[2]));
+    assert_eq!(cluster.partition_state(partition).elr, broker_ids(&[2]));
     assert_eq!(alter(&mut cluster, TOPIC, "payments", &[("min.insync.replicas", SET, Some("1"))]), ErrorCode::None);
     assert!(cluster.partition_state(partition).elr.is_empty());
     assert!(matches!(
@@ -195,7 +195,7 @@ fn a_new_min_isr_keeps_the_elr_of_a_partition_without_isr() {
     let partition = cluster.create_topic("payments", &[&[1, 2]]);
     cluster.advance(cluster.config.broker_session_timeout_ms);
     let eligible = cluster.partition_state(partition).elr.clone();
-    assert_eq!(eligible, ids(&[1, 2]));
+    assert_eq!(eligible, broker_ids(&[1, 2]));
     alter(&mut cluster, BROKER, "", &[("min.insync.replicas", SET, Some("1"))]);
     assert_eq!(cluster.partition_state(partition).elr, eligible);
 }

@@ -214,7 +214,7 @@ enum BrokerControlState {
 }
 
 /// A broker is alive, and can request another state.
-pub(super) fn heartbeat(
+pub(super) fn handle_heartbeat(
     sessions: &mut BrokerSessions,
     draft: &mut DecisionBuilder,
     now: Instant,
@@ -252,7 +252,7 @@ pub(super) fn heartbeat(
         && has_leaderships(draft, broker)
     {
         // The previous controller had not moved all leaderships.
-        LeaderAndIsrSweep::new(IsrSweepCause::BrokerLeft(broker)).run(draft);
+        LeaderAndIsrSweep::new(IsrSweepCause::BrokerLeft(broker)).run_batch(draft);
     }
     let has_handed_over = !draft.is_leaving_isrs(broker);
     let last_offset = draft.next_offset() - 1;
@@ -315,16 +315,16 @@ fn apply_transition(
         BrokerControlState::Fenced | BrokerControlState::ShutdownNow if registration.fenced => true,
         BrokerControlState::Fenced | BrokerControlState::ShutdownNow => {
             draft.emit(EventKind::BrokerFenced { broker });
-            LeaderAndIsrSweep::with_fencing(IsrSweepCause::BrokerLeft(broker)).run(draft)
+            LeaderAndIsrSweep::with_fencing(IsrSweepCause::BrokerLeft(broker)).run_batch(draft)
         }
         BrokerControlState::Unfenced => {
             draft.push_record(change(Some(false), None));
             draft.emit(EventKind::BrokerUnfenced { broker });
-            LeaderAndIsrSweep::new(IsrSweepCause::BrokerUnfenced(broker)).run(draft)
+            LeaderAndIsrSweep::new(IsrSweepCause::BrokerUnfenced(broker)).run_batch(draft)
         }
         BrokerControlState::ControlledShutdown => {
             draft.push_record(change(None, Some(true)));
-            LeaderAndIsrSweep::new(IsrSweepCause::BrokerLeft(broker)).run(draft)
+            LeaderAndIsrSweep::new(IsrSweepCause::BrokerLeft(broker)).run_batch(draft)
         }
     }
 }
@@ -344,7 +344,7 @@ pub(super) fn fence_expired(sessions: &mut BrokerSessions, draft: &mut DecisionB
         draft.emit(EventKind::BrokerFenced { broker: *broker });
     }
     if !brokers.is_empty() {
-        LeaderAndIsrSweep::with_fencing(IsrSweepCause::SessionsExpired { brokers, unclean }).run(draft);
+        LeaderAndIsrSweep::with_fencing(IsrSweepCause::SessionsExpired { brokers, unclean }).run_batch(draft);
     }
 }
 

@@ -2,7 +2,7 @@
 
 use crate::controller::ControllerRequest;
 use crate::controller::brokers::check_broker_epoch;
-use crate::controller::harness::{ControllerHarness, directory, ids};
+use crate::controller::harness::{ControllerHarness, broker_ids, directory_id};
 use crate::controller::record::MetadataRecord;
 use crate::observe::{ElectionReason, EventKind};
 use kafka_protocol::messages::UnregisterBrokerRequest;
@@ -50,7 +50,7 @@ fn a_repeated_registration_of_the_same_incarnation_changes_nothing() {
     let request = RegisterBrokerRequest {
         broker: BrokerId(1),
         incarnation: Uuid::from_u128(77),
-        directory: directory(1),
+        directory: directory_id(1),
         host: "localhost".to_owned(),
         port: 9_092,
         rack: None,
@@ -81,13 +81,13 @@ fn restarted_brokers_are_fenced_together_before_their_sessions_expire() {
     cluster.advance(10);
     assert_eq!(cluster.register(2, epochs[1]).error, ErrorCode::DuplicateBrokerRegistration);
     let other_disk = DirectoryId(Uuid::from_u128(99));
-    assert_eq!(cluster.register_as(3, other_disk, -1).error, ErrorCode::DuplicateBrokerRegistration);
+    assert_eq!(cluster.register_with_directory(3, other_disk, -1).error, ErrorCode::DuplicateBrokerRegistration);
     let before = cluster.partition_state(partition).partition_epoch;
     cluster.advance(40);
     let is_fenced = [1, 2, 3].map(|id| cluster.image().brokers[&BrokerId(id)].fenced);
     assert_eq!(is_fenced, [true, true, false], "another disk proves nothing");
     let state = cluster.partition_state(partition);
-    assert_eq!((&state.isr, state.partition_epoch), (&ids(&[3]), before + 1), "one change for both");
+    assert_eq!((&state.isr, state.partition_epoch), (&broker_ids(&[3]), before + 1), "one change for both");
     assert_eq!(cluster.register(1, epochs[0]).error, ErrorCode::None);
 }
 
@@ -103,7 +103,7 @@ fn if_all_brokers_restart_they_are_fenced_at_once_with_one_change_per_partition(
         }
         assert!(cluster.image().brokers.values().all(|broker| broker.fenced), "it waits for no other broker");
         let state = cluster.partition_state(partition).clone();
-        let eligible = if was_clean { ids(&[1, 2]) } else { Vec::new() };
+        let eligible = if was_clean { broker_ids(&[1, 2]) } else { Vec::new() };
         assert_eq!((state.leader, &state.isr, &state.elr, state.partition_epoch), (None, &Vec::new(), &eligible, 1));
         for id in [1, 2, 3] {
             assert_eq!(cluster.register(id, epochs[id as usize - 1]).error, ErrorCode::None);
@@ -162,7 +162,7 @@ fn a_new_controller_finishes_the_sweep_of_the_previous_one() {
 #[test]
 fn a_log_directory_belongs_to_one_broker() {
     let mut cluster = ControllerHarness::with_brokers(1);
-    assert_eq!(cluster.register_as(2, directory(1), -1).error, ErrorCode::InvalidRegistration);
+    assert_eq!(cluster.register_with_directory(2, directory_id(1), -1).error, ErrorCode::InvalidRegistration);
 }
 
 #[test]
@@ -171,7 +171,7 @@ fn a_silent_broker_is_fenced_after_its_session_and_its_partitions_move() {
     let partition = cluster.create_topic("orders", &[&[1, 2, 3]]);
     cluster.expire_broker(1);
     let state = cluster.partition_state(partition);
-    assert_eq!((state.leader, &state.isr), (Some(BrokerId(2)), &ids(&[2, 3])));
+    assert_eq!((state.leader, &state.isr), (Some(BrokerId(2)), &broker_ids(&[2, 3])));
     assert_eq!((state.leader_epoch, state.partition_epoch), (1, 1));
     assert!(cluster.image().brokers[&BrokerId(1)].fenced);
     let wake = cluster.controller.next_wake().expect("others can time out");
@@ -185,8 +185,8 @@ fn brokers_that_time_out_together_leave_one_after_the_other() {
     cluster.advance(cluster.config.broker_session_timeout_ms);
     let state = cluster.partition_state(partition);
     assert_eq!((state.leader, state.isr.len()), (None, 0));
-    assert_eq!(state.elr, ids(&[1, 2]), "3 left an ISR that was still large enough");
-    assert_eq!(state.last_known_elr, ids(&[1]), "the last leader has at least the records of the others");
+    assert_eq!(state.elr, broker_ids(&[1, 2]), "3 left an ISR that was still large enough");
+    assert_eq!(state.last_known_elr, broker_ids(&[1]), "the last leader has at least the records of the others");
     assert_eq!(&cluster.replayed_image(), cluster.image());
 }
 
@@ -198,7 +198,7 @@ fn a_broker_stays_in_the_elr_after_a_clean_restart() {
     cluster.advance(cluster.config.broker_session_timeout_ms);
     cluster.start_broker(2, epoch);
     let state = cluster.partition_state(partition);
-    assert_eq!((state.leader, &state.isr, &state.elr), (Some(BrokerId(2)), &ids(&[2]), &ids(&[1])));
+    assert_eq!((state.leader, &state.isr, &state.elr), (Some(BrokerId(2)), &broker_ids(&[2]), &broker_ids(&[1])));
     let elected =
         cluster.last_decision.events.iter().any(|event| {
             matches!(event, EventKind::LeaderElected { reason: ElectionReason::EligibleLeaderReplica, .. })
@@ -212,7 +212,7 @@ fn a_broker_leaves_isr_and_elr_after_an_unclean_restart() {
     let partition = cluster.create_topic("orders", &[&[1, 2, 3]]);
     cluster.advance(cluster.config.broker_session_timeout_ms);
     cluster.start_broker(2, -1);
-    assert_eq!(cluster.partition_state(partition).elr, ids(&[1]));
+    assert_eq!(cluster.partition_state(partition).elr, broker_ids(&[1]));
     assert_eq!(cluster.partition_state(partition).leader, None, "it may lack what was acknowledged");
 }
 
@@ -226,7 +226,7 @@ fn with_every_replica_unclean_the_last_known_leader_is_elected() {
     assert_eq!(cluster.partition_state(partition).leader, None);
     cluster.start_broker(1, -1);
     let state = cluster.partition_state(partition);
-    assert_eq!((state.leader, &state.isr, state.is_recovering), (Some(BrokerId(1)), &ids(&[1]), true));
+    assert_eq!((state.leader, &state.isr, state.is_recovering), (Some(BrokerId(1)), &broker_ids(&[1]), true));
 }
 
 #[test]
@@ -235,9 +235,9 @@ fn a_last_known_leader_with_a_new_disk_is_not_elected() {
     let partition = cluster.create_topic("orders", &[&[1]]);
     let epoch = cluster.broker_epoch_of(1);
     cluster.advance(cluster.config.broker_session_timeout_ms);
-    assert_eq!(cluster.partition_state(partition).elr, ids(&[1]));
+    assert_eq!(cluster.partition_state(partition).elr, broker_ids(&[1]));
     let other_disk = DirectoryId(Uuid::from_u128(99));
-    assert_eq!(cluster.register_as(1, other_disk, epoch).error, ErrorCode::None);
+    assert_eq!(cluster.register_with_directory(1, other_disk, epoch).error, ErrorCode::None);
     assert!(!cluster.healthy_heartbeat(1).is_fenced);
     let state = cluster.partition_state(partition);
     assert_eq!((state.leader, &state.elr, &state.last_known_elr), (None, &vec![], &vec![]));
@@ -273,7 +273,7 @@ fn controlled_shutdown_ends_when_the_other_brokers_have_applied_the_handover() {
     let first = cluster.heartbeat(1, before, false, true);
     assert!(!first.should_shut_down && !first.is_fenced);
     let state = cluster.partition_state(partition);
-    assert_eq!((state.leader, &state.isr), (Some(BrokerId(2)), &ids(&[2, 3])));
+    assert_eq!((state.leader, &state.isr), (Some(BrokerId(2)), &broker_ids(&[2, 3])));
     assert!(cluster.image().brokers[&BrokerId(1)].in_controlled_shutdown);
     let must_pass = cluster.end_offset() - 1;
     assert!(!cluster.heartbeat(1, before, false, true).should_shut_down, "no broker has applied it yet");
@@ -320,7 +320,7 @@ fn an_unregistered_broker_leaves_every_isr_and_elr() {
         panic!("UnregisterBroker is answered");
     };
     assert_eq!(response.error_code, 0);
-    assert_eq!(cluster.partition_state(partition).isr, ids(&[2, 3]));
+    assert_eq!(cluster.partition_state(partition).isr, broker_ids(&[2, 3]));
     assert!(!cluster.image().brokers.contains_key(&BrokerId(1)));
     let Response::UnregisterBroker(response) = cluster.admin_request(ApiKey::UnregisterBroker, &unregister(1)) else {
         panic!("UnregisterBroker is answered");

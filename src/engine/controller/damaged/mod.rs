@@ -60,7 +60,7 @@ fn set_damage(
     bumps_leader_epoch: bool,
 ) {
     let Some(topic) = draft.image.topics.get(&id.topic) else { return };
-    let rules = draft.topic_rules(&topic.name);
+    let rules = draft.election_rules(&topic.name);
     draft.change_partition(id, rules, |change| {
         change.damaged.retain(|damaged| damaged.broker != broker);
         if let Some(end_offset) = end_offset {

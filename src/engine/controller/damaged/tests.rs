@@ -1,7 +1,7 @@
 //! The leader after damage, for every order in which brokers return.
 
 use super::*;
-use crate::controller::harness::{ControllerHarness, directory, ids};
+use crate::controller::harness::{ControllerHarness, broker_ids, directory_id};
 use crate::prng::Prng;
 use kafka_protocol::messages::IncrementalAlterConfigsRequest;
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
@@ -40,7 +40,7 @@ fn cluster(min_insync_replicas: &str) -> (ControllerHarness, PartitionId) {
         .with_configs(vec![config]);
     let request = IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
     cluster.admin_request(ApiKey::IncrementalAlterConfigs, &request);
-    assert_eq!(cluster.partition_state(id).isr, ids(&[1, 2, 3]));
+    assert_eq!(cluster.partition_state(id).isr, broker_ids(&[1, 2, 3]));
     (cluster, id)
 }
 
@@ -50,7 +50,7 @@ fn restart_brokers(cluster: &mut ControllerHarness, id: PartitionId, order: &[i3
         let found = damaged.iter().find(|(damaged, _)| damaged == broker);
         let damage = found.map_or_else(DamagedReplicas::default, |(_, end_offset)| damage(id, *end_offset));
         cluster.expire_sessions();
-        assert!(cluster.register_with(*broker, directory(*broker), -1, damage).error.is_none());
+        assert!(cluster.register_with_damage(*broker, directory_id(*broker), -1, damage).error.is_none());
         assert!(!cluster.healthy_heartbeat(*broker).is_fenced);
     }
 }
@@ -96,7 +96,7 @@ fn if_all_replicas_are_damaged_the_longest_leads_and_stays_marked() {
         let state = cluster.partition_state(id).clone();
         assert!(state.leader == Some(BrokerId(2)), "{order:?}: {state:?}");
         assert!(state.is_damaged(BrokerId(2)), "it stays marked as damaged");
-        assert_eq!(cluster.request_isr(id, &[2, 1]).isr, ids(&[2, 1]));
+        assert_eq!(cluster.request_isr(id, &[2, 1]).isr, broker_ids(&[2, 1]));
         assert_eq!(cluster.partition_state(id).damaged, [DamagedReplica { broker: BrokerId(3), end_offset: -1 }]);
     }
 }
@@ -117,7 +117,7 @@ fn a_damaged_replica_leaves_the_isr_and_restarts_in_a_new_leader_epoch() {
     let (mut cluster, id) = cluster("2");
     cluster.report_damage(3, BTreeMap::from([(id, 40)]));
     let state = cluster.partition_state(id).clone();
-    assert_eq!((state.leader, state.leader_epoch, &state.isr), (Some(BrokerId(1)), 1, &ids(&[1, 2])));
+    assert_eq!((state.leader, state.leader_epoch, &state.isr), (Some(BrokerId(1)), 1, &broker_ids(&[1, 2])));
     let end = cluster.end_offset();
     cluster.report_damage(3, BTreeMap::from([(id, 40)]));
     assert_eq!(cluster.end_offset(), end, "a repeated report changes nothing");
@@ -134,11 +134,14 @@ fn after_a_clean_stop_only_damaged_replicas_leave_the_elr() {
     let intact = cluster.create_topic("payments", &[&[3, 2, 1]]);
     let epoch = cluster.broker_epoch_of(3);
     cluster.advance(cluster.config.broker_session_timeout_ms);
-    assert_eq!(cluster.partition_state(intact).elr, ids(&[2, 3]));
-    cluster.register_with(3, directory(3), epoch, damage(damaged, 4));
+    assert_eq!(cluster.partition_state(intact).elr, broker_ids(&[2, 3]));
+    cluster.register_with_damage(3, directory_id(3), epoch, damage(damaged, 4));
     assert!(!cluster.healthy_heartbeat(3).is_fenced);
     assert_eq!(cluster.partition_state(intact).leader, Some(BrokerId(3)));
-    assert_eq!((cluster.partition_state(damaged).leader, &cluster.partition_state(damaged).elr), (None, &ids(&[2])));
+    assert_eq!(
+        (cluster.partition_state(damaged).leader, &cluster.partition_state(damaged).elr),
+        (None, &broker_ids(&[2]))
+    );
 }
 
 #[test]
@@ -150,7 +153,7 @@ fn a_replica_that_left_a_working_isr_is_not_complete() {
     cluster.expire_broker(3);
     assert_eq!(
         (cluster.partition_state(id).isr.clone(), cluster.partition_state(id).last_in_sync.clone()),
-        (ids(&[2]), vec![])
+        (broker_ids(&[2]), vec![])
     );
     cluster.report_damage(2, BTreeMap::from([(id, 40)]));
     let state = cluster.partition_state(id);
@@ -188,10 +191,10 @@ fn topics_that_the_metadata_has_lost_are_restored_from_their_logs() {
 /// Runs a cluster until all brokers are killed. Returns what happened, for messages.
 fn run_random_history(cluster: &mut ControllerHarness, id: PartitionId, rng: &mut Prng) -> Vec<String> {
     let mut history = Vec::new();
-    for _ in 0..rng.range(0, 6) {
-        let broker = i32::try_from(rng.range(1, 3)).expect("one of three");
+    for _ in 0..rng.next_between(0, 6) {
+        let broker = i32::try_from(rng.next_between(1, 3)).expect("one of three");
         let is_fenced = cluster.image().brokers[&BrokerId(broker)].fenced;
-        match (rng.range(0, 3), cluster.partition_state(id).leader) {
+        match (rng.next_between(0, 3), cluster.partition_state(id).leader) {
             (0, _) if !is_fenced => {
                 cluster.expire_broker(broker);
                 history.push(format!("lose {broker}"));
@@ -224,8 +227,8 @@ fn there_is_a_leader_after_all_restart_with_any_damage_on_one_broker() {
         if case.1 {
             cluster.advance(cluster.config.broker_session_timeout_ms);
         }
-        let order = ORDERS[usize::try_from(rng.range(0, 5)).expect("small")];
-        let damaged = (i32::try_from(rng.range(1, 3)).expect("small"), if rng.chance(1, 2) { -1 } else { 7 });
+        let order = ORDERS[usize::try_from(rng.next_between(0, 5)).expect("small")];
+        let damaged = (i32::try_from(rng.next_between(1, 3)).expect("small"), if rng.chance(1, 2) { -1 } else { 7 });
         history.push(format!("{case:?}: all killed, back in the order {order:?}, damaged: {damaged:?}"));
         restart_brokers(&mut cluster, id, &order, &[damaged]);
         let state = cluster.partition_state(id);

@@ -100,7 +100,7 @@ fn elect_partition(
     if !is_needed {
         return Err((ErrorCode::ElectionNotNeeded, "Leader election not needed for topic partition.".to_owned()));
     }
-    let rules = draft.topic_rules(topic);
+    let rules = draft.election_rules(topic);
     if draft.change_partition(id, rules, |change| change.election = election).is_some() {
         return Ok(());
     }
@@ -144,7 +144,7 @@ pub(super) fn balance_leaders(draft: &mut DecisionBuilder) -> bool {
             if elections == MAX_ELECTIONS {
                 return false;
             }
-            let rules = draft.topic_rules(&topic.name);
+            let rules = draft.election_rules(&topic.name);
             if draft.change_partition(id, rules, |change| change.election = LeaderElectionType::Preferred).is_some() {
                 elections += 1;
             }

@@ -1,6 +1,6 @@
 //! Elections on request and by timer.
 
-use crate::controller::harness::{ControllerHarness, ids};
+use crate::controller::harness::{ControllerHarness, broker_ids};
 use crate::observe::{ElectionReason, EventKind};
 use kafka_protocol::messages::elect_leaders_request::TopicPartitions;
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
@@ -66,7 +66,7 @@ fn unknown_partitions_and_kinds_of_election_are_refused() {
         let request = ElectLeadersRequest::default().with_election_type(7).with_topic_partitions(None);
         let header =
             RequestHeader { api: ApiKey::ElectLeaders, version, correlation_id: 1, client_id: None, client_host: None };
-        let Response::ElectLeaders(response) = cluster.admin_request_with(&header, &request) else {
+        let Response::ElectLeaders(response) = cluster.admin_request_with_header(&header, &request) else {
             panic!("another API")
         };
         assert_eq!(response.error_code, if version == 0 { 0 } else { ErrorCode::InvalidRequest.code() });
@@ -104,7 +104,7 @@ fn leaderless_cluster() -> (ControllerHarness, PartitionId) {
     let partition = cluster.create_topic("orders", &[&[1, 2, 3]]);
     cluster.request_isr(partition, &[1, 2]);
     cluster.advance(cluster.config.broker_session_timeout_ms);
-    assert_eq!(cluster.partition_state(partition).elr, ids(&[1, 2]));
+    assert_eq!(cluster.partition_state(partition).elr, broker_ids(&[1, 2]));
     cluster.start_broker(3, -1);
     assert_eq!(cluster.partition_state(partition).leader, None);
     (cluster, partition)
@@ -115,7 +115,7 @@ fn a_requested_unclean_election_picks_an_active_replica() {
     let (mut cluster, partition) = leaderless_cluster();
     assert_eq!(elect(&mut cluster, UNCLEAN, "orders", 0), ErrorCode::None);
     let state = cluster.partition_state(partition);
-    assert_eq!((state.leader, &state.isr, state.is_recovering), (Some(BrokerId(3)), &ids(&[3]), true));
+    assert_eq!((state.leader, &state.isr, state.is_recovering), (Some(BrokerId(3)), &broker_ids(&[3]), true));
     assert!(state.elr.is_empty());
     let has_event = cluster
         .last_decision

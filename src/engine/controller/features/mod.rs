@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 
 /// A feature and the levels that are supported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct FeatureLevels {
+pub struct SupportedFeatureRange {
     /// Kafka's name.
     pub name: &'static str,
     /// The lowest level; 0 if it can be off.
@@ -39,20 +39,20 @@ pub const STREAMS_VERSION: &str = "streams.version";
 pub const TRANSACTION_VERSION: &str = "transaction.version";
 
 /// All features by name, as ApiVersions reports them.
-pub const FEATURES: &[FeatureLevels] = &[
-    FeatureLevels { name: ELIGIBLE_LEADER_REPLICAS, min: 0, max: 1, initial: 1 },
-    FeatureLevels { name: GROUP_VERSION, min: 0, max: 1, initial: 1 },
-    FeatureLevels { name: "kraft.version", min: 0, max: 1, initial: 1 },
-    FeatureLevels { name: METADATA_VERSION, min: 7, max: 27, initial: 27 },
-    FeatureLevels { name: SHARE_VERSION, min: 0, max: 1, initial: 1 },
-    FeatureLevels { name: STREAMS_VERSION, min: 0, max: 1, initial: 1 },
-    FeatureLevels { name: TRANSACTION_VERSION, min: 0, max: 2, initial: 2 },
+pub const FEATURES: &[SupportedFeatureRange] = &[
+    SupportedFeatureRange { name: ELIGIBLE_LEADER_REPLICAS, min: 0, max: 1, initial: 1 },
+    SupportedFeatureRange { name: GROUP_VERSION, min: 0, max: 1, initial: 1 },
+    SupportedFeatureRange { name: "kraft.version", min: 0, max: 1, initial: 1 },
+    SupportedFeatureRange { name: METADATA_VERSION, min: 7, max: 27, initial: 27 },
+    SupportedFeatureRange { name: SHARE_VERSION, min: 0, max: 1, initial: 1 },
+    SupportedFeatureRange { name: STREAMS_VERSION, min: 0, max: 1, initial: 1 },
+    SupportedFeatureRange { name: TRANSACTION_VERSION, min: 0, max: 2, initial: 2 },
 ];
 
 /// The first records of a new cluster. As in Kafka, a cluster with ELR has its own `min.insync.replicas`: whether a
 /// replica stays eligible must not depend on one broker's file.
 pub(super) fn bootstrap_cluster(draft: &mut DecisionBuilder) {
-    let is_on = |feature: &&FeatureLevels| feature.name != STREAMS_VERSION || draft.config.streams.is_on;
+    let is_on = |feature: &&SupportedFeatureRange| feature.name != STREAMS_VERSION || draft.config.streams.is_on;
     for feature in FEATURES.iter().filter(|feature| feature.initial > 0).filter(is_on).collect::<Vec<_>>() {
         draft.push_record(MetadataRecord::Feature { name: feature.name.to_owned(), level: feature.initial });
     }

@@ -1,7 +1,7 @@
 //! Features: the levels of a new cluster, and their changes.
 
 use crate::controller::features::{FEATURES, METADATA_VERSION, STREAMS_VERSION};
-use crate::controller::harness::{ControllerHarness, ids};
+use crate::controller::harness::{ControllerHarness, broker_ids};
 use crate::controller::image::ELIGIBLE_LEADER_REPLICAS;
 use crate::controller::record::ConfigResource;
 use kafka_protocol::messages::UpdateFeaturesRequest;
@@ -65,7 +65,7 @@ fn one_unknown_feature_fails_all_in_every_version() {
         client_id: None,
         client_host: None,
     };
-    let Response::UpdateFeatures(response) = cluster.admin_request_with(&header, &request) else {
+    let Response::UpdateFeatures(response) = cluster.admin_request_with_header(&header, &request) else {
         panic!("UpdateFeatures is answered");
     };
     assert_eq!(response.error_code, ErrorCode::InvalidUpdateVersion.code());
@@ -86,6 +86,6 @@ fn without_elr_the_last_replica_stays_in_the_isr() {
     assert_eq!(update(&mut cluster, ELIGIBLE_LEADER_REPLICAS, 0, SAFE_DOWNGRADE), ErrorCode::None);
     cluster.advance(cluster.config.broker_session_timeout_ms);
     let state = cluster.partition_state(partition);
-    assert_eq!((state.leader, &state.isr, &state.elr), (None, &ids(&[1]), &vec![]));
+    assert_eq!((state.leader, &state.isr, &state.elr), (None, &broker_ids(&[1]), &vec![]));
     assert_eq!(&cluster.replayed_image(), cluster.image());
 }

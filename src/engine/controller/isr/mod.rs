@@ -32,7 +32,7 @@ fn alter_partition(draft: &mut DecisionBuilder, from: BrokerId, item: &AlterPart
     if let Err(error) = validate_alter_partition(draft, partition, from, item) {
         return error_result(item, error);
     }
-    let rules = draft.topic_rules(&topic.name);
+    let rules = draft.election_rules(&topic.name);
     let unchanged = partition.clone();
     let changed = draft.change_partition(item.partition, rules, |change| {
         change.isr = item.new_isr.iter().map(|(member, _)| *member).collect();

@@ -1,7 +1,7 @@
 //! AlterPartition, check by check, in Kafka's order.
 
 use crate::controller::ControllerRequest;
-use crate::controller::harness::{ControllerHarness, ids};
+use crate::controller::harness::{ControllerHarness, broker_ids};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
 use kafkarium_protocol::peer::{AlterPartitionItem, AlterPartitionRequest, PeerResponse};
@@ -21,7 +21,7 @@ fn an_isr_change_returns_the_new_partition_epoch() {
     let (mut cluster, item) = cluster();
     let result = cluster.alter_partition(1, item.clone());
     assert_eq!(result.error, ErrorCode::None);
-    assert_eq!((result.isr, result.partition_epoch, result.leader_epoch), (ids(&[1, 2]), 1, 0));
+    assert_eq!((result.isr, result.partition_epoch, result.leader_epoch), (broker_ids(&[1, 2]), 1, 0));
     let back = cluster.request_isr(item.partition, &[1, 2, 3]);
     assert_eq!((back.error, back.partition_epoch), (ErrorCode::None, 2));
 }

@@ -74,7 +74,7 @@ fn reassign_partition(
         let message = format!("The replication factor is changed from {} to {}", original.len(), target.len());
         return Err((ErrorCode::InvalidReplicationFactor, message));
     }
-    let rules = draft.topic_rules(topic);
+    let rules = draft.election_rules(topic);
     draft.change_partition(id, rules, |change| {
         change.adding = target.iter().copied().filter(|replica| !original.contains(replica)).collect();
         change.removing = before.replicas.iter().copied().filter(|replica| !target.contains(replica)).collect();
@@ -99,7 +99,7 @@ fn cancel_reassignment(
         let message = "No partition reassignment is in progress.";
         return Err((ErrorCode::NoReassignmentInProgress, message.to_owned()));
     }
-    let rules = draft.topic_rules(topic);
+    let rules = draft.election_rules(topic);
     let replicas = original_replicas(before);
     let isr: Vec<BrokerId> = before.isr.iter().copied().filter(|member| replicas.contains(member)).collect();
     // This also applies if some that stay are eligible but none is in sync: if they turn out to be unclean, the last leader is needed.

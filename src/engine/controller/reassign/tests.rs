@@ -1,6 +1,6 @@
 //! Reassignments, completed and cancelled.
 
-use crate::controller::harness::{ControllerHarness, ids};
+use crate::controller::harness::{ControllerHarness, broker_ids};
 use crate::observe::EventKind;
 use kafka_protocol::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
 use kafka_protocol::messages::{
@@ -54,15 +54,15 @@ fn replicas_are_added_first_and_removed_when_all_targets_are_in_sync() {
     let (mut cluster, partition) = cluster();
     assert_eq!(reassign(&mut cluster, "orders", 0, Some(&[4, 2, 3]), true), ErrorCode::None);
     let state = cluster.partition_state(partition);
-    assert_eq!((&state.replicas, &state.isr), (&ids(&[4, 2, 3, 1]), &ids(&[1, 2, 3])));
-    assert_eq!((&state.adding, &state.removing), (&ids(&[4]), &ids(&[1])));
+    assert_eq!((&state.replicas, &state.isr), (&broker_ids(&[4, 2, 3, 1]), &broker_ids(&[1, 2, 3])));
+    assert_eq!((&state.adding, &state.removing), (&broker_ids(&[4]), &broker_ids(&[1])));
     assert_eq!(ongoing(&mut cluster), 1);
     let result = cluster.request_isr(partition, &[1, 2, 3, 4]);
     assert_eq!(result.error, ErrorCode::NewLeaderElected, "the leader that asked was taken away");
-    let done = EventKind::ReassignmentDone { partition, replicas: ids(&[4, 2, 3]) };
+    let done = EventKind::ReassignmentDone { partition, replicas: broker_ids(&[4, 2, 3]) };
     assert!(cluster.last_decision.events.contains(&done));
     let state = cluster.partition_state(partition);
-    assert_eq!((&state.replicas, state.leader), (&ids(&[4, 2, 3]), Some(BrokerId(4))));
+    assert_eq!((&state.replicas, state.leader), (&broker_ids(&[4, 2, 3]), Some(BrokerId(4))));
     assert_eq!(ongoing(&mut cluster), 0);
 }
 
@@ -71,7 +71,7 @@ fn another_order_of_the_same_replicas_is_done_at_once() {
     let (mut cluster, partition) = cluster();
     assert_eq!(reassign(&mut cluster, "orders", 0, Some(&[3, 2, 1]), true), ErrorCode::None);
     let state = cluster.partition_state(partition);
-    assert_eq!((&state.replicas, state.leader, state.leader_epoch), (&ids(&[3, 2, 1]), Some(BrokerId(1)), 0));
+    assert_eq!((&state.replicas, state.leader, state.leader_epoch), (&broker_ids(&[3, 2, 1]), Some(BrokerId(1)), 0));
     assert_eq!(ongoing(&mut cluster), 0);
 }
 
@@ -80,7 +80,7 @@ fn fewer_replicas_are_there_at_once_when_the_rest_is_in_sync() {
     let (mut cluster, partition) = cluster();
     assert_eq!(reassign(&mut cluster, "orders", 0, Some(&[1]), true), ErrorCode::None);
     let state = cluster.partition_state(partition);
-    assert_eq!((&state.replicas, &state.isr, &state.elr), (&ids(&[1]), &ids(&[1]), &vec![]));
+    assert_eq!((&state.replicas, &state.isr, &state.elr), (&broker_ids(&[1]), &broker_ids(&[1]), &vec![]));
     assert_eq!(state.leader_epoch, 1, "replicas went: what they fetch is fenced");
 }
 
@@ -91,7 +91,10 @@ fn cancelling_a_reassignment_removes_the_added_replicas() {
     reassign(&mut cluster, "orders", 0, Some(&[4, 2, 3]), true);
     assert_eq!(reassign(&mut cluster, "orders", 0, None, true), ErrorCode::None);
     let state = cluster.partition_state(partition);
-    assert_eq!((&state.replicas, &state.isr, state.leader), (&ids(&[2, 3, 1]), &ids(&[1, 2, 3]), Some(BrokerId(1))));
+    assert_eq!(
+        (&state.replicas, &state.isr, state.leader),
+        (&broker_ids(&[2, 3, 1]), &broker_ids(&[1, 2, 3]), Some(BrokerId(1)))
+    );
     assert!(!state.is_reassigning());
 }
 
@@ -107,7 +110,7 @@ fn a_reassignment_cannot_be_cancelled_while_no_original_replica_is_in_sync() {
     // Broker 1 returns uncleanly, so the partition needs its last leader.
     cluster.expire_broker(2);
     cluster.start_broker(1, -1);
-    assert_eq!(cluster.partition_state(partition).last_known_elr, ids(&[2]));
+    assert_eq!(cluster.partition_state(partition).last_known_elr, broker_ids(&[2]));
     assert_eq!(reassign(&mut cluster, "orders", 0, None, true), ErrorCode::InvalidReplicaAssignment);
     cluster.start_broker(2, -1);
     assert_eq!(cluster.partition_state(partition).leader, Some(BrokerId(2)));
@@ -120,10 +123,14 @@ fn a_second_reassignment_replaces_the_first() {
     reassign(&mut cluster, "orders", 0, Some(&[4, 2, 3]), true);
     assert_eq!(reassign(&mut cluster, "orders", 0, Some(&[5, 2, 3]), true), ErrorCode::None);
     let state = cluster.partition_state(partition);
-    assert_eq!((&state.replicas, &state.adding), (&ids(&[5, 2, 3, 1, 4]), &ids(&[5])));
-    assert_eq!(state.removing, ids(&[1, 4]));
+    assert_eq!((&state.replicas, &state.adding), (&broker_ids(&[5, 2, 3, 1, 4]), &broker_ids(&[5])));
+    assert_eq!(state.removing, broker_ids(&[1, 4]));
     assert_eq!(reassign(&mut cluster, "orders", 0, Some(&[1, 2, 3]), true), ErrorCode::None);
-    assert_eq!(cluster.partition_state(partition).replicas, ids(&[1, 2, 3]), "back to where it was: done at once");
+    assert_eq!(
+        cluster.partition_state(partition).replicas,
+        broker_ids(&[1, 2, 3]),
+        "back to where it was: done at once"
+    );
 }
 
 #[test]

@@ -193,7 +193,7 @@ fn plan_topic<'a>(
     let partitions = if requested.assignments.is_empty() {
         place_topic(draft, rng, *partitions_left, requested)?
     } else {
-        assigned_partitions(draft, *partitions_left, requested)?
+        plan_manual_partitions(draft, *partitions_left, requested)?
     };
     *partitions_left -= partitions.len();
     used.names.insert(name);
@@ -254,7 +254,7 @@ fn place_partitions(
     Ok(partitions)
 }
 
-fn assigned_partitions(
+fn plan_manual_partitions(
     draft: &DecisionBuilder,
     partitions_left: usize,
     requested: &CreatableTopic,
@@ -279,7 +279,7 @@ fn assigned_partitions(
         let replicas: Vec<BrokerId> = assignment.broker_ids.iter().map(|id| BrokerId::from(*id)).collect();
         validate_assignment(draft, &replicas, factor)?;
         factor = Some(replicas.len());
-        if by_number.insert(number, assigned_partition(draft, number, replicas)?).is_some() {
+        if by_number.insert(number, plan_manual_partition(draft, number, replicas)?).is_some() {
             let message = format!("Found multiple manual partition assignments for partition {number}");
             return Err((ErrorCode::InvalidReplicaAssignment, message));
         }
@@ -291,7 +291,7 @@ fn assigned_partitions(
     Ok(by_number.into_values().collect())
 }
 
-fn assigned_partition(
+fn plan_manual_partition(
     draft: &DecisionBuilder,
     number: i32,
     replicas: Vec<BrokerId>,
@@ -357,7 +357,7 @@ pub(super) fn create_partitions(
             }
             Err((ErrorCode::InvalidRequest, "Duplicate topic name.".to_owned()))
         } else {
-            let plan = plan_partitions(draft, rng, &mut partitions_left, requested);
+            let plan = plan_added_partitions(draft, rng, &mut partitions_left, requested);
             plan.and_then(|plan| {
                 permits.acquire(plan.2.len(), *version >= STRICT_CREATE_PARTITIONS_FROM).map(|()| plan)
             })
@@ -378,7 +378,7 @@ pub(super) fn create_partitions(
     CreatePartitionsResponse::default().with_results(results)
 }
 
-fn plan_partitions(
+fn plan_added_partitions(
     draft: &DecisionBuilder,
     rng: &mut Prng,
     partitions_left: &mut usize,
@@ -424,7 +424,7 @@ fn plan_partitions(
             for (number, assignment) in (before..).zip(assignments) {
                 let replicas: Vec<BrokerId> = assignment.broker_ids.iter().map(|id| BrokerId::from(*id)).collect();
                 validate_assignment(draft, &replicas, Some(factor))?;
-                partitions.push(assigned_partition(draft, number, replicas)?);
+                partitions.push(plan_manual_partition(draft, number, replicas)?);
             }
             partitions
         }

@@ -1,6 +1,6 @@
 //! Topics: creation, growth, deletion, and Kafka's error codes.
 
-use crate::controller::harness::{ControllerHarness, ids};
+use crate::controller::harness::{ControllerHarness, broker_ids};
 use crate::controller::record::{ConfigResource, MetadataRecord};
 use crate::observe::EventKind;
 use kafka_protocol::messages::create_partitions_request::{CreatePartitionsAssignment, CreatePartitionsTopic};
@@ -268,14 +268,14 @@ fn partitions_are_added_at_the_end_with_the_topics_factor() {
     assert_eq!(add_partitions(&mut cluster, to(4)), ErrorCode::None);
     let topic = cluster.image().topic_by_name("orders").expect("it is there");
     assert_eq!(topic.partitions.keys().copied().collect::<Vec<_>>(), [0, 1, 2, 3]);
-    assert_eq!(topic.partitions[&2].replicas, ids(&[3, 1]));
+    assert_eq!(topic.partitions[&2].replicas, broker_ids(&[3, 1]));
     assert_eq!(topic.partitions[&3].replicas.len(), 2);
 }
 
 fn delete(cluster: &mut ControllerHarness, version: i16, request: DeleteTopicsRequest) -> Vec<ErrorCode> {
     let header =
         RequestHeader { api: ApiKey::DeleteTopics, version, correlation_id: 1, client_id: None, client_host: None };
-    match cluster.admin_request_with(&header, &request) {
+    match cluster.admin_request_with_header(&header, &request) {
         Response::DeleteTopics(response) => {
             response.responses.iter().map(|one| ErrorCode::from_code(one.error_code)).collect()
         }

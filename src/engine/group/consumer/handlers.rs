@@ -10,7 +10,7 @@ use crate::group::consumer::timers::{GroupRuntimeState, MemberTimer};
 use crate::group::consumer::update::{ConsumerGroupUpdate, ConsumerHeartbeat, GroupError, GroupUpdateEnv};
 use crate::group::consumer::{classic, classic_conversion, migration};
 use crate::group::member::JoinGroupParams;
-use crate::group::membership::GroupProgress;
+use crate::group::membership::RebalanceProgress;
 use crate::group::record::GroupRecord;
 use crate::group::responses::{self, JoinGroupResult, join_error_response};
 use crate::group::session::SyncGroupParams;
@@ -22,12 +22,12 @@ use bytes::Bytes;
 use kafka_protocol::messages::consumer_group_heartbeat_response::{Assignment, TopicPartitions};
 use kafka_protocol::messages::{ConsumerGroupHeartbeatResponse, LeaveGroupResponse, SyncGroupResponse};
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::messages::text;
+use kafkarium_protocol::messages::to_str_bytes;
 use std::borrow::Cow;
 use std::sync::Arc;
 
-fn progress(image: &ConsumerGroupImage) -> GroupProgress {
-    GroupProgress {
+fn rebalance_progress(image: &ConsumerGroupImage) -> RebalanceProgress {
+    RebalanceProgress {
         epoch: image.epoch(),
         is_stable: image.state() == ConsumerGroupState::Stable,
         members: image.members().len(),
@@ -44,7 +44,7 @@ impl GroupShard {
     }
 
     /// The part of a consumer group's state that is not in its records.
-    pub fn consumer_timers(&self, id: &str) -> Option<&GroupRuntimeState> {
+    pub fn consumer_runtime(&self, id: &str) -> Option<&GroupRuntimeState> {
         self.consumers.get(id)
     }
 
@@ -67,8 +67,8 @@ impl GroupShard {
         image.is_some_and(|image| image.members().any(|(_, member)| member.classic.is_none()))
     }
 
-    fn has_new_topics(&self, context: &CoordinatorContext, id: &str) -> bool {
-        self.consumers.get(id).is_none_or(|group| group.has_new_topics(context.env.image.end_offset))
+    fn has_metadata_changed(&self, context: &CoordinatorContext, id: &str) -> bool {
+        self.consumers.get(id).is_none_or(|group| group.has_metadata_changed(context.env.image.end_offset))
     }
 
     /// Handles a ConsumerGroupHeartbeat.
@@ -97,7 +97,7 @@ impl GroupShard {
         heartbeat: &ConsumerHeartbeat,
         token: RequestToken,
     ) -> Result<(), GroupError> {
-        let has_new_topics = self.has_new_topics(context, id);
+        let has_new_topics = self.has_metadata_changed(context, id);
         let mut update = self.begin_consumer_update(cx, context, id);
         let is_new = update.image().member(&heartbeat.member).is_none();
         if self.shares.contains_key(id) {
@@ -107,15 +107,15 @@ impl GroupShard {
         if !self.consumers.contains_key(id) {
             self.replace_classic_group(&mut update, id, heartbeat)?;
         }
-        let before = progress(update.image());
-        let has_waited = self.consumers.get(id).is_some_and(|group| group.is_acquiring(&heartbeat.member));
+        let before = rebalance_progress(update.image());
+        let has_waited = self.consumers.get(id).is_some_and(|group| group.is_assignment_pending(&heartbeat.member));
         let result = heartbeat::handle_heartbeat(&mut update, heartbeat, has_new_topics, has_waited)?;
         let cause = match (is_new, has_new_topics) {
             (true, _) => format!("{} joined", heartbeat.member),
             (false, false) => format!("{} subscribes to something else", heartbeat.member),
             (false, true) => "subscriptions or topics have changed".to_owned(),
         };
-        let after = progress(update.image());
+        let after = rebalance_progress(update.image());
         let response = heartbeat_response(context, id, heartbeat, &result);
         let mut outcome = GroupOutcome::with_response(update.into_records(), token, response);
         outcome.events = after.events_since(before, id, &cause);
@@ -174,7 +174,7 @@ impl GroupShard {
         );
         group.cancel_timer(&heartbeat.member, MemberTimer::Join);
         group.cancel_timer(&heartbeat.member, MemberTimer::Sync);
-        group.set_acquiring(&heartbeat.member, result.is_acquiring);
+        group.set_assignment_pending(&heartbeat.member, result.is_acquiring);
         if result.current.state == MemberState::UnrevokedPartitions {
             let timeout_ms = u64::try_from(member.rebalance_timeout_ms).unwrap_or(0);
             if result.has_state_changed {
@@ -201,7 +201,7 @@ impl GroupShard {
         };
         let member = heartbeat::leaving_member(image, heartbeat)?;
         let response = ConsumerGroupHeartbeatResponse::default()
-            .with_member_id(Some(text(&heartbeat.member)))
+            .with_member_id(Some(to_str_bytes(&heartbeat.member)))
             .with_member_epoch(heartbeat.epoch);
         let follow_ups = vec![GroupPostCommit::Respond { token, response: response.into() }];
         if heartbeat.epoch == STATIC_LEAVE_EPOCH {
@@ -230,7 +230,7 @@ impl GroupShard {
         follow_ups: Vec<GroupPostCommit>,
     ) {
         let mut update = self.begin_consumer_update(cx, context, id);
-        let before = progress(update.image());
+        let before = rebalance_progress(update.image());
         if migration::may_downgrade(update.image(), members, context.env.config) {
             let records = migration::downgrade(id, update, members);
             self.apply_outcome(cx, context, GroupOutcome { records, follow_ups, ..GroupOutcome::default() });
@@ -239,7 +239,7 @@ impl GroupShard {
             return;
         }
         heartbeat::fence_members(&mut update, members);
-        let after = progress(update.image());
+        let after = rebalance_progress(update.image());
         let (records, events) = (update.into_records(), after.events_since(before, id, cause));
         self.apply_outcome(cx, context, GroupOutcome { records, follow_ups, events, ..GroupOutcome::default() });
         self.record_epoch_change(cx, context, id, (before.epoch, after.epoch), cause.to_owned(), None);
@@ -276,9 +276,9 @@ impl GroupShard {
         id: &Arc<str>,
         join: &JoinGroupParams,
     ) {
-        let has_new_topics = self.has_new_topics(context, id);
+        let has_new_topics = self.has_metadata_changed(context, id);
         let mut update = self.begin_consumer_update(cx, context, id);
-        let before = progress(update.image());
+        let before = rebalance_progress(update.image());
         let member = if join.member.is_empty() { &join.new_member } else { &join.member };
         let is_new = update.image().member(member).is_none();
         let joined = classic::check_join(update.image(), join, context.env.config)
@@ -309,7 +309,7 @@ impl GroupShard {
             self.with_classic_group(cx, context, id, |group, at, out| group.prepare_rebalance(at, cause, out));
             return;
         }
-        let after = progress(update.image());
+        let after = rebalance_progress(update.image());
         let cause = format!("{member} {}", if is_new { "joined" } else { "joined again" });
         let outcome = GroupOutcome::with_response(update.into_records(), join.request.token, response);
         self.apply_outcome(cx, context, GroupOutcome { events: after.events_since(before, id, &cause), ..outcome });
@@ -341,7 +341,7 @@ impl GroupShard {
         let session = cx.now.plus_millis(non_negative_ms(classic_member.session_timeout_ms));
         if classic::must_rejoin_before_sync(image, &sync.member) {
             let until = cx.now.plus_millis(non_negative_ms(member.rebalance_timeout_ms));
-            self.set_timer(id, &sync.member, MemberTimer::Join, until);
+            self.set_timer_if_absent(id, &sync.member, MemberTimer::Join, until);
             return Err(ErrorCode::RebalanceInProgress);
         }
         let assigned = image.current_assignment(&sync.member).assigned;
@@ -383,13 +383,13 @@ impl GroupShard {
             group.set_timer(member, MemberTimer::Session, session);
         }
         if must_rejoin {
-            self.set_timer(id, member, MemberTimer::Join, until);
+            self.set_timer_if_absent(id, member, MemberTimer::Join, until);
         }
         self.reschedule(id);
         if must_rejoin { Err(ErrorCode::RebalanceInProgress) } else { Ok(()) }
     }
 
-    fn set_timer(&mut self, id: &Arc<str>, member: &Arc<str>, timer: MemberTimer, until: Instant) {
+    fn set_timer_if_absent(&mut self, id: &Arc<str>, member: &Arc<str>, timer: MemberTimer, until: Instant) {
         if let Some(group) = self.consumers.get_mut(id) {
             group.set_timer_if_absent(member, timer, until);
         }
@@ -445,7 +445,7 @@ fn heartbeat_response(
 ) -> ConsumerGroupHeartbeatResponse {
     let heartbeat_interval_ms = context.group_timeouts(group).heartbeat_interval_ms;
     ConsumerGroupHeartbeatResponse::default()
-        .with_member_id(Some(text(&heartbeat.member)))
+        .with_member_id(Some(to_str_bytes(&heartbeat.member)))
         .with_member_epoch(result.epoch)
         .with_heartbeat_interval_ms(i32::try_from(heartbeat_interval_ms).unwrap_or(i32::MAX))
         .with_assignment(result.assignment.as_ref().map(assignment_to_wire))
@@ -462,7 +462,7 @@ fn assignment_to_wire(partitions: &PartitionSet) -> Assignment {
 pub fn heartbeat_error_response(error: &GroupError) -> ConsumerGroupHeartbeatResponse {
     ConsumerGroupHeartbeatResponse::default()
         .with_error_code(error.error.code())
-        .with_error_message(Some(text(&error.message)).filter(|_| !error.message.is_empty()))
+        .with_error_message(Some(to_str_bytes(&error.message)).filter(|_| !error.message.is_empty()))
 }
 
 /// The response to a rejected SyncGroup.

@@ -57,7 +57,7 @@ pub fn handle_heartbeat(
         update.refresh_subscriptions(has_changed, Some(heartbeat))?;
     }
     update.update_target_assignment();
-    let lacks = |owned| is_acquiring(&before, &update.image().target_assignment(&heartbeat.member), owned);
+    let lacks = |owned| is_assignment_pending(&before, &update.image().target_assignment(&heartbeat.member), owned);
     let is_acquiring = !has_waited && heartbeat.acknowledged_partitions().is_some_and(lacks);
     let current =
         if is_acquiring { before.clone() } else { update.reconcile(&heartbeat.member, heartbeat.owned.as_ref()) };
@@ -70,7 +70,7 @@ pub fn handle_heartbeat(
 /// Whether partitions to revoke are missing only because the member has not taken them over yet. The Java client first
 /// acknowledges the partitions whose topic names it knows, maybe none. It takes over the others when it has the names.
 /// Kafka's coordinator considers them revoked by then, so that for a moment two members read them.
-fn is_acquiring(current: &CurrentAssignment, target: &PartitionSet, owned: &PartitionSet) -> bool {
+fn is_assignment_pending(current: &CurrentAssignment, target: &PartitionSet, owned: &PartitionSet) -> bool {
     let to_revoke = difference(&current.assigned, target);
     current.state != MemberState::UnrevokedPartitions
         && difference(&to_revoke, owned) == to_revoke

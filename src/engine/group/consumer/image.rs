@@ -139,7 +139,7 @@ impl ConsumerGroupImage {
     }
 
     /// Whether a member has its target assignment.
-    pub fn is_reconciled(&self, member: &str) -> bool {
+    pub fn is_member_reconciled(&self, member: &str) -> bool {
         self.assignments
             .get(member)
             .is_some_and(|current| current.state == MemberState::Stable && current.epoch == self.target_epoch())
@@ -151,7 +151,7 @@ impl ConsumerGroupImage {
             ConsumerGroupState::Empty
         } else if self.epoch() > self.target_epoch() {
             ConsumerGroupState::Assigning
-        } else if self.members.keys().all(|member| self.is_reconciled(member)) {
+        } else if self.members.keys().all(|member| self.is_member_reconciled(member)) {
             ConsumerGroupState::Stable
         } else {
             ConsumerGroupState::Reconciling
@@ -160,16 +160,16 @@ impl ConsumerGroupImage {
 
     /// Whether any member subscribes to a topic.
     pub fn is_subscribed_to(&self, topic: &str) -> bool {
-        self.members.values().any(|member| self.subscribes(member, topic))
+        self.members.values().any(|member| self.is_member_subscribed(member, topic))
     }
 
-    fn subscribes(&self, member: &ConsumerGroupMember, topic: &str) -> bool {
+    fn is_member_subscribed(&self, member: &ConsumerGroupMember, topic: &str) -> bool {
         let by_regex = || member.regex.as_ref().and_then(|regex| self.regexes.get(regex));
         member.topics.contains(topic) || by_regex().is_some_and(|resolved| resolved.topics.contains(topic))
     }
 
     /// The names of all topics that a member subscribes to.
-    pub fn subscribed_topics<'a>(&'a self, member: &'a ConsumerGroupMember) -> impl Iterator<Item = &'a Arc<str>> {
+    pub fn member_topics<'a>(&'a self, member: &'a ConsumerGroupMember) -> impl Iterator<Item = &'a Arc<str>> {
         let by_regex = member.regex.as_ref().and_then(|regex| self.regexes.get(regex));
         member.topics.iter().chain(by_regex.into_iter().flat_map(|resolved| &resolved.topics))
     }

@@ -14,7 +14,7 @@ use crate::group::consumer::record::{
 };
 use crate::group::consumer::update::{ConsumerGroupUpdate, GroupError};
 use crate::group::member::ClassicGroupMember;
-use crate::group::record::{ClassicGroupMetadata, GroupRecord, MemberMetadata};
+use crate::group::record::{ClassicGroupMetadata, GenerationMember, GroupRecord};
 use bytes::Bytes;
 use kafkarium_protocol::consumer_protocol::{decode_subscription, has_user_data};
 use kafkarium_protocol::error::ErrorCode;
@@ -147,7 +147,7 @@ pub fn downgrade(group: &Arc<str>, update: ConsumerGroupUpdate, without: &[Arc<s
     let member = |(id, member, classic): &(&Arc<str>, &ConsumerGroupMember, &ClassicMemberMetadata)| {
         let supported = classic.protocols.iter().find(|(name, _)| Some(name) == protocol.as_ref());
         let subscription = supported.map(|(_, metadata)| metadata.clone()).unwrap_or_default();
-        MemberMetadata {
+        GenerationMember {
             member: Arc::clone(id),
             instance: member.instance.clone(),
             client_id: Arc::clone(&member.client_id),

@@ -53,7 +53,8 @@ impl AssignmentReconciler<'_> {
                 assignment_epochs,
             };
         }
-        let (free, is_waiting) = self.free_partitions(&difference(self.target, &retained), &current.pending_revocation);
+        let (free, is_waiting) =
+            self.unowned_partitions(&difference(self.target, &retained), &current.pending_revocation);
         let mut assigned = retained;
         for (topic, numbers) in free {
             assigned.entry(topic).or_default().extend(numbers);
@@ -82,7 +83,7 @@ impl AssignmentReconciler<'_> {
     }
 
     /// The missing partitions that no other member owns, and whether there are others.
-    fn free_partitions(&self, missing: &PartitionSet, revoked: &PartitionSet) -> (PartitionSet, bool) {
+    fn unowned_partitions(&self, missing: &PartitionSet, revoked: &PartitionSet) -> (PartitionSet, bool) {
         let mut free = PartitionSet::new();
         let mut is_waiting = false;
         for (topic, numbers) in missing {

@@ -313,7 +313,7 @@ fn read_epoch(from: &mut RecordFieldReader) -> Result<GroupEpoch, MalformedRecor
     let mut metadata_hash = 0;
     for (tag, bytes) in from.tagged_fields()? {
         if tag == 0 {
-            metadata_hash = RecordFieldReader::flexible(bytes).int64()?;
+            metadata_hash = RecordFieldReader::for_tagged_field(bytes).int64()?;
         }
     }
     Ok(GroupEpoch { epoch, metadata_hash })
@@ -337,7 +337,7 @@ fn read_member(from: &mut RecordFieldReader) -> Result<ConsumerGroupMember, Malf
     };
     for (tag, bytes) in from.tagged_fields()? {
         if tag == 0 {
-            member.classic = read_classic_metadata(&mut RecordFieldReader::flexible(bytes))?;
+            member.classic = read_classic_metadata(&mut RecordFieldReader::for_tagged_field(bytes))?;
         }
     }
     Ok(member)
@@ -364,11 +364,11 @@ pub(in crate::group) fn read_partitions(
 ) -> Result<PartitionSet, MalformedRecordError> {
     let mut partitions = PartitionSet::new();
     for _ in 0..from.array_length()?.ok_or(MalformedRecordError)? {
-        let id = TopicId(Uuid::from_slice(from.read_bytes(16)?).map_err(|_| MalformedRecordError)?);
+        let id = TopicId(Uuid::from_slice(from.take_slice(16)?).map_err(|_| MalformedRecordError)?);
         let numbers = read_numbers(from)?;
         for (tag, bytes) in from.tagged_fields()? {
             if tag == 0 {
-                let epochs = read_numbers(&mut RecordFieldReader::flexible(bytes))?;
+                let epochs = read_numbers(&mut RecordFieldReader::for_tagged_field(bytes))?;
                 if epochs.len() == numbers.len() {
                     assignment_epochs.extend(numbers.iter().map(|number| (id, *number)).zip(epochs));
                 }

@@ -25,7 +25,7 @@ pub enum MemberTimer {
 
 impl MemberTimer {
     /// Why the member is removed when this timer expires.
-    pub fn cause(self) -> &'static str {
+    pub fn expiry_reason(self) -> &'static str {
         match self {
             MemberTimer::Session => "was silent for too long",
             MemberTimer::Revocation => "did not give its partitions back in time",
@@ -115,12 +115,12 @@ impl GroupRuntimeState {
 
     /// Whether a member had not taken over its assignment at its last heartbeat. The coordinator waits for that only
     /// once, because some members never do it.
-    pub fn is_acquiring(&self, id: &str) -> bool {
+    pub fn is_assignment_pending(&self, id: &str) -> bool {
         self.acquiring.contains(id)
     }
 
     /// Records at a heartbeat whether the member still has to take over its assignment.
-    pub fn set_acquiring(&mut self, id: &Arc<str>, is_acquiring: bool) {
+    pub fn set_assignment_pending(&mut self, id: &Arc<str>, is_acquiring: bool) {
         if is_acquiring {
             self.acquiring.insert(Arc::clone(id));
         } else {
@@ -129,7 +129,7 @@ impl GroupRuntimeState {
     }
 
     /// Whether the metadata has changed since the last check of the topics.
-    pub fn has_new_topics(&self, metadata_end: i64) -> bool {
+    pub fn has_metadata_changed(&self, metadata_end: i64) -> bool {
         self.checked_metadata_end != Some(metadata_end)
     }
 
@@ -147,7 +147,7 @@ impl GroupRuntimeState {
     }
 
     /// The last rebalances, the latest last.
-    pub fn rebalances(&self) -> impl Iterator<Item = &RebalanceInfo> {
+    pub fn recent_rebalances(&self) -> impl Iterator<Item = &RebalanceInfo> {
         self.rebalances.iter()
     }
 }

@@ -222,7 +222,7 @@ impl<'a> ConsumerGroupUpdate<'a> {
     /// The existing topics that members subscribe to, with their numbers of partitions.
     fn partition_counts(&self) -> BTreeMap<TopicId, i32> {
         let names: BTreeSet<&Arc<str>> =
-            self.image.members().flat_map(|(_, member)| self.image.subscribed_topics(member)).collect();
+            self.image.members().flat_map(|(_, member)| self.image.member_topics(member)).collect();
         let topics = names.into_iter().filter_map(|name| self.env.metadata.topic_by_name(name));
         topics.map(|topic| (topic.id, i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX))).collect()
     }
@@ -245,7 +245,7 @@ impl<'a> ConsumerGroupUpdate<'a> {
             return;
         }
         let candidate = |(id, member): (&Arc<str>, &Arc<ConsumerGroupMember>)| {
-            let topics = self.image.subscribed_topics(member).filter_map(|name| self.env.metadata.topic_by_name(name));
+            let topics = self.image.member_topics(member).filter_map(|name| self.env.metadata.topic_by_name(name));
             AssignorMember {
                 member: Arc::clone(id),
                 instance: member.instance.clone(),

@@ -7,7 +7,7 @@ use crate::group::consumer::heartbeat::LEAVE_EPOCH;
 use crate::group::consumer::record::PartitionSet;
 use crate::group::consumer::timers::{GroupRuntimeState, MemberTimer};
 use crate::group::consumer::update::GroupError;
-use crate::group::membership::GroupProgress;
+use crate::group::membership::RebalanceProgress;
 use crate::group::shard::GroupShard;
 use crate::group::share::image::ShareGroupImage;
 use crate::group::share::update::{ShareGroupUpdate, ShareHeartbeat};
@@ -17,11 +17,11 @@ use crate::share::settings::share_group_config;
 use kafka_protocol::messages::ShareGroupHeartbeatResponse;
 use kafka_protocol::messages::share_group_heartbeat_response::{Assignment, TopicPartitions};
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::messages::text;
+use kafkarium_protocol::messages::to_str_bytes;
 use std::sync::Arc;
 
-fn progress(image: &ShareGroupImage) -> GroupProgress {
-    GroupProgress { epoch: image.epoch(), is_stable: image.members().len() > 0, members: image.members().len() }
+fn rebalance_progress(image: &ShareGroupImage) -> RebalanceProgress {
+    RebalanceProgress { epoch: image.epoch(), is_stable: image.members().len() > 0, members: image.members().len() }
 }
 
 impl GroupShard {
@@ -34,7 +34,7 @@ impl GroupShard {
     }
 
     /// The timers and rebalances of a share group.
-    pub fn share_timers(&self, id: &str) -> Option<&GroupRuntimeState> {
+    pub fn share_runtime(&self, id: &str) -> Option<&GroupRuntimeState> {
         self.shares.get(id).map(|group| &group.timers)
     }
 
@@ -85,17 +85,17 @@ impl GroupShard {
                 update.delete_classic_group();
             }
         }
-        let (before, is_new) = (progress(update.image()), update.image().member(&heartbeat.member).is_none());
+        let (before, is_new) = (rebalance_progress(update.image()), update.image().member(&heartbeat.member).is_none());
         let (current, sends_assignment) = update.handle_heartbeat(heartbeat, context.env.config.share.max_size)?;
         let missing = if self.is_initializing_states(id) { Vec::new() } else { update.mark_initializing() };
-        let after = progress(update.image());
+        let after = rebalance_progress(update.image());
         let cause = match is_new {
             true => format!("{} joined", heartbeat.member),
             false => "subscriptions or partitions have changed".to_owned(),
         };
         let heartbeat_ms = i32::try_from(settings.heartbeat_interval_ms).unwrap_or(i32::MAX);
         let response = ShareGroupHeartbeatResponse::default()
-            .with_member_id(Some(text(&heartbeat.member)))
+            .with_member_id(Some(to_str_bytes(&heartbeat.member)))
             .with_member_epoch(current.epoch)
             .with_heartbeat_interval_ms(heartbeat_ms)
             .with_assignment(sends_assignment.then(|| assignment_to_wire(&current.assigned)));
@@ -146,7 +146,7 @@ impl GroupShard {
             return Err(GroupError::new(ErrorCode::UnknownMemberId, message));
         }
         let response = ShareGroupHeartbeatResponse::default()
-            .with_member_id(Some(text(&heartbeat.member)))
+            .with_member_id(Some(to_str_bytes(&heartbeat.member)))
             .with_member_epoch(LEAVE_EPOCH);
         let follow_ups = vec![GroupPostCommit::Respond { token, response: response.into() }];
         let cause = format!("{} left", heartbeat.member);
@@ -164,9 +164,9 @@ impl GroupShard {
         follow_ups: Vec<GroupPostCommit>,
     ) {
         let mut update = self.begin_share_update(context, id);
-        let before = progress(update.image());
+        let before = rebalance_progress(update.image());
         update.remove_members(members);
-        let after = progress(update.image());
+        let after = rebalance_progress(update.image());
         let (records, events) = (update.into_records(), after.events_since(before, id, cause));
         self.apply_outcome(cx, context, GroupOutcome { records, follow_ups, events, ..GroupOutcome::default() });
         self.record_share_rebalance(cx, id, (before.epoch, after.epoch), cause.to_owned());
@@ -192,5 +192,5 @@ fn assignment_to_wire(partitions: &PartitionSet) -> Assignment {
 pub fn heartbeat_error_response(error: &GroupError) -> ShareGroupHeartbeatResponse {
     ShareGroupHeartbeatResponse::default()
         .with_error_code(error.error.code())
-        .with_error_message(Some(text(&error.message)).filter(|_| !error.message.is_empty()))
+        .with_error_message(Some(to_str_bytes(&error.message)).filter(|_| !error.message.is_empty()))
 }

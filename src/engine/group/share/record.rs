@@ -205,7 +205,7 @@ fn read_current_assignment(from: &mut RecordFieldReader) -> Result<ShareAssignme
 }
 
 fn read_topic_id(from: &mut RecordFieldReader) -> Result<TopicId, MalformedRecordError> {
-    Uuid::from_slice(from.read_bytes(16)?).map(TopicId).map_err(|_| MalformedRecordError)
+    Uuid::from_slice(from.take_slice(16)?).map(TopicId).map_err(|_| MalformedRecordError)
 }
 
 fn read_topics(from: &mut RecordFieldReader) -> Result<ShareStateTopics, MalformedRecordError> {

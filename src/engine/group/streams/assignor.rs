@@ -35,7 +35,7 @@ impl MemberTaskQuota {
     }
 
     /// Records a member's new number of tasks.
-    fn record_count(&mut self, count: usize) {
+    fn track_task_count(&mut self, count: usize) {
         if count == self.per_member() {
             self.members = self.members.saturating_sub(1);
             self.tasks = self.tasks.saturating_sub(count);
@@ -85,7 +85,7 @@ impl<'a> TaskAssignmentState<'a> {
         (0..self.candidates.len()).filter(free).min_by_key(load)
     }
 
-    fn has_copy(&self, index: usize, task: &TaskId) -> bool {
+    fn is_in_same_process(&self, index: usize, task: &TaskId) -> bool {
         self.processes[&*self.candidates[index].process].2.contains(task)
     }
 }
@@ -115,7 +115,7 @@ pub fn assign(
 fn assign_active(state: &mut TaskAssignmentState, tasks: &[TaskId], total: usize) {
     let mut quota = MemberTaskQuota { tasks: total, members: state.candidates.len() };
     for count in state.counts.clone().into_iter().filter(|count| *count > 0) {
-        quota.record_count(count);
+        quota.track_task_count(count);
     }
     let mut left: Vec<&TaskId> = tasks.iter().collect();
     // Where it runs, then where its state is.
@@ -132,7 +132,7 @@ fn assign_active(state: &mut TaskAssignmentState, tasks: &[TaskId], total: usize
                 .filter(|index| state.counts[*index] < quota.per_member())
                 .min_by_key(|index| state.counts[*index]);
             known.is_none_or(|index| {
-                quota.record_count(state.assign_task(index, task, true));
+                quota.track_task_count(state.assign_task(index, task, true));
                 false
             })
         });
@@ -156,7 +156,8 @@ fn assign_standby(state: &mut TaskAssignmentState, tasks: &[TaskId], standbys: u
     for task in tasks {
         for _ in 0..standbys {
             let known = (0..state.candidates.len()).filter(|index| has_state(&state.candidates[*index], task));
-            let known = known.filter(|index| !state.has_copy(*index, task) && state.counts[*index] < max_tasks);
+            let known =
+                known.filter(|index| !state.is_in_same_process(*index, task) && state.counts[*index] < max_tasks);
             let Some(index) = known.min_by_key(|index| state.counts[*index]).or_else(|| state.least_loaded(task))
             else {
                 // There are fewer processes than copies.

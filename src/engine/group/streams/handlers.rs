@@ -7,7 +7,7 @@ use crate::group::classic::ClassicGroupState;
 use crate::group::consumer::record::MemberState;
 use crate::group::consumer::timers::{GroupRuntimeState, MemberTimer};
 use crate::group::consumer::update::{GroupError, GroupUpdateEnv};
-use crate::group::membership::GroupProgress;
+use crate::group::membership::RebalanceProgress;
 use crate::group::record::GroupRecord;
 use crate::group::shard::GroupShard;
 use crate::group::streams::image::{StreamsGroupImage, StreamsGroupState};
@@ -21,7 +21,7 @@ use crate::time::Instant;
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::messages::streams::{Endpoint, EndpointToPartitions, Status, TaskIds, TopicPartition};
-use kafkarium_protocol::messages::{StreamsGroupHeartbeatResponse, text};
+use kafkarium_protocol::messages::{StreamsGroupHeartbeatResponse, to_str_bytes};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -33,8 +33,8 @@ const STALE_TOPOLOGY: i8 = 0;
 const SHUTDOWN_APPLICATION: i8 = 4;
 const ASSIGNMENT_DELAYED: i8 = 5;
 
-fn progress(image: &StreamsGroupImage) -> GroupProgress {
-    GroupProgress {
+fn rebalance_progress(image: &StreamsGroupImage) -> RebalanceProgress {
+    RebalanceProgress {
         epoch: image.epoch(),
         is_stable: image.state() == StreamsGroupState::Stable,
         members: image.members().len(),
@@ -51,7 +51,7 @@ impl GroupShard {
     }
 
     /// The timers and rebalances of a Streams group.
-    pub fn streams_timers(&self, id: &str) -> Option<&GroupRuntimeState> {
+    pub fn streams_runtime(&self, id: &str) -> Option<&GroupRuntimeState> {
         self.streams.get(id).map(|group| &group.timers)
     }
 
@@ -66,7 +66,7 @@ impl GroupShard {
             Some(group) => Cow::Borrowed(&group.streams),
             None => Cow::Owned(StreamsGroupImage::default()),
         };
-        StreamsGroupUpdate::new(id, env, settings(context, id).standbys, image)
+        StreamsGroupUpdate::new(id, env, group_settings(context, id).standbys, image)
     }
 
     /// Handles a StreamsGroupHeartbeat. Returns the missing topics, if the member may create them all.
@@ -92,7 +92,7 @@ impl GroupShard {
     fn initial_delay_end(&self, cx: &Ctx, context: &CoordinatorContext, id: &Arc<str>) -> Option<Instant> {
         let known = self.streams.get(id).and_then(|group| group.initial_delay_until).filter(|until| *until > cx.now);
         let is_empty = self.streams_group(id).is_none_or(|image| image.members().len() == 0);
-        let delay_ms = settings(context, id).initial_delay_ms;
+        let delay_ms = group_settings(context, id).initial_delay_ms;
         known.or_else(|| (is_empty && delay_ms > 0).then(|| cx.now.plus_millis(delay_ms)))
     }
 
@@ -133,7 +133,7 @@ impl GroupShard {
     ) -> Result<Vec<CreatableTopic>, GroupError> {
         self.check_streams_group(context, id, heartbeat)?;
         let metadata_end = context.env.image.end_offset;
-        let known = self.streams.get(id).filter(|group| !group.timers.has_new_topics(metadata_end));
+        let known = self.streams.get(id).filter(|group| !group.timers.has_metadata_changed(metadata_end));
         let known = known.and_then(|group| group.topology.clone());
         let initial_delay_until = self.initial_delay_end(cx, context, id);
         let mut update = self.begin_streams_update(cx, context, id);
@@ -143,10 +143,10 @@ impl GroupShard {
         if initial_delay_until.is_some() {
             update.delay_assignment();
         }
-        let before = progress(update.image());
+        let before = rebalance_progress(update.image());
         let result = update.handle_heartbeat(heartbeat, known)?;
-        let after = progress(update.image());
-        let settings = settings(context, id);
+        let after = rebalance_progress(update.image());
+        let settings = group_settings(context, id);
         let response = self.streams_response(&settings, id, heartbeat, &result, update.image());
         let outcome = GroupOutcome::with_response(update.into_records(), token, response);
         let events = after.events_since(before, id, &format!("{} showed itself", heartbeat.member));
@@ -187,7 +187,7 @@ impl GroupShard {
         let group = self.streams.get(id);
         let mut status: Vec<Status> = Vec::new();
         let mut add_status =
-            |code: i8, detail: &str| status.push(Status { status_code: code, status_detail: text(detail) });
+            |code: i8, detail: &str| status.push(Status { status_code: code, status_detail: to_str_bytes(detail) });
         if result.is_stale {
             add_status(STALE_TOPOLOGY, "The member's topology epoch is behind the group's topology epoch.");
         }
@@ -210,9 +210,9 @@ impl GroupShard {
         }
         let tasks = |tasks: &SubtopologyTasks| result.has_new_tasks.then(|| tasks_to_wire(tasks));
         let endpoint_epoch = group.map_or(0, |group| group.endpoint_epoch) + i32::from(result.moves_endpoint);
-        let endpoints = || endpoints(image, &result.topology);
+        let endpoints = || partitions_by_endpoint(image, &result.topology);
         StreamsGroupHeartbeatResponse {
-            member_id: text(&heartbeat.member),
+            member_id: to_str_bytes(&heartbeat.member),
             member_epoch: result.current.epoch,
             heartbeat_interval_ms: i32::try_from(settings.timeouts.heartbeat_interval_ms).unwrap_or(i32::MAX),
             status: (!status.is_empty()).then_some(status),
@@ -243,7 +243,7 @@ impl GroupShard {
         if let Some(group) = self.streams.get_mut(id) {
             group.record_shutdown_request(heartbeat);
         }
-        let member_id = text(&heartbeat.member);
+        let member_id = to_str_bytes(&heartbeat.member);
         let response = StreamsGroupHeartbeatResponse { member_id, member_epoch: LEAVE_EPOCH, ..Default::default() };
         let follow_ups = vec![GroupPostCommit::Respond { token, response: response.into() }];
         let cause = format!("{} left", heartbeat.member);
@@ -261,9 +261,9 @@ impl GroupShard {
         follow_ups: Vec<GroupPostCommit>,
     ) {
         let mut update = self.begin_streams_update(cx, context, id);
-        let before = progress(update.image());
+        let before = rebalance_progress(update.image());
         update.remove_members(members);
-        let after = progress(update.image());
+        let after = rebalance_progress(update.image());
         let (records, events) = (update.into_records(), after.events_since(before, id, cause));
         self.apply_outcome(cx, context, GroupOutcome { records, follow_ups, events, ..GroupOutcome::default() });
         let is_empty = self.streams_group(id).is_none_or(|image| image.members().len() == 0);
@@ -283,14 +283,14 @@ impl GroupShard {
 }
 
 /// The settings of a group.
-fn settings(context: &CoordinatorContext, id: &str) -> StreamsGroupSettings {
+fn group_settings(context: &CoordinatorContext, id: &str) -> StreamsGroupSettings {
     streams_group_settings(context.env.image, context.env.config, id)
 }
 
 /// Tasks in the form of the protocol.
 pub fn tasks_to_wire(tasks: &SubtopologyTasks) -> Vec<TaskIds> {
     let ids = |(id, numbers): (&Arc<str>, &BTreeSet<i32>)| TaskIds {
-        subtopology_id: text(id),
+        subtopology_id: to_str_bytes(id),
         partitions: numbers.iter().copied().collect(),
     };
     tasks.iter().map(ids).collect()
@@ -317,11 +317,11 @@ pub fn task_partitions<'a>(
 }
 
 /// The partitions of each process that answers interactive queries.
-fn endpoints(image: &StreamsGroupImage, topology: &ConfiguredTopology) -> Vec<EndpointToPartitions> {
+fn partitions_by_endpoint(image: &StreamsGroupImage, topology: &ConfiguredTopology) -> Vec<EndpointToPartitions> {
     let to_wire = |sets: &[&SubtopologyTasks]| {
         let found = task_partitions(image, |topic| topology.partitions.get(topic).copied(), sets.iter().copied());
         let one = |(topic, numbers): (Arc<str>, BTreeSet<i32>)| TopicPartition {
-            topic: text(&topic),
+            topic: to_str_bytes(&topic),
             partitions: numbers.iter().copied().collect(),
         };
         found.into_iter().map(one).collect()
@@ -330,7 +330,7 @@ fn endpoints(image: &StreamsGroupImage, topology: &ConfiguredTopology) -> Vec<En
         let (host, port) = member.endpoint.as_ref()?;
         let TasksByRole { active, standby, warmup } = image.current_assignment(id).assigned;
         Some(EndpointToPartitions {
-            user_endpoint: Endpoint { host: text(host), port: *port },
+            user_endpoint: Endpoint { host: to_str_bytes(host), port: *port },
             active_partitions: to_wire(&[&active]),
             standby_partitions: to_wire(&[&standby, &warmup]),
         })
@@ -342,7 +342,7 @@ fn endpoints(image: &StreamsGroupImage, topology: &ConfiguredTopology) -> Vec<En
 pub fn heartbeat_error_response(error: &GroupError) -> StreamsGroupHeartbeatResponse {
     StreamsGroupHeartbeatResponse {
         error_code: error.error.code(),
-        error_message: Some(text(&error.message)).filter(|_| !error.message.is_empty()),
+        error_message: Some(to_str_bytes(&error.message)).filter(|_| !error.message.is_empty()),
         ..StreamsGroupHeartbeatResponse::default()
     }
 }

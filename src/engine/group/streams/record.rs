@@ -245,8 +245,8 @@ fn read_epoch(from: &mut RecordFieldReader) -> Result<StreamsGroupEpoch, Malform
     let (mut validated_topology_epoch, mut configs) = (NOT_VALIDATED, BTreeMap::new());
     for (tag, bytes) in from.tagged_fields()? {
         match tag {
-            0 => validated_topology_epoch = RecordFieldReader::flexible(bytes).int32()?,
-            1 => configs = read_pairs(&mut RecordFieldReader::flexible(bytes))?,
+            0 => validated_topology_epoch = RecordFieldReader::for_tagged_field(bytes).int32()?,
+            1 => configs = read_pairs(&mut RecordFieldReader::for_tagged_field(bytes))?,
             _ => {}
         }
     }
@@ -328,7 +328,7 @@ fn read_tasks(
             let (subtopology, numbers) = (from.string()?, read_numbers(from)?);
             for (tag, bytes) in from.tagged_fields()? {
                 if tag == 0 {
-                    let epochs = read_numbers(&mut RecordFieldReader::flexible(bytes))?;
+                    let epochs = read_numbers(&mut RecordFieldReader::for_tagged_field(bytes))?;
                     let task_ids = numbers.iter().map(|number| (Arc::clone(&subtopology), *number));
                     assignment_epochs.extend(task_ids.zip(epochs));
                 }

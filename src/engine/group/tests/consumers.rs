@@ -1,7 +1,7 @@
 //! Tests consumer groups (KIP-848): joining, reconciliation, fencing, static members, regular expressions, timeouts,
 //! and responses.
 
-use super::{Cluster, GROUP, TOPIC, text};
+use super::{Cluster, GROUP, TOPIC, to_str_bytes};
 use crate::group::consumer::image::ConsumerGroupState;
 use crate::group::snapshot::GroupSnapshot;
 use kafka_protocol::messages as m;
@@ -36,15 +36,15 @@ impl TestConsumer {
         let owned = self.owned.iter().map(|(topic, partitions)| {
             TopicPartitions::default().with_topic_id(topic.0).with_partitions(partitions.iter().copied().collect())
         });
-        let topics = self.topics.iter().map(|topic| m::TopicName(text(topic))).collect();
+        let topics = self.topics.iter().map(|topic| m::TopicName(to_str_bytes(topic))).collect();
         m::ConsumerGroupHeartbeatRequest::default()
             .with_group_id(super::group())
-            .with_member_id(text(&self.id))
+            .with_member_id(to_str_bytes(&self.id))
             .with_member_epoch(self.epoch)
-            .with_instance_id(self.instance.as_deref().map(text))
+            .with_instance_id(self.instance.as_deref().map(to_str_bytes))
             .with_rebalance_timeout_ms(10_000)
             .with_subscribed_topic_names(Some(topics))
-            .with_subscribed_topic_regex(self.regex.as_deref().map(text))
+            .with_subscribed_topic_regex(self.regex.as_deref().map(to_str_bytes))
             .with_topic_partitions(Some(owned.collect()))
     }
 
@@ -98,7 +98,7 @@ impl Cluster {
 
     pub(super) fn create_topic(&mut self, name: &str, partitions: i32) {
         let created = m::create_topics_request::CreatableTopic::default()
-            .with_name(m::TopicName(text(name)))
+            .with_name(m::TopicName(to_str_bytes(name)))
             .with_num_partitions(partitions)
             .with_replication_factor(1);
         let create = m::CreateTopicsRequest::default().with_topics(vec![created]).with_timeout_ms(1_000);
@@ -149,7 +149,7 @@ fn the_second_member_waits_for_partitions_that_the_first_revokes() {
     assert_eq!(reply.members[0].assignment, reply.members[0].target_assignment);
     assert_eq!(reply.members[0].assignment.topic_partitions[0].topic_name.as_str(), TOPIC);
     assert_eq!(reply.members[0].member_type, 1);
-    let snapshot = cluster.broker().groups().snapshot(cluster.broker().image(), &cluster.config).remove(0);
+    let snapshot = cluster.broker().group_coordinators().snapshot(cluster.broker().image(), &cluster.config).remove(0);
     assert_eq!(
         (consumer_state(&snapshot), snapshot.generation, snapshot.members.len()),
         (Some(ConsumerGroupState::Stable), 2, 2)
@@ -216,17 +216,17 @@ fn invalid_heartbeats_are_rejected() {
         ErrorCode::from_code(cluster.consumer_heartbeat(request).error_code)
     };
     let invalid = ErrorCode::InvalidRequest;
-    assert_eq!(error_for(&|request| request.group_id = m::GroupId(text(" "))), invalid);
-    assert_eq!(error_for(&|request| request.member_id = text("")), invalid);
-    assert_eq!(error_for(&|request| request.instance_id = Some(text(""))), invalid);
-    assert_eq!(error_for(&|request| request.rack_id = Some(text(""))), invalid);
+    assert_eq!(error_for(&|request| request.group_id = m::GroupId(to_str_bytes(" "))), invalid);
+    assert_eq!(error_for(&|request| request.member_id = to_str_bytes("")), invalid);
+    assert_eq!(error_for(&|request| request.instance_id = Some(to_str_bytes(""))), invalid);
+    assert_eq!(error_for(&|request| request.rack_id = Some(to_str_bytes(""))), invalid);
     assert_eq!(error_for(&|request| request.rebalance_timeout_ms = -1), invalid);
     assert_eq!(error_for(&|request| request.topic_partitions = None), invalid);
     assert_eq!(error_for(&|request| request.subscribed_topic_names = None), invalid);
     assert_eq!(error_for(&|request| request.member_epoch = -3), invalid);
     assert_eq!(error_for(&|request| request.member_epoch = -2), invalid);
-    assert_eq!(error_for(&|request| request.server_assignor = Some(text("x"))), ErrorCode::UnsupportedAssignor);
-    let expression = error_for(&|request| request.subscribed_topic_regex = Some(text("(")));
+    assert_eq!(error_for(&|request| request.server_assignor = Some(to_str_bytes("x"))), ErrorCode::UnsupportedAssignor);
+    let expression = error_for(&|request| request.subscribed_topic_regex = Some(to_str_bytes("(")));
     assert_eq!(expression, ErrorCode::InvalidRegularExpression);
     assert_eq!(error_for(&|request| request.member_epoch = 1), ErrorCode::GroupIdNotFound);
     assert_eq!(error_for(&|request| request.member_epoch = -1), ErrorCode::GroupIdNotFound);
@@ -337,13 +337,13 @@ fn assignments_follow_created_and_deleted_topics_and_partitions() {
     settle(&mut cluster, &mut [&mut a]);
     assert_eq!((a.epoch, a.owned.len(), a.partitions().len()), (2, 2, 5));
     let grow = m::create_partitions_request::CreatePartitionsTopic::default()
-        .with_name(m::TopicName(text(TOPIC)))
+        .with_name(m::TopicName(to_str_bytes(TOPIC)))
         .with_count(4)
         .with_assignments(None);
     cluster.request(3, Request::CreatePartitions(m::CreatePartitionsRequest::default().with_topics(vec![grow])));
     settle(&mut cluster, &mut [&mut a]);
     assert_eq!((a.epoch, a.partitions().len()), (3, 7));
-    let delete = m::DeleteTopicsRequest::default().with_topic_names(vec![m::TopicName(text("later"))]);
+    let delete = m::DeleteTopicsRequest::default().with_topic_names(vec![m::TopicName(to_str_bytes("later"))]);
     cluster.request(5, Request::DeleteTopics(delete));
     settle(&mut cluster, &mut [&mut a]);
     assert_eq!((a.epoch, a.owned.len(), a.partitions().len()), (4, 1, 4));
@@ -408,7 +408,7 @@ fn an_administrator_removes_members() {
     settle(&mut cluster, &mut [&mut a, &mut b, &mut desk]);
     assert_eq!(desk.leave(&mut cluster, -2), ErrorCode::None);
     let named = |id: &str, instance: Option<&str>| {
-        MemberIdentity::default().with_member_id(text(id)).with_group_instance_id(instance.map(text))
+        MemberIdentity::default().with_member_id(to_str_bytes(id)).with_group_instance_id(instance.map(to_str_bytes))
     };
     let members = vec![named("a", None), named("", Some("desk")), named("z", None), named("b", Some("desk"))];
     let leave = m::LeaveGroupRequest::default().with_group_id(super::group()).with_members(members);
@@ -464,11 +464,11 @@ fn commit(cluster: &mut Cluster, version: i16, member: &str, epoch: i32, number:
         .with_partition_index(number)
         .with_committed_offset(7);
     let topic = m::offset_commit_request::OffsetCommitRequestTopic::default()
-        .with_name(m::TopicName(text(TOPIC)))
+        .with_name(m::TopicName(to_str_bytes(TOPIC)))
         .with_partitions(vec![partition]);
     let commit = m::OffsetCommitRequest::default()
         .with_group_id(super::group())
-        .with_member_id(text(member))
+        .with_member_id(to_str_bytes(member))
         .with_generation_id_or_member_epoch(epoch)
         .with_topics(vec![topic]);
     let response = call!(cluster, OffsetCommit, version, commit);
@@ -504,7 +504,8 @@ fn a_rebalance_is_shown_with_the_state_that_it_leads_to() {
     let mut a = TestConsumer::new("a");
     settle(&mut cluster, &mut [&mut a]);
     let snapshot = |cluster: &Cluster| {
-        let snapshot = cluster.broker().groups().snapshot(cluster.broker().image(), &cluster.config).remove(0);
+        let snapshot =
+            cluster.broker().group_coordinators().snapshot(cluster.broker().image(), &cluster.config).remove(0);
         (consumer_state(&snapshot), snapshot.rebalances.len())
     };
     assert_eq!(snapshot(&cluster), (Some(ConsumerGroupState::Stable), 1));
@@ -530,7 +531,7 @@ fn offsets_are_for_members_with_their_epochs() {
     let mut fetch = |member: Option<&str>, epoch: i32| {
         let group = m::offset_fetch_request::OffsetFetchRequestGroup::default()
             .with_group_id(super::group())
-            .with_member_id(member.map(text))
+            .with_member_id(member.map(to_str_bytes))
             .with_member_epoch(epoch)
             .with_topics(None);
         let fetch = m::OffsetFetchRequest::default().with_groups(vec![group]);
@@ -551,8 +552,8 @@ fn a_consumer_group_is_listed_described_and_deleted_by_its_type() {
     settle(&mut cluster, &mut [&mut a]);
     let mut list = |types: &[&str], states: &[&str]| {
         let list = m::ListGroupsRequest::default()
-            .with_types_filter(types.iter().map(|kind| text(kind)).collect())
-            .with_states_filter(states.iter().map(|state| text(state)).collect());
+            .with_types_filter(types.iter().map(|kind| to_str_bytes(kind)).collect())
+            .with_states_filter(states.iter().map(|state| to_str_bytes(state)).collect());
         let response = call!(cluster, ListGroups, 5, list);
         response.groups.iter().map(|group| (group.group_type.to_string(), group.group_state.to_string())).collect()
     };
@@ -594,12 +595,12 @@ fn a_groups_own_timeouts_apply_from_the_next_heartbeat_on() {
     let configs = [("consumer.heartbeat.interval.ms", "300"), ("consumer.session.timeout.ms", "2000")];
     let configs = configs.map(|(name, value)| {
         m::incremental_alter_configs_request::AlterableConfig::default()
-            .with_name(text(name))
-            .with_value(Some(text(value)))
+            .with_name(to_str_bytes(name))
+            .with_value(Some(to_str_bytes(value)))
     });
     let resource = m::incremental_alter_configs_request::AlterConfigsResource::default()
         .with_resource_type(32)
-        .with_resource_name(text(GROUP))
+        .with_resource_name(to_str_bytes(GROUP))
         .with_configs(configs.to_vec());
     let request = m::IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
     let response = call!(cluster, IncrementalAlterConfigs, 1, request);

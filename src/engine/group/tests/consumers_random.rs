@@ -3,7 +3,7 @@
 //! matches the coordinator's state.
 
 use super::consumers::{OwnedPartitions, TestConsumer};
-use super::{Cluster, GROUP, TOPIC, text};
+use super::{Cluster, GROUP, TOPIC, to_str_bytes};
 use crate::config::GroupMigrationPolicy;
 use crate::group::consumer::image::ConsumerGroupImage;
 use crate::prng::Prng;
@@ -168,7 +168,7 @@ impl RandomGroupHistory {
             17 if self.partitions < 8 => {
                 self.partitions += 1;
                 let grow = m::create_partitions_request::CreatePartitionsTopic::default()
-                    .with_name(m::TopicName(text(TOPIC)))
+                    .with_name(m::TopicName(to_str_bytes(TOPIC)))
                     .with_count(self.partitions)
                     .with_assignments(None);
                 let grow = m::CreatePartitionsRequest::default().with_topics(vec![grow]);

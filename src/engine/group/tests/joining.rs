@@ -1,6 +1,6 @@
 //! Tests joining, rebalances, session timeouts, static members, fencing.
 
-use super::{Cluster, text};
+use super::{Cluster, to_str_bytes};
 use bytes::Bytes;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
@@ -12,15 +12,15 @@ fn error_code(response: &m::JoinGroupResponse) -> ErrorCode {
 }
 
 fn with_instance_id(name: &'static str) -> impl Fn(&mut m::JoinGroupRequest) {
-    move |join| join.group_instance_id = Some(text(name))
+    move |join| join.group_instance_id = Some(to_str_bytes(name))
 }
 
 fn leave(cluster: &mut Cluster, version: i16, member: &str) -> m::LeaveGroupResponse {
     let mut leave = m::LeaveGroupRequest::default().with_group_id(super::group());
     if version >= 3 {
-        leave.members = vec![MemberIdentity::default().with_member_id(text(member))];
+        leave.members = vec![MemberIdentity::default().with_member_id(to_str_bytes(member))];
     } else {
-        leave.member_id = text(member);
+        leave.member_id = to_str_bytes(member);
     }
     call!(cluster, LeaveGroup, version, leave)
 }
@@ -59,7 +59,7 @@ fn invalid_requests_are_rejected() {
         let token = cluster.join(3, member, more);
         error_code(&cluster.join_response(token))
     };
-    assert_eq!(error_for("", &|join| join.group_id = m::GroupId(text(""))), ErrorCode::InvalidGroupId);
+    assert_eq!(error_for("", &|join| join.group_id = m::GroupId(to_str_bytes(""))), ErrorCode::InvalidGroupId);
     assert_eq!(error_for("", &|join| join.session_timeout_ms = 999), ErrorCode::InvalidSessionTimeout);
     assert_eq!(error_for("", &|join| join.session_timeout_ms = -1), ErrorCode::InvalidSessionTimeout);
     assert_eq!(error_for("nobody", &|_| {}), ErrorCode::UnknownMemberId);
@@ -69,10 +69,13 @@ fn invalid_requests_are_rejected() {
         let token = cluster.join(3, member, more);
         error_code(&cluster.join_response(token))
     };
-    assert_eq!(error_for("", &|join| join.protocol_type = text("connect")), ErrorCode::InconsistentGroupProtocol);
+    assert_eq!(
+        error_for("", &|join| join.protocol_type = to_str_bytes("connect")),
+        ErrorCode::InconsistentGroupProtocol
+    );
     let other = |join: &mut m::JoinGroupRequest| {
         join.protocols.truncate(1);
-        join.protocols[0].name = text("sticky");
+        join.protocols[0].name = to_str_bytes("sticky");
     };
     assert_eq!(error_for("", &other), ErrorCode::InconsistentGroupProtocol);
     assert_eq!(cluster.heartbeat(&a, 2), ErrorCode::IllegalGeneration);
@@ -86,7 +89,7 @@ fn invalid_requests_are_rejected() {
 fn a_name_that_is_too_long_for_a_record_is_rejected() {
     let mut cluster = Cluster::new();
     let mut join = |length: usize| {
-        let token = cluster.join(5, "", |join| join.group_instance_id = Some(text(&"i".repeat(length))));
+        let token = cluster.join(5, "", |join| join.group_instance_id = Some(to_str_bytes(&"i".repeat(length))));
         cluster.advance(10);
         error_code(&cluster.join_response(token))
     };
@@ -250,7 +253,7 @@ fn a_static_member_rejoins_without_a_rebalance_and_its_old_id_is_fenced() {
             .with_group_id(super::group())
             .with_member_id(old.member_id)
             .with_generation_id(1)
-            .with_group_instance_id(Some(text("i")));
+            .with_group_instance_id(Some(to_str_bytes("i")));
         let fenced = call!(cluster, Heartbeat, 4, beat);
         assert_eq!(fenced.error_code, ErrorCode::FencedInstanceId.code());
         let cluster = cluster.assert_replay_equals_live();
@@ -262,7 +265,7 @@ fn a_static_member_rejoins_without_a_rebalance_and_its_old_id_is_fenced() {
 fn the_next_coordinator_continues_the_last_generation() {
     let mut cluster = Cluster::new();
     let (a, b) = cluster.join_two_members();
-    let snapshot = &cluster.broker().groups().snapshot(cluster.broker().image(), &cluster.config)[0];
+    let snapshot = &cluster.broker().group_coordinators().snapshot(cluster.broker().image(), &cluster.config)[0];
     assert_eq!((snapshot.members.len(), snapshot.generation, snapshot.leader.as_deref()), (2, 1, Some(&*a)));
     assert!(snapshot.rebalances[0].cause.ends_with("joined"), "{:?}", snapshot.rebalances);
     let mut cluster = cluster.assert_replay_equals_live();
@@ -284,13 +287,13 @@ fn a_loading_coordinator_accepts_heartbeats() {
     let (a, _) = cluster.join_two_members();
     for _ in 0..6 {
         let partition = m::offset_commit_request::OffsetCommitRequestPartition::default()
-            .with_committed_metadata(Some(text(&"m".repeat(900_000))));
+            .with_committed_metadata(Some(to_str_bytes(&"m".repeat(900_000))));
         let topic = m::offset_commit_request::OffsetCommitRequestTopic::default()
-            .with_name(m::TopicName(text(super::TOPIC)))
+            .with_name(m::TopicName(to_str_bytes(super::TOPIC)))
             .with_partitions(vec![partition]);
         let commit = m::OffsetCommitRequest::default()
             .with_group_id(super::group())
-            .with_member_id(text(&a))
+            .with_member_id(to_str_bytes(&a))
             .with_generation_id_or_member_epoch(1)
             .with_topics(vec![topic]);
         cluster.request(8, Request::OffsetCommit(commit));
@@ -339,8 +342,10 @@ fn leaving_an_unknown_group_returns_an_error_for_each_member() {
 fn a_sync_has_to_name_the_protocol_from_version_5_on() {
     let mut cluster = Cluster::new();
     let (a, _) = cluster.join_two_members();
-    let sync =
-        m::SyncGroupRequest::default().with_group_id(super::group()).with_member_id(text(&a)).with_generation_id(1);
+    let sync = m::SyncGroupRequest::default()
+        .with_group_id(super::group())
+        .with_member_id(to_str_bytes(&a))
+        .with_generation_id(1);
     for (version, expected) in [(4, ErrorCode::None), (5, ErrorCode::InconsistentGroupProtocol)] {
         let token = cluster.send(version, Request::SyncGroup(sync.clone()));
         assert_eq!(cluster.sync_response(token).0, expected, "version {version}");

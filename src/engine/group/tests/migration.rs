@@ -1,7 +1,7 @@
 //! Tests groups that change their protocol while members work, and classic members in a consumer group.
 
 use super::consumers::{TestConsumer, settle};
-use super::{Cluster, TOPIC, text};
+use super::{Cluster, TOPIC, to_str_bytes};
 use crate::config::GroupMigrationPolicy;
 use bytes::Bytes;
 use kafka_protocol::messages as m;
@@ -45,7 +45,7 @@ fn rejoin(cluster: &mut Cluster, member: &str) -> (i32, Vec<i32>) {
 }
 
 fn leave(cluster: &mut Cluster, member: &str) -> ErrorCode {
-    let members = vec![MemberIdentity::default().with_member_id(text(member))];
+    let members = vec![MemberIdentity::default().with_member_id(to_str_bytes(member))];
     let leave = m::LeaveGroupRequest::default().with_group_id(super::group()).with_members(members);
     ErrorCode::from_code(call!(cluster, LeaveGroup, 5, leave).members[0].error_code)
 }
@@ -110,7 +110,7 @@ fn what_a_cooperative_member_owns_is_not_free_when_its_group_is_upgraded_amid_a_
 #[test]
 fn a_group_with_a_custom_assignor_is_not_upgraded() {
     let mut cluster = Cluster::new();
-    let token = cluster.join(3, "", |join| join.protocols[0].name = text("shard-aware"));
+    let token = cluster.join(3, "", |join| join.protocols[0].name = to_str_bytes("shard-aware"));
     cluster.advance(10);
     let joined = cluster.join_response(token);
     let plain = assignment(&[0, 1]);
@@ -180,7 +180,7 @@ fn classic_members_of_a_consumer_group_are_checked_as_members() {
     assert_eq!(rejoin(&mut cluster, &id).1.len(), 1);
     assert_eq!(cluster.heartbeat(&id, generation - 1), ErrorCode::IllegalGeneration);
     assert_eq!(cluster.heartbeat("new", new.epoch), ErrorCode::UnknownMemberId, "it speaks the other protocol");
-    let token = cluster.join(5, "x", |join| join.protocol_type = text("connect"));
+    let token = cluster.join(5, "x", |join| join.protocol_type = to_str_bytes("connect"));
     assert_eq!(cluster.join_response(token).error_code, ErrorCode::InconsistentGroupProtocol.code());
     // It should have rejoined, and did not.
     let mut third = TestConsumer::new("third");
@@ -202,7 +202,7 @@ fn a_static_member_that_rejoins_with_the_classic_protocol_downgrades_the_group()
     let mut cluster = Cluster::new();
     let mut new = TestConsumer { instance: Some("desk".to_owned()), ..TestConsumer::new("new") };
     assert_eq!(new.heartbeat(&mut cluster), ErrorCode::None);
-    let token = cluster.join(5, "", |join| join.group_instance_id = Some(text("desk")));
+    let token = cluster.join(5, "", |join| join.group_instance_id = Some(to_str_bytes("desk")));
     let joined = cluster.join_response(token);
     assert_eq!(joined.error_code, 0);
     assert_eq!(cluster.consumer_describe().error_code, ErrorCode::GroupIdNotFound.code());
@@ -210,7 +210,7 @@ fn a_static_member_that_rejoins_with_the_classic_protocol_downgrades_the_group()
     // The member now computes the assignment, so it has to rejoin.
     let token = cluster.sync(3, &joined.member_id, joined.generation_id, &[]);
     assert_eq!(cluster.sync_response(token).0, ErrorCode::RebalanceInProgress);
-    let again = cluster.join(5, &joined.member_id, |join| join.group_instance_id = Some(text("desk")));
+    let again = cluster.join(5, &joined.member_id, |join| join.group_instance_id = Some(to_str_bytes("desk")));
     cluster.advance(10);
     let again = cluster.join_response(again);
     assert_eq!((again.error_code, again.leader == joined.member_id), (0, true));

@@ -21,13 +21,13 @@ use kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
-use kafkarium_protocol::messages::text;
+use kafkarium_protocol::messages::to_str_bytes;
 
 const ME: BrokerId = BrokerId(1);
 const GROUP: &str = "billing";
 
 fn group() -> m::GroupId {
-    m::GroupId(text(GROUP))
+    m::GroupId(to_str_bytes(GROUP))
 }
 
 /// Runs one whole broker.
@@ -78,7 +78,7 @@ impl Cluster {
 
     fn find_coordinator(&mut self) {
         for _ in 0..10 {
-            let find = m::FindCoordinatorRequest::default().with_key(text(GROUP));
+            let find = m::FindCoordinatorRequest::default().with_key(to_str_bytes(GROUP));
             match self.request(0, Request::FindCoordinator(find)) {
                 Response::FindCoordinator(found) if found.error_code == 0 => {
                     assert_eq!((found.node_id.0, found.port), (1, 9092));
@@ -115,7 +115,7 @@ impl Cluster {
     }
 
     fn shards(&self) -> impl Iterator<Item = &GroupShard> {
-        self.broker().groups().shards()
+        self.broker().group_coordinators().shards()
     }
 
     /// A replay of the log results in exactly the coordinator's state.
@@ -130,13 +130,13 @@ impl Cluster {
 
     fn join(&mut self, version: i16, member: &str, more: impl FnOnce(&mut m::JoinGroupRequest)) -> u64 {
         let protocol = |name: &str| {
-            JoinGroupRequestProtocol::default().with_name(text(name)).with_metadata(subscription(&[TOPIC]))
+            JoinGroupRequestProtocol::default().with_name(to_str_bytes(name)).with_metadata(subscription(&[TOPIC]))
         };
         let mut join = m::JoinGroupRequest::default()
             .with_group_id(group())
-            .with_member_id(text(member))
+            .with_member_id(to_str_bytes(member))
             .with_session_timeout_ms(3_000)
-            .with_protocol_type(text("consumer"))
+            .with_protocol_type(to_str_bytes("consumer"))
             .with_protocols(vec![protocol("range"), protocol("roundrobin")]);
         if version >= 1 {
             join.rebalance_timeout_ms = 10_000;
@@ -156,13 +156,13 @@ impl Cluster {
     fn sync(&mut self, version: i16, member: &str, generation: i32, assignments: &[(&str, &'static [u8])]) -> u64 {
         let assignments = assignments.iter().map(|(member, assignment)| {
             SyncGroupRequestAssignment::default()
-                .with_member_id(text(member))
+                .with_member_id(to_str_bytes(member))
                 .with_assignment(Bytes::from_static(assignment))
         });
-        let if_supported = |what| (version >= 5).then(|| text(what));
+        let if_supported = |what| (version >= 5).then(|| to_str_bytes(what));
         let sync = m::SyncGroupRequest::default()
             .with_group_id(group())
-            .with_member_id(text(member))
+            .with_member_id(to_str_bytes(member))
             .with_generation_id(generation)
             .with_protocol_type(if_supported("consumer"))
             .with_protocol_name(if_supported("range"))
@@ -180,7 +180,7 @@ impl Cluster {
     fn heartbeat(&mut self, member: &str, generation: i32) -> ErrorCode {
         let beat = m::HeartbeatRequest::default()
             .with_group_id(group())
-            .with_member_id(text(member))
+            .with_member_id(to_str_bytes(member))
             .with_generation_id(generation);
         ErrorCode::from_code(call!(self, Heartbeat, 4, beat).error_code)
     }
@@ -238,21 +238,22 @@ fn clients_can_only_delete_the_internal_topic() {
     let policy = crate::controller::record::ConfigResource::Topic(OFFSETS_TOPIC.to_owned());
     assert_eq!(image.config(&policy, "cleanup.policy"), Some("compact"));
     let grow = m::create_partitions_request::CreatePartitionsTopic::default()
-        .with_name(m::TopicName(text(OFFSETS_TOPIC)))
+        .with_name(m::TopicName(to_str_bytes(OFFSETS_TOPIC)))
         .with_count(9);
     let grow = m::CreatePartitionsRequest::default().with_topics(vec![grow]);
     let grown = call!(cluster, CreatePartitions, 3, grow);
     assert_eq!(grown.results[0].error_code, ErrorCode::InvalidTopicException.code());
-    let batch = kafkarium_protocol::records::BatchBuilder::new().with_value(1, b"mine").build().expect("a batch");
+    let batch =
+        kafkarium_protocol::records::BatchBuilder::new().with_keyless_record(1, b"mine").build().expect("a batch");
     let data = m::produce_request::PartitionProduceData::default().with_records(Some(batch.to_bytes()));
     let data = m::produce_request::TopicProduceData::default()
-        .with_name(m::TopicName(text(OFFSETS_TOPIC)))
+        .with_name(m::TopicName(to_str_bytes(OFFSETS_TOPIC)))
         .with_partition_data(vec![data]);
     let produce = m::ProduceRequest::default().with_acks(-1).with_timeout_ms(1_000).with_topic_data(vec![data]);
     let produced = call!(cluster, Produce, 9, produce);
     let error = produced.responses[0].partition_responses[0].error_code;
     assert_eq!(error, ErrorCode::InvalidTopicException.code());
-    let delete = m::DeleteTopicsRequest::default().with_topic_names(vec![m::TopicName(text(OFFSETS_TOPIC))]);
+    let delete = m::DeleteTopicsRequest::default().with_topic_names(vec![m::TopicName(to_str_bytes(OFFSETS_TOPIC))]);
     let deleted = call!(cluster, DeleteTopics, 5, delete);
     assert_eq!(deleted.responses[0].error_code, 0);
     assert!(cluster.broker().image().topic_by_name(OFFSETS_TOPIC).is_none());

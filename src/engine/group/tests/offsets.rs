@@ -1,6 +1,6 @@
 //! Tests committed offsets: checks, responses, deletion, and restarts.
 
-use super::{Cluster, GROUP, TOPIC, group, text};
+use super::{Cluster, GROUP, TOPIC, group, to_str_bytes};
 use crate::group::offsets::lag;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
@@ -10,7 +10,7 @@ use kafka_protocol::messages::offset_fetch_request::{
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::TopicId;
-use kafkarium_protocol::topic_ids::{id_to_name, name_to_id};
+use kafkarium_protocol::topic_ids::{id_to_placeholder, placeholder_to_id};
 
 #[test]
 fn lag_is_never_below_zero() {
@@ -20,12 +20,13 @@ fn lag_is_never_below_zero() {
 fn commit(topic: &str, offset: i64, member: &str, generation: i32) -> m::OffsetCommitRequest {
     let partition = OffsetCommitRequestPartition::default()
         .with_committed_offset(offset)
-        .with_committed_metadata(Some(text("note")));
-    let topic =
-        OffsetCommitRequestTopic::default().with_name(m::TopicName(text(topic))).with_partitions(vec![partition]);
+        .with_committed_metadata(Some(to_str_bytes("note")));
+    let topic = OffsetCommitRequestTopic::default()
+        .with_name(m::TopicName(to_str_bytes(topic)))
+        .with_partitions(vec![partition]);
     m::OffsetCommitRequest::default()
         .with_group_id(group())
-        .with_member_id(text(member))
+        .with_member_id(to_str_bytes(member))
         .with_generation_id_or_member_epoch(generation)
         .with_topics(vec![topic])
 }
@@ -45,8 +46,9 @@ impl Cluster {
 
     /// The committed offset of partition 0, requested by name.
     fn fetch_offset(&mut self) -> i64 {
-        let topic =
-            OffsetFetchRequestTopic::default().with_name(m::TopicName(text(TOPIC))).with_partition_indexes(vec![0]);
+        let topic = OffsetFetchRequestTopic::default()
+            .with_name(m::TopicName(to_str_bytes(TOPIC)))
+            .with_partition_indexes(vec![0]);
         let fetch = m::OffsetFetchRequest::default().with_group_id(group()).with_topics(Some(vec![topic]));
         call!(self, OffsetFetch, 1, fetch).topics[0].partitions[0].committed_offset
     }
@@ -59,7 +61,7 @@ impl Cluster {
     fn delete_offset(&mut self) -> (ErrorCode, Option<ErrorCode>) {
         let partition = m::offset_delete_request::OffsetDeleteRequestPartition::default();
         let topic = m::offset_delete_request::OffsetDeleteRequestTopic::default()
-            .with_name(m::TopicName(text(TOPIC)))
+            .with_name(m::TopicName(to_str_bytes(TOPIC)))
             .with_partitions(vec![partition]);
         let delete = m::OffsetDeleteRequest::default().with_group_id(group()).with_topics(vec![topic]);
         match self.request(0, Request::OffsetDelete(delete)) {
@@ -94,7 +96,7 @@ fn every_version_commits_and_fetches() {
     for version in 1..=7 {
         let mut fetch = m::OffsetFetchRequest::default().with_group_id(group());
         if version == 1 {
-            let name = m::TopicName(text(TOPIC));
+            let name = m::TopicName(to_str_bytes(TOPIC));
             fetch.topics =
                 Some(vec![OffsetFetchRequestTopic::default().with_name(name).with_partition_indexes(vec![0])]);
         } else {
@@ -105,10 +107,12 @@ fn every_version_commits_and_fetches() {
         assert_eq!((partition.committed_offset, partition.metadata.as_deref()), (9, Some("note")));
     }
     for version in 8..=9 {
-        let topic =
-            OffsetFetchRequestTopics::default().with_name(m::TopicName(text(TOPIC))).with_partition_indexes(vec![0, 1]);
+        let topic = OffsetFetchRequestTopics::default()
+            .with_name(m::TopicName(to_str_bytes(TOPIC)))
+            .with_partition_indexes(vec![0, 1]);
         let some = OffsetFetchRequestGroup::default().with_group_id(group()).with_topics(Some(vec![topic]));
-        let all = OffsetFetchRequestGroup::default().with_group_id(m::GroupId(text("nobody"))).with_topics(None);
+        let all =
+            OffsetFetchRequestGroup::default().with_group_id(m::GroupId(to_str_bytes("nobody"))).with_topics(None);
         let fetch = m::OffsetFetchRequest::default().with_groups(vec![some, all]);
         let response = call!(cluster, OffsetFetch, version, fetch);
         let offsets: Vec<i64> =
@@ -182,7 +186,7 @@ fn groups_and_offsets_can_be_deleted_only_when_unused() {
     assert_eq!(cluster.delete_group(), ErrorCode::NonEmptyGroup);
     assert_eq!(cluster.delete_offset(), (ErrorCode::None, Some(ErrorCode::GroupSubscribedToTopic)));
     for member in [a, b] {
-        let leave = m::LeaveGroupRequest::default().with_group_id(group()).with_member_id(text(&member));
+        let leave = m::LeaveGroupRequest::default().with_group_id(group()).with_member_id(to_str_bytes(&member));
         cluster.request(0, Request::LeaveGroup(leave));
         let rejoin = cluster.list_groups();
         assert_eq!(rejoin.len(), 1);
@@ -223,7 +227,7 @@ fn offsets_of_an_empty_group_expire_with_the_group() {
 fn offsets_of_a_deleted_topic_are_deleted() {
     let mut cluster = Cluster::new();
     assert_eq!(cluster.commit(8, 5, "", -1), ErrorCode::None);
-    let delete = m::DeleteTopicsRequest::default().with_topic_names(vec![m::TopicName(text(TOPIC))]);
+    let delete = m::DeleteTopicsRequest::default().with_topic_names(vec![m::TopicName(to_str_bytes(TOPIC))]);
     cluster.request(5, Request::DeleteTopics(delete));
     cluster.advance(100);
     assert_eq!(cluster.fetch_offset(), -1);
@@ -237,8 +241,9 @@ fn a_stalled_coordinator_returns_no_offsets_until_its_metadata_is_current() {
     assert_eq!(cluster.fetch_offset(), 7);
     let config = &cluster.config;
     cluster.now = cluster.now.plus_millis(config.broker_session_timeout_ms - config.broker_heartbeat_interval_ms);
-    let topics =
-        vec![OffsetFetchRequestTopic::default().with_name(m::TopicName(text(TOPIC))).with_partition_indexes(vec![0])];
+    let topics = vec![
+        OffsetFetchRequestTopic::default().with_name(m::TopicName(to_str_bytes(TOPIC))).with_partition_indexes(vec![0]),
+    ];
     let fetch = m::OffsetFetchRequest::default().with_group_id(group()).with_topics(Some(topics));
     let response = call!(cluster, OffsetFetch, 2, fetch);
     assert_eq!(response.error_code, ErrorCode::CoordinatorLoadInProgress.code());
@@ -249,9 +254,13 @@ fn a_stalled_coordinator_returns_no_offsets_until_its_metadata_is_current() {
 #[test]
 fn a_group_with_an_empty_id_has_offsets_and_no_members() {
     let mut cluster = Cluster::new();
-    let nameless = m::GroupId(text(""));
-    let found =
-        call!(cluster, FindCoordinator, 6, m::FindCoordinatorRequest::default().with_coordinator_keys(vec![text("")]));
+    let nameless = m::GroupId(to_str_bytes(""));
+    let found = call!(
+        cluster,
+        FindCoordinator,
+        6,
+        m::FindCoordinatorRequest::default().with_coordinator_keys(vec![to_str_bytes("")])
+    );
     assert_eq!((found.coordinators[0].error_code, found.coordinators[0].node_id.0), (0, 1));
     let commit = commit(TOPIC, 5, "", -1).with_group_id(nameless.clone());
     let response = call!(cluster, OffsetCommit, 8, commit);
@@ -271,17 +280,18 @@ fn from_version_10_on_a_topic_is_identified_by_its_id() {
     let other = TopicId(uuid::Uuid::from_u128(99));
     let mut commit_error = |id: TopicId, number: i32| {
         let mut commit = commit(TOPIC, 7, "", -1);
-        commit.topics[0].name = id_to_name(id);
+        commit.topics[0].name = id_to_placeholder(id);
         commit.topics[0].partitions[0].partition_index = number;
         let response = call!(cluster, OffsetCommit, 10, commit);
-        assert_eq!(response.topics[0].name, id_to_name(id));
+        assert_eq!(response.topics[0].name, id_to_placeholder(id));
         ErrorCode::from_code(response.topics[0].partitions[0].error_code)
     };
     assert_eq!(commit_error(ours, 0), ErrorCode::None);
     assert_eq!(commit_error(ours, 99), ErrorCode::UnknownTopicOrPartition);
     assert_eq!(commit_error(other, 0), ErrorCode::UnknownTopicId, "a later topic of the same name has another id");
     let mut fetched = |requested: Option<Vec<TopicId>>| {
-        let topic = |id| OffsetFetchRequestTopics::default().with_name(id_to_name(id)).with_partition_indexes(vec![0]);
+        let topic =
+            |id| OffsetFetchRequestTopics::default().with_name(id_to_placeholder(id)).with_partition_indexes(vec![0]);
         let requested = requested.map(|ids| ids.into_iter().map(topic).collect());
         let group = OffsetFetchRequestGroup::default().with_group_id(group()).with_topics(requested);
         let fetch = m::OffsetFetchRequest::default().with_groups(vec![group]);
@@ -289,7 +299,7 @@ fn from_version_10_on_a_topic_is_identified_by_its_id() {
         let topics = response.groups.remove(0).topics.into_iter();
         let results = topics.map(|topic| {
             let one = &topic.partitions[0];
-            (name_to_id(&topic.name), one.committed_offset, ErrorCode::from_code(one.error_code))
+            (placeholder_to_id(&topic.name), one.committed_offset, ErrorCode::from_code(one.error_code))
         });
         results.collect::<Vec<_>>()
     };
@@ -314,7 +324,7 @@ fn offsets_of_partitions_that_do_not_exist_are_not_deleted() {
     let partition =
         |number| m::offset_delete_request::OffsetDeleteRequestPartition::default().with_partition_index(number);
     let topic = m::offset_delete_request::OffsetDeleteRequestTopic::default()
-        .with_name(m::TopicName(text(TOPIC)))
+        .with_name(m::TopicName(to_str_bytes(TOPIC)))
         .with_partitions(vec![partition(0), partition(9)]);
     let delete = m::OffsetDeleteRequest::default().with_group_id(group()).with_topics(vec![topic]);
     let response = call!(cluster, OffsetDelete, 0, delete);

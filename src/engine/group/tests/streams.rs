@@ -1,6 +1,6 @@
 //! Tests Streams groups (KIP-1071): internal topics, tasks, members, and responses.
 
-use super::{Cluster, GROUP, TOPIC, text};
+use super::{Cluster, GROUP, TOPIC, to_str_bytes};
 use kafka_protocol::messages as m;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::messages::streams::{KeyValue, Subtopology, TaskIds, TopicInfo, Topology};
@@ -18,18 +18,18 @@ fn cluster() -> Cluster {
 /// Reads orders, repartitions them by city, and counts them: two subtopologies with a topic between.
 fn topology() -> Topology {
     let info = |name: &str, key: &str, value: &str| TopicInfo {
-        name: text(name),
-        topic_configs: vec![KeyValue { key: text(key), value: text(value) }],
+        name: to_str_bytes(name),
+        topic_configs: vec![KeyValue { key: to_str_bytes(key), value: to_str_bytes(value) }],
         ..TopicInfo::default()
     };
     let reads = Subtopology {
-        subtopology_id: text("0"),
-        source_topics: vec![text(TOPIC)],
-        repartition_sink_topics: vec![text(BY_CITY)],
+        subtopology_id: to_str_bytes("0"),
+        source_topics: vec![to_str_bytes(TOPIC)],
+        repartition_sink_topics: vec![to_str_bytes(BY_CITY)],
         ..Subtopology::default()
     };
     let counts = Subtopology {
-        subtopology_id: text("1"),
+        subtopology_id: to_str_bytes("1"),
         repartition_source_topics: vec![info(BY_CITY, "cleanup.policy", "delete")],
         state_changelog_topics: vec![info(COUNTS, "cleanup.policy", "compact")],
         ..Subtopology::default()
@@ -54,15 +54,15 @@ impl StreamsMember {
     fn request(&self) -> StreamsGroupHeartbeatRequest {
         let joins = self.epoch == 0;
         StreamsGroupHeartbeatRequest {
-            group_id: text(GROUP),
-            member_id: text(self.id),
+            group_id: to_str_bytes(GROUP),
+            member_id: to_str_bytes(self.id),
             member_epoch: self.epoch,
             rebalance_timeout_ms: if joins { 10_000 } else { -1 },
             topology: joins.then(|| self.topology.clone()),
             active_tasks: Some(self.active.clone()),
             standby_tasks: Some(self.standby.clone()),
             warmup_tasks: Some(Vec::new()),
-            process_id: joins.then(|| text(self.id)),
+            process_id: joins.then(|| to_str_bytes(self.id)),
             ..StreamsGroupHeartbeatRequest::default()
         }
     }
@@ -99,7 +99,8 @@ fn error(response: &StreamsGroupHeartbeatResponse) -> ErrorCode {
 }
 
 fn state(cluster: &mut Cluster) -> String {
-    let describe = StreamsGroupDescribeRequest { group_ids: vec![text(GROUP)], include_authorized_operations: false };
+    let describe =
+        StreamsGroupDescribeRequest { group_ids: vec![to_str_bytes(GROUP)], include_authorized_operations: false };
     call!(cluster, StreamsGroupDescribe, 0, describe).groups[0].group_state.to_string()
 }
 
@@ -216,14 +217,17 @@ fn invalid_heartbeats_are_rejected_and_missing_topics_are_reported() {
     assert_eq!(invalid(&|request| request.topology = None, &mut cluster), ErrorCode::InvalidRequest);
     assert_eq!(invalid(&|request| request.standby_tasks = None, &mut cluster), ErrorCode::InvalidRequest);
     assert_eq!(invalid(&|request| request.member_epoch = 3, &mut cluster), ErrorCode::InvalidRequest);
-    assert_eq!(invalid(&|request| request.instance_id = Some(text("i")), &mut cluster), ErrorCode::InvalidRequest);
+    assert_eq!(
+        invalid(&|request| request.instance_id = Some(to_str_bytes("i")), &mut cluster),
+        ErrorCode::InvalidRequest
+    );
     assert_eq!(invalid(&|request| request.task_offsets = Some(Vec::new()), &mut cluster), ErrorCode::InvalidRequest);
     let fixed = |request: &mut StreamsGroupHeartbeatRequest| {
         request.topology.as_mut().expect("it joins").subtopologies[1].state_changelog_topics[0].partitions = 2;
     };
     assert_eq!(invalid(&fixed, &mut cluster), ErrorCode::StreamsInvalidTopology);
     let mut lost = StreamsMember::new("a");
-    lost.topology.subtopologies[0].source_topics = vec![text("nothing")];
+    lost.topology.subtopologies[0].source_topics = vec![to_str_bytes("nothing")];
     let response = lost.heartbeat(&mut cluster);
     let status = &response.status.expect("something is wrong")[0];
     assert_eq!((status.status_code, status.status_detail.as_str()), (1, "Source topics nothing are missing."));
@@ -240,11 +244,11 @@ fn only_members_commit_and_the_group_is_listed_by_its_type() {
     let commit = |member: &str, epoch: i32, cluster: &mut Cluster| {
         let partition = m::offset_commit_request::OffsetCommitRequestPartition::default().with_committed_offset(5);
         let topic = m::offset_commit_request::OffsetCommitRequestTopic::default()
-            .with_name(m::TopicName(text(TOPIC)))
+            .with_name(m::TopicName(to_str_bytes(TOPIC)))
             .with_partitions(vec![partition]);
         let commit = m::OffsetCommitRequest::default()
             .with_group_id(super::group())
-            .with_member_id(text(member))
+            .with_member_id(to_str_bytes(member))
             .with_generation_id_or_member_epoch(epoch)
             .with_topics(vec![topic]);
         ErrorCode::from_code(call!(cluster, OffsetCommit, 9, commit).topics[0].partitions[0].error_code)
@@ -252,7 +256,7 @@ fn only_members_commit_and_the_group_is_listed_by_its_type() {
     assert_eq!(commit("a", first.epoch, &mut cluster), ErrorCode::None);
     assert_eq!(commit("a", first.epoch - 1, &mut cluster), ErrorCode::StaleMemberEpoch);
     assert_eq!(commit("b", first.epoch, &mut cluster), ErrorCode::UnknownMemberId);
-    let list = m::ListGroupsRequest::default().with_types_filter(vec![text("streams")]);
+    let list = m::ListGroupsRequest::default().with_types_filter(vec![to_str_bytes("streams")]);
     let listed = call!(cluster, ListGroups, 5, list);
     assert_eq!((listed.groups.len(), listed.groups[0].group_state.as_str()), (1, "Stable"));
     let delete = m::DeleteGroupsRequest::default().with_groups_names(vec![super::group()]);
@@ -267,30 +271,31 @@ fn members_of_other_group_types_are_rejected() {
     let mut first = start_member(&mut cluster);
     let join = |cluster: &mut Cluster, group: &str| {
         let beat = m::ShareGroupHeartbeatRequest::default()
-            .with_group_id(m::GroupId(text(group)))
-            .with_member_id(text("s"))
-            .with_subscribed_topic_names(Some(vec![m::TopicName(text(TOPIC))]));
+            .with_group_id(m::GroupId(to_str_bytes(group)))
+            .with_member_id(to_str_bytes("s"))
+            .with_subscribed_topic_names(Some(vec![m::TopicName(to_str_bytes(TOPIC))]));
         ErrorCode::from_code(call!(cluster, ShareGroupHeartbeat, 1, beat).error_code)
     };
     assert_eq!(join(&mut cluster, GROUP), ErrorCode::GroupIdNotFound);
     assert_eq!(error(&first.heartbeat(&mut cluster)), ErrorCode::None);
     assert_eq!(join(&mut cluster, "shared"), ErrorCode::None);
-    let streams = StreamsGroupHeartbeatRequest { group_id: text("shared"), ..StreamsMember::new("a").request() };
+    let streams =
+        StreamsGroupHeartbeatRequest { group_id: to_str_bytes("shared"), ..StreamsMember::new("a").request() };
     assert_eq!(error(&send_heartbeat(&mut cluster, streams)), ErrorCode::GroupIdNotFound);
     let partition = m::offset_commit_request::OffsetCommitRequestPartition::default().with_committed_offset(5);
     let topic = m::offset_commit_request::OffsetCommitRequestTopic::default()
-        .with_name(m::TopicName(text(TOPIC)))
+        .with_name(m::TopicName(to_str_bytes(TOPIC)))
         .with_partitions(vec![partition]);
     let commit = m::OffsetCommitRequest::default()
-        .with_group_id(m::GroupId(text("shared")))
+        .with_group_id(m::GroupId(to_str_bytes("shared")))
         .with_generation_id_or_member_epoch(-1)
         .with_topics(vec![topic]);
     let committed = call!(cluster, OffsetCommit, 9, commit);
     assert_eq!(committed.topics[0].partitions[0].error_code, ErrorCode::GroupIdNotFound.code());
     let fetch = |cluster: &mut Cluster, group: &str, member: Option<&str>, epoch| {
         let requested = m::offset_fetch_request::OffsetFetchRequestGroup::default()
-            .with_group_id(m::GroupId(text(group)))
-            .with_member_id(member.map(text))
+            .with_group_id(m::GroupId(to_str_bytes(group)))
+            .with_member_id(member.map(to_str_bytes))
             .with_member_epoch(epoch)
             .with_topics(None);
         let request = m::OffsetFetchRequest::default().with_groups(vec![requested]);

@@ -103,7 +103,7 @@ impl PartitionLog {
         }
         let uses_append_time = config.message_timestamp_type == TimestampType::LogAppendTime;
         let trusts_client =
-            cx.has_mutant(Mutant::SequenceNotCheckedAfterFailover) && self.is_first_in_epoch(&batches[0].header);
+            cx.has_mutant(Mutant::SequenceNotCheckedAfterFailover) && self.is_producer_new_in_epoch(&batches[0].header);
         if from_client
             && !trusts_client
             && let Some(original) = self.producers.find_duplicate(&batches[0].header)
@@ -185,7 +185,7 @@ impl PartitionLog {
     }
 
     /// Whether a producer has not written in the current leader epoch yet.
-    fn is_first_in_epoch(&self, header: &BatchHeader) -> bool {
+    fn is_producer_new_in_epoch(&self, header: &BatchHeader) -> bool {
         let last = self.producers.last_offset_of(header.producer_id);
         last.is_none_or(|offset| self.epochs.epoch_at(offset) != self.last_epoch())
     }

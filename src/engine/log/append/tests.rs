@@ -190,7 +190,7 @@ fn coordinators_write_markers_and_an_older_coordinator_is_fenced() {
     let mut fixture = TestLog::new();
     fixture.append(0, transactional_batch(5, 0, 0, 2)).expect("appended");
     assert_eq!(append_error(&mut fixture, idempotent_batch(5, 0, 2, 1)), ErrorCode::InvalidTxnState);
-    let mut newer = BatchBuilder::new().producer(5, 1, -1).transactional().control();
+    let mut newer = BatchBuilder::new().with_producer(5, 1, -1).mark_transactional().mark_control();
     newer.push(NOW_MS, Some(&[0, 0, 0, 1]), Some(&[0, 0, 0, 0, 0, 8]), &[]);
     fixture.append_internal(0, vec![newer.build().expect("a batch")]).expect("a marker");
     let fenced = fixture.append_internal(0, vec![marker(5, 1, true)]).expect_err("coordinator epoch 0 after 8");

@@ -214,7 +214,7 @@ impl PartitionLog {
         }
         cleaning.position = cleaning.position.max(self.start_offset);
         let mut batches = match cleaning.position < cleaning.end {
-            true => cx.log().read(self.id, cleaning.position, SLICE_BYTES)?,
+            true => cx.log_reader().read(self.id, cleaning.position, SLICE_BYTES)?,
             false => Vec::new(),
         };
         batches.truncate(batches.partition_point(|batch| batch.header.next_offset() <= cleaning.end));
@@ -300,7 +300,7 @@ impl PartitionLog {
         let retention_ms = i64::try_from(config.delete_retention_ms).unwrap_or(i64::MAX);
         let new_horizon = cx.wall.0.saturating_add(retention_ms);
         let is_marker = EndTxnMarker::is_marker_batch(header);
-        let can_discard = cleaning.can_discard(header);
+        let can_discard = cleaning.can_discard_batch(header);
         if is_marker && cleaning.is_replaced_marker(header) {
             return BatchRetention::Delete;
         }
@@ -409,10 +409,10 @@ impl CleaningPass {
         if let Some(last) = self.last_markers.as_mut().filter(|_| EndTxnMarker::is_marker_batch(header)) {
             last.insert(header.producer_id, header.base_offset);
         }
-        if !header.is_control() && !self.is_aborted(header) {
+        if !header.is_control() && !self.is_aborted_batch(header) {
             for record in records::iter_records(batch).into_iter().flatten().map_while(Result::ok) {
                 let Some(key) = record.key.filter(|_| record.offset >= self.first_dirty) else { continue };
-                let key = self.map_key(&key);
+                let key = self.offset_map_key(&key);
                 match self.offset_map.get_mut(key) {
                     Some(last) => *last = record.offset,
                     None => {
@@ -437,7 +437,7 @@ impl CleaningPass {
     }
 
     /// The part of a key that the offset map uses: all of it, without the planted bug.
-    fn map_key<'a>(&self, key: &'a [u8]) -> &'a [u8] {
+    fn offset_map_key<'a>(&self, key: &'a [u8]) -> &'a [u8] {
         match self.keys_collide {
             false => key,
             true => &key[key.len().saturating_sub(1)..],
@@ -447,20 +447,20 @@ impl CleaningPass {
     /// Whether a record stays (`Cleaner.shouldRetainRecord`).
     fn should_retain_record(&self, record: &records::Record, drops_tombstones: bool) -> bool {
         let Some(key) = &record.key else { return false };
-        let is_latest = self.offset_map.get(self.map_key(key)).is_none_or(|last| record.offset >= *last);
+        let is_latest = self.offset_map.get(self.offset_map_key(key)).is_none_or(|last| record.offset >= *last);
         is_latest && (record.value.is_some() || !drops_tombstones)
     }
 
     /// Whether a batch has records of an aborted transaction, or the marker of a transaction without remaining records
     /// (`CleanedTransactionMetadata`).
-    fn can_discard(&mut self, header: &BatchHeader) -> bool {
+    fn can_discard_batch(&mut self, header: &BatchHeader) -> bool {
         if EndTxnMarker::is_marker_batch(header) {
             return !self.in_transaction.remove(&header.producer_id);
         }
         if header.is_transactional() {
             self.in_transaction.insert(header.producer_id);
         }
-        self.is_aborted(header)
+        self.is_aborted_batch(header)
     }
 
     fn is_replaced_marker(&self, header: &BatchHeader) -> bool {
@@ -468,7 +468,7 @@ impl CleaningPass {
         last.is_some_and(|last| header.base_offset < *last)
     }
 
-    fn is_aborted(&self, header: &BatchHeader) -> bool {
+    fn is_aborted_batch(&self, header: &BatchHeader) -> bool {
         let first = self.aborted.partition_point(|aborted| aborted.last_offset < header.base_offset);
         let contains_batch = |aborted: &AbortedTransaction| {
             aborted.producer_id == header.producer_id && aborted.first_offset <= header.base_offset

@@ -122,8 +122,9 @@ fn a_tombstone_and_its_key_are_removed_at_the_delete_horizon() {
 #[test]
 fn an_open_transaction_is_kept_and_an_aborted_one_is_removed() {
     let mut fixture = TestLog::with_config(compacted_config());
-    let batch_for =
-        |key: &str, sequence| keyed_batch(&[(key, Some("t"))]).producer(7, 0, sequence).transactional().build();
+    let batch_for = |key: &str, sequence| {
+        keyed_batch(&[(key, Some("t"))]).with_producer(7, 0, sequence).mark_transactional().build()
+    };
     put(&mut fixture, &[("a", Some("1"))]);
     put(&mut fixture, &[("a", Some("2"))]);
     fixture.append(1, batch_for("a", 0).expect("a batch")).expect("appended");
@@ -163,7 +164,11 @@ fn an_open_transaction_is_kept_and_an_aborted_one_is_removed() {
 fn aborted_and_committed() -> TestLog {
     let mut fixture = TestLog::with_config(compacted_config());
     for (key, sequence, commits) in [("a", 0, false), ("b", 1, true)] {
-        let batch = keyed_batch(&[(key, Some("t"))]).producer(7, 0, sequence).transactional().build().expect("a batch");
+        let batch = keyed_batch(&[(key, Some("t"))])
+            .with_producer(7, 0, sequence)
+            .mark_transactional()
+            .build()
+            .expect("a batch");
         fixture.append(1, batch).expect("appended");
         fixture.append_internal(1, vec![marker(7, 0, commits)]).expect("ended");
     }
@@ -232,7 +237,7 @@ fn a_truncated_log_lists_no_transaction_whose_marker_is_removed() {
 fn producers_are_known_after_a_restart_that_finds_nothing_but_the_log() {
     let mut fixture = TestLog::with_config(compacted_config());
     for sequence in 0..4 {
-        let batch = keyed_batch(&[("a", Some("1"))]).producer(7, 2, sequence).build().expect("a batch");
+        let batch = keyed_batch(&[("a", Some("1"))]).with_producer(7, 2, sequence).build().expect("a batch");
         fixture.append(1, batch).expect("appended");
     }
     put(&mut fixture, &[("a", Some("2"))]);
@@ -245,7 +250,7 @@ fn producers_are_known_after_a_restart_that_finds_nothing_but_the_log() {
     fixture.harness.step(|cx| checkpoints.iter().for_each(|&offset| log.delete_checkpoint(cx, offset)));
     fixture.restart();
     assert_eq!(fixture.log.producers().collect::<Vec<_>>(), before);
-    let next = keyed_batch(&[("a", Some("4"))]).producer(7, 2, 4).build().expect("a batch");
+    let next = keyed_batch(&[("a", Some("4"))]).with_producer(7, 2, 4).build().expect("a batch");
     assert_eq!(fixture.append(1, next).expect("the next sequence number").first_offset, 6);
 }
 
@@ -253,7 +258,8 @@ fn producers_are_known_after_a_restart_that_finds_nothing_but_the_log() {
 fn a_producer_is_known_when_its_last_batches_were_not_committed_and_are_cut_off() {
     for uncommitted in [1, 6] {
         let mut fixture = TestLog::with_config(compacted_config());
-        let batch_for = |sequence| keyed_batch(&[("a", Some("1"))]).producer(7, 2, sequence).build().expect("a batch");
+        let batch_for =
+            |sequence| keyed_batch(&[("a", Some("1"))]).with_producer(7, 2, sequence).build().expect("a batch");
         for sequence in 0..4 {
             fixture.append(1, batch_for(sequence)).expect("appended");
         }
@@ -318,7 +324,7 @@ fn a_record_without_a_key_is_refused() {
     let error = fixture.append(1, builder.build().expect("a batch")).expect_err("no key");
     assert_eq!((error.code, error.record_errors[0].batch_index), (ErrorCode::InvalidRecord, 1));
     fixture.config.cleanup_compact = false;
-    let batch = BatchBuilder::new().with_value(NOW_MS, b"v").build().expect("a batch");
+    let batch = BatchBuilder::new().with_keyless_record(NOW_MS, b"v").build().expect("a batch");
     fixture.append(1, batch).expect("any other topic takes it");
 }
 
@@ -379,7 +385,7 @@ proptest! {
         for action in actions {
             match action {
                 Action::Put(records, codec) => {
-                    let mut builder = BatchBuilder::new().compression(Compression::ALL[codec]);
+                    let mut builder = BatchBuilder::new().with_compression(Compression::ALL[codec]);
                     for (key, has_value) in records {
                         let value = written.len().to_be_bytes();
                         builder.push(fixture.harness.wall.0, Some(&[key]), has_value.then_some(&value[..]), &[]);

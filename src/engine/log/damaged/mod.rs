@@ -14,8 +14,11 @@ use std::ops::{ControlFlow, Range};
 
 /// Removes a damaged range from a log that is not recovered yet.
 pub(crate) fn remove_damaged_range(cx: &mut Ctx<'_>, info: &StoreLogSummary, range: &Range<i64>) {
-    let epochs =
-        cx.log().meta(&format!("log/{}/epochs", info.log.0)).and_then(LeaderEpochCache::decode).unwrap_or_default();
+    let epochs = cx
+        .log_reader()
+        .meta(&format!("log/{}/epochs", info.log.0))
+        .and_then(LeaderEpochCache::decode)
+        .unwrap_or_default();
     let epoch = epochs.epoch_at(info.end_offset - 1).unwrap_or(0);
     for op in removal_ops(cx, info.log, info.start_offset, info.end_offset, epoch, range) {
         cx.write(op);
@@ -39,7 +42,7 @@ impl PartitionLog {
 
 fn removal_ops(cx: &Ctx<'_>, log: LogId, start: i64, end: i64, epoch: i32, range: &Range<i64>) -> Vec<StorageOp> {
     let mut is_last = true;
-    let scanned = cx.log().scan(log, range.end, &mut |_| {
+    let scanned = cx.log_reader().scan_headers(log, range.end, &mut |_| {
         is_last = false;
         ControlFlow::Break(())
     });
@@ -53,7 +56,10 @@ fn removal_ops(cx: &Ctx<'_>, log: LogId, start: i64, end: i64, epoch: i32, range
 }
 
 fn empty_batch(offset: i64, leader_epoch: i32, timestamp: i64) -> Batch {
-    let builder = BatchBuilder::new().base_offset(offset).leader_epoch(leader_epoch).with_value(timestamp, b"");
+    let builder = BatchBuilder::new()
+        .with_base_offset(offset)
+        .with_leader_epoch(leader_epoch)
+        .with_keyless_record(timestamp, b"");
     builder.build().expect("an uncompressed batch of one record").without_records()
 }
 

@@ -11,7 +11,8 @@ fn create_log(harness: &mut StepHarness, batches: usize) -> PartitionLog {
         let mut log = PartitionLog::create(cx, LogId(4), PartitionId::METADATA, "orders");
         log.begin_epoch(cx, 3);
         for _ in 0..batches {
-            let batch = BatchBuilder::new().with_value(1, b"a").with_value(1, b"b").build().expect("a batch");
+            let batch =
+                BatchBuilder::new().with_keyless_record(1, b"a").with_keyless_record(1, b"b").build().expect("a batch");
             log.append_as_leader(cx, vec![batch], 3, &TopicConfig::default(), false).expect("it fits");
         }
         log

@@ -210,7 +210,7 @@ impl PartitionLog {
         self.bytes_since_checkpoint = self.bytes_since_checkpoint.saturating_sub(removed.bytes);
         self.rebuild_time_index(cx)?;
         if removed.had_producers && !cx.has_mutant(Mutant::ProducersNotRebuilt) {
-            self.rebuild_producers(cx.log())?;
+            self.rebuild_producers(cx.log_reader())?;
         }
         cx.emit(EventKind::Truncated { partition: self.partition, from, to: end_offset, reason });
         Ok(true)
@@ -218,7 +218,7 @@ impl PartitionLog {
 
     fn plan_truncation(&self, cx: &Ctx<'_>, end_offset: i64) -> Result<TruncationPlan, LogReadError> {
         let mut removed = TruncationPlan { end_offset, bytes: 0, had_producers: false };
-        cx.log().scan(self.id, end_offset, &mut |header| {
+        cx.log_reader().scan_headers(self.id, end_offset, &mut |header| {
             removed.end_offset = removed.end_offset.min(header.base_offset);
             removed.bytes += u64::try_from(header.size()).expect("a batch's size fits 64 bits");
             removed.had_producers |= header.has_producer();
@@ -232,13 +232,13 @@ impl PartitionLog {
         let from = self.time_index.truncate(self.end_offset).unwrap_or(self.start_offset);
         let index = &mut self.time_index;
         let mut last_batch = None;
-        cx.log().scan(self.id, from, &mut |header| {
+        cx.log_reader().scan_headers(self.id, from, &mut |header| {
             index.append(header);
             last_batch = Some(*header);
             ControlFlow::Continue(())
         })?;
         if last_batch.is_none() {
-            last_batch = self.batch_at(cx.log(), self.end_offset - 1)?;
+            last_batch = self.batch_header_at(cx.log_reader(), self.end_offset - 1)?;
         }
         self.last_batch = last_batch.as_ref().map(BatchFingerprint::from_header);
         Ok(())
@@ -281,7 +281,7 @@ impl PartitionLog {
 
     /// The same log with another id, under which the store has all of its batches, and perhaps earlier ones from `stored_start` on.
     #[must_use]
-    pub fn with_log_id(&self, cx: &mut Ctx<'_>, id: LogId, stored_start: i64) -> PartitionLog {
+    pub fn move_to_log_id(&self, cx: &mut Ctx<'_>, id: LogId, stored_start: i64) -> PartitionLog {
         let mut log = PartitionLog { id, checkpoints: Vec::new(), ..self.clone() };
         if stored_start < self.start_offset {
             log.write(cx, StorageOp::Trim { log: id, start_offset: self.start_offset });
@@ -289,12 +289,12 @@ impl PartitionLog {
         log.write_epochs(cx, true);
         log.write_clean_end(cx);
         for &offset in &self.checkpoints {
-            if let Some(value) = cx.log().meta(&self.checkpoint_key(offset)) {
+            if let Some(value) = cx.log_reader().meta(&self.checkpoint_key(offset)) {
                 log.write(cx, StorageOp::PutMeta { key: log.checkpoint_key(offset), value });
                 log.checkpoints.push(offset);
             }
         }
-        log.checkpoint(cx);
+        log.checkpoint_if_needed(cx);
         log
     }
 
@@ -377,7 +377,7 @@ impl PartitionLog {
     }
 
     /// Drops transactions that are decided below a high watermark.
-    pub fn complete_transactions(&mut self, high_watermark: i64) {
+    pub fn remove_replicated_transactions(&mut self, high_watermark: i64) {
         self.producers.transactions.remove_replicated(high_watermark);
     }
 

@@ -46,7 +46,7 @@ impl PartitionLog {
     ///
     /// # Errors
     /// If the log cannot be read.
-    pub fn batch_at(&self, read: &dyn LogReader, offset: i64) -> Result<Option<BatchHeader>, LogReadError> {
+    pub fn batch_header_at(&self, read: &dyn LogReader, offset: i64) -> Result<Option<BatchHeader>, LogReadError> {
         self.find_batch(read, offset, |_| true)
     }
 
@@ -83,14 +83,14 @@ impl PartitionLog {
     ///
     /// # Errors
     /// If the log cannot be read.
-    pub fn max_timestamp(
+    pub fn offset_of_max_timestamp(
         &self,
         read: &dyn LogReader,
         limit_offset: i64,
     ) -> Result<Option<TimestampAndOffset>, LogReadError> {
         let (mut largest, from) = self.time_index.max_timestamp_below(limit_offset).unwrap_or((-1, self.start_offset));
         let from = from.max(self.start_offset);
-        read.scan(self.id, from, &mut |header| {
+        read.scan_headers(self.id, from, &mut |header| {
             if header.base_offset >= limit_offset {
                 return ControlFlow::Break(());
             }
@@ -105,7 +105,7 @@ impl PartitionLog {
         }
         // The record with the largest indexed timestamp was deleted, so the remaining log has to be searched.
         let mut best: Option<BatchHeader> = None;
-        read.scan(self.id, self.start_offset, &mut |header| {
+        read.scan_headers(self.id, self.start_offset, &mut |header| {
             if header.base_offset >= limit_offset {
                 return ControlFlow::Break(());
             }
@@ -125,7 +125,7 @@ impl PartitionLog {
         predicate: impl Fn(&BatchHeader) -> bool,
     ) -> Result<Option<BatchHeader>, LogReadError> {
         let mut found = None;
-        read.scan(self.id, from, &mut |header| {
+        read.scan_headers(self.id, from, &mut |header| {
             if predicate(header) {
                 found = Some(*header);
                 return ControlFlow::Break(());

@@ -15,7 +15,7 @@ fn offset_for_time(fixture: &TestLog, timestamp: i64, limit: i64) -> Option<(i64
 }
 
 fn max_timestamp(fixture: &TestLog, limit: i64) -> Option<(i64, i64)> {
-    let found = fixture.log.max_timestamp(&fixture.harness.store, limit).expect("readable");
+    let found = fixture.log.offset_of_max_timestamp(&fixture.harness.store, limit).expect("readable");
     found.map(|found| (found.offset, found.timestamp))
 }
 
@@ -30,14 +30,14 @@ fn batches_are_complete_and_below_the_limit() {
     assert_eq!(base_offsets(&fixture, 4, 1, 9), [3], "one at least");
     assert_eq!(base_offsets(&fixture, 5, usize::MAX, 5), [0_i64; 0]);
     assert_eq!(base_offsets(&fixture, 9, usize::MAX, 99), [0_i64; 0]);
-    let header = fixture.log.batch_at(&fixture.harness.store, 6).expect("readable").expect("a batch");
+    let header = fixture.log.batch_header_at(&fixture.harness.store, 6).expect("readable").expect("a batch");
     assert_eq!(header.base_offset, 5);
 }
 
 #[test]
 fn a_timestamp_search_finds_the_exact_record_in_any_order() {
     let mut fixture = TestLog::with_config(TopicConfig::default());
-    let mut packed = BatchBuilder::new().compression(Compression::Lz4);
+    let mut packed = BatchBuilder::new().with_compression(Compression::Lz4);
     for timestamp in [40, 30, 60] {
         packed.push(timestamp, None, Some(b"v"), &[]);
     }
@@ -88,7 +88,7 @@ fn a_long_log_is_not_read_from_its_beginning() {
     let value = vec![7; 20_000];
     for i in 0..100 {
         fixture
-            .append(1, BatchBuilder::new().with_value(NOW_MS + i, &value).build().expect("a batch"))
+            .append(1, BatchBuilder::new().with_keyless_record(NOW_MS + i, &value).build().expect("a batch"))
             .expect("appended");
     }
     for target in [0, 37, 99] {

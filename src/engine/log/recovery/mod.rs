@@ -101,7 +101,7 @@ impl PartitionLog {
         let mut unresolved = Vec::new();
         let (id, start_offset) = (self.id, self.start_offset);
         let mut end = from;
-        read.scan(id, from, &mut |header| {
+        read.scan_headers(id, from, &mut |header| {
             // The first batch may start before the log start offset. But one that starts before a checkpoint is already
             // in the checkpoint.
             if header.base_offset >= from || from == start_offset {
@@ -128,7 +128,7 @@ impl PartitionLog {
         self.producers = checkpoint.map(|checkpoint| checkpoint.producers).unwrap_or_default();
         let producers = &mut self.producers;
         let (start_offset, mut unresolved) = (self.start_offset, Vec::new());
-        read.scan(self.id, from, &mut |header: &BatchHeader| {
+        read.scan_headers(self.id, from, &mut |header: &BatchHeader| {
             if header.base_offset >= from || from == start_offset {
                 unresolved.extend(producers.apply_header(header));
             }
@@ -146,7 +146,7 @@ impl PartitionLog {
             let marker = aborted.last_offset;
             let mut exists = marker >= checkpoint;
             if !exists {
-                read.scan(self.id, marker, &mut |header| {
+                read.scan_headers(self.id, marker, &mut |header| {
                     exists = header.last_offset() == marker && header.record_count > 0;
                     ControlFlow::Break(())
                 })?;
@@ -173,7 +173,7 @@ impl PartitionLog {
 
     /// Writes a checkpoint at the log end if there are changes, so that recovery does not read the log before it.
     /// Appends and retention call it themselves, and a controlled shutdown should too.
-    pub fn checkpoint(&mut self, cx: &mut Ctx<'_>) {
+    pub fn checkpoint_if_needed(&mut self, cx: &mut Ctx<'_>) {
         if self.needs_checkpoint() {
             self.write_checkpoint(cx);
         }
@@ -262,7 +262,7 @@ impl PartitionLog {
         match checkpoint.last_batch {
             // The batch before the checkpoint may be deleted by retention.
             Some(fingerprint) if fingerprint.base_offset >= self.start_offset => Ok(self
-                .batch_at(read, fingerprint.base_offset)?
+                .batch_header_at(read, fingerprint.base_offset)?
                 .is_some_and(|header| BatchFingerprint::from_header(&header) == fingerprint)),
             _ => Ok(true),
         }

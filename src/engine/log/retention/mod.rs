@@ -25,7 +25,7 @@ impl PartitionLog {
         assert!((self.start_offset..=self.end_offset).contains(&start_offset), "a log start within the log");
         if !self.producers.is_empty() {
             // Producers are remembered longer than their batches: their state must not depend on deleted ones.
-            self.checkpoint(cx);
+            self.checkpoint_if_needed(cx);
         }
         self.write(cx, StorageOp::Trim { log: self.id, start_offset });
         self.start_offset = start_offset;
@@ -46,7 +46,7 @@ impl PartitionLog {
         if !config.cleanup_delete {
             return None;
         }
-        let due = self.deletable_segments(cx.wall.0, high_watermark, config);
+        let due = self.deletable_segment_count(cx.wall.0, high_watermark, config);
         if due == 0 {
             return None;
         }
@@ -60,7 +60,7 @@ impl PartitionLog {
 
     /// When [`PartitionLog::apply_retention`] next has segments to delete, in milliseconds of wall time, if nothing changes
     /// before. The high watermark may still prevent it. `None`: never.
-    pub fn next_retention_ms(&self, config: &TopicConfig) -> Option<i64> {
+    pub fn retention_due_ms(&self, config: &TopicConfig) -> Option<i64> {
         if !config.cleanup_delete || self.start_offset == self.end_offset {
             return None;
         }
@@ -75,7 +75,7 @@ impl PartitionLog {
     }
 
     /// The number of segments to delete, from the first on.
-    fn deletable_segments(&self, wall_ms: i64, high_watermark: i64, config: &TopicConfig) -> usize {
+    fn deletable_segment_count(&self, wall_ms: i64, high_watermark: i64, config: &TopicConfig) -> usize {
         let segments = self.segments.list();
         let retention_ms = config.retention_ms.map(|limit| i64::try_from(limit).unwrap_or(i64::MAX));
         // The bytes to delete by size. Segments that are deleted by time count too, because Kafka deletes by time

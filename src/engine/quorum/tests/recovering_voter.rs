@@ -122,7 +122,7 @@ fn a_recovering_voter_does_not_vote_in_an_epoch_that_another_has_reached() {
     let rejection = |world: &mut World, candidate, epoch, end| {
         let request = vote(world, candidate, epoch, end);
         world.request_as_peer(damaged, candidate, request);
-        world.quorum(damaged).snapshot().vote_decisions.last().expect("a vote was requested").rejection
+        world.quorum(damaged).status().vote_decisions.last().expect("a vote was requested").rejection
     };
     assert_eq!(
         rejection(&mut world, leader, epoch, 100),

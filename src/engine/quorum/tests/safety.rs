@@ -48,12 +48,12 @@ fn run_seed(seed: u64) -> World {
         if swarm.skips_pre_votes && rng.chance(1, 4) {
             start_competing_elections(&mut world, &swarm, &mut rng);
         }
-        for _ in 0..rng.range(1, 3) {
+        for _ in 0..rng.next_between(1, 3) {
             let leaders: Vec<_> = world.ids().into_iter().filter(|id| is_leader(&world, *id)).collect();
             for leader in leaders {
                 world.write(leader);
             }
-            world.advance(rng.range(1, 40));
+            world.advance(rng.next_between(1, 40));
         }
     }
     heal_and_check(&mut world);
@@ -82,7 +82,7 @@ fn inject_fault(world: &mut World, swarm: &SwarmConfig, rng: &mut Prng) {
         5 if swarm.cuts => world.isolate(a),
         6 => world.heal(),
         7 if swarm.loss => world.latency().loss_percent = rng.next_below(30),
-        8 if swarm.slow_disks => world.latency().persist_us = rng.range(100, 40_000),
+        8 if swarm.slow_disks => world.latency().persist_us = rng.next_between(100, 40_000),
         _ if swarm.wipes => wipe_if_safe(world, a),
         _ => {}
     }
@@ -113,7 +113,7 @@ fn start_competing_elections(world: &mut World, swarm: &SwarmConfig, rng: &mut P
     }
     ids.retain(|id| *id != b && *id != a);
     for victim in ids.into_iter().take(usize::try_from(rng.next_below(3)).expect("a count")) {
-        world.advance(rng.range(0, 5));
+        world.advance(rng.next_between(0, 5));
         if rng.chance(1, 2) {
             // It does not learn of the new leader.
             world.cut_links.insert((a, victim));
@@ -128,7 +128,7 @@ fn start_competing_elections(world: &mut World, swarm: &SwarmConfig, rng: &mut P
     if is_later {
         start_election(world, b);
     }
-    world.advance(rng.range(0, 40));
+    world.advance(rng.next_between(0, 40));
 }
 
 /// A wiped broker has lost its votes and records. The quorum tolerates one at a time: all other voters are intact and

@@ -156,7 +156,7 @@ fn a_split_vote_resolves() {
         }
         world.run_until(20, "both lose", |world| {
             [id(2), id(3)].iter().all(|broker| {
-                let snapshot = world.quorum(*broker).snapshot();
+                let snapshot = world.quorum(*broker).status();
                 snapshot.role == QuorumRole::Candidate && snapshot.voted_for == Some(*broker) && snapshot.epoch == 1
             })
         });
@@ -265,7 +265,7 @@ fn an_observer_far_behind_fetches_the_snapshot() {
     for _ in 0..40 {
         write_and_commit(&mut world, leader);
     }
-    let snapshot = world.quorum(leader).snapshot();
+    let snapshot = world.quorum(leader).status();
     assert!(snapshot.log_start > 20, "the log starts at a snapshot");
     assert_eq!(
         world.store(leader).batches(kafkarium_protocol::ids::LogId::METADATA)[0].header.base_offset,

@@ -13,7 +13,7 @@ use crate::io::{Ctx, Effect, Input, LogReader, Wake};
 use crate::observe::QuorumRole;
 use crate::prng::Prng;
 use crate::quorum::{CommittedMetadata, Quorum, QuorumRequest};
-use crate::rpc::Rpc;
+use crate::rpc::RpcTracker;
 use crate::test_cluster::{BrokerNode, Fixture, Latency, TestCluster, rpc_results};
 use kafkarium_protocol::ids::{BrokerId, LogId};
 use kafkarium_protocol::peer::{PeerMessage, PeerMessageBody, PeerRequest};
@@ -22,7 +22,7 @@ use std::collections::BTreeMap;
 /// A running broker.
 pub(super) struct QuorumProcess {
     pub(super) quorum: Quorum,
-    pub(super) rpc: Rpc,
+    pub(super) rpc: RpcTracker,
     pub(super) image: MetadataImage,
     high_watermark: i64,
 }
@@ -56,7 +56,8 @@ impl Fixture for QuorumFixture {
         let mut quorum = Quorum::recover(&config, &harness.store, &losses, now, &mut harness.rng).expect("readable");
         quorum.settings.fetch_max_bytes = world.fixture.fetch_max_bytes;
         let high_watermark = quorum.high_watermark();
-        let process = QuorumProcess { quorum, rpc: Rpc::default(), image: MetadataImage::default(), high_watermark };
+        let process =
+            QuorumProcess { quorum, rpc: RpcTracker::default(), image: MetadataImage::default(), high_watermark };
         world.node(id).process = Some(process);
         world.step(id, |process, cx| process.quorum.start(cx, &mut process.rpc));
     }
@@ -112,7 +113,7 @@ impl World {
     /// Ends a process silently, and removes a random part of what was not synced.
     pub(super) fn power_loss(&mut self, id: BrokerId) {
         let (synced, written) = (self.nodes[&id].synced_ops, self.store(id).ops().len());
-        let left = usize::try_from(self.latency().rng.range(synced as u64, written as u64)).expect("a count");
+        let left = usize::try_from(self.latency().rng.next_between(synced as u64, written as u64)).expect("a count");
         self.power_loss_after(id, left);
     }
 
@@ -127,7 +128,7 @@ impl World {
     }
 
     pub(super) fn role(&self, id: BrokerId) -> QuorumRole {
-        self.quorum(id).snapshot().role
+        self.quorum(id).status().role
     }
 
     /// The leader of the highest epoch, once it may act.
@@ -155,7 +156,7 @@ impl World {
 
     pub(super) fn describe(&self) -> String {
         let describe = |(id, node): (&BrokerId, &BrokerNode<QuorumProcess>)| match &node.process {
-            Some(process) => format!("\n{id}: {:?}", process.quorum.snapshot()),
+            Some(process) => format!("\n{id}: {:?}", process.quorum.status()),
             None => format!("\n{id}: down"),
         };
         self.nodes.iter().map(describe).collect()
@@ -227,7 +228,7 @@ impl World {
             epochs
                 .extend((batch.header.base_offset..batch.header.next_offset()).map(|o| (o, batch.header.leader_epoch)));
         }
-        for (offset, (epoch, _)) in self.fixture.committed.range(quorum.snapshot().log_start.min(last)..last) {
+        for (offset, (epoch, _)) in self.fixture.committed.range(quorum.status().log_start.min(last)..last) {
             assert_eq!(epochs.get(offset), Some(epoch), "LeaderCompleteness: of {id} at {offset}");
         }
     }
@@ -251,7 +252,7 @@ impl World {
 }
 
 fn apply_committed(process: &mut QuorumProcess, cx: &mut Ctx<'_>, known: &mut BTreeMap<i64, (i32, MetadataRecord)>) {
-    for committed in process.quorum.take_committed(cx.log(), usize::MAX).expect("readable") {
+    for committed in process.quorum.take_committed(cx.log_reader(), usize::MAX).expect("readable") {
         match committed {
             CommittedMetadata::Snapshot(image) => process.image = image,
             CommittedMetadata::Records { base_offset, epoch, records } => {
@@ -263,7 +264,7 @@ fn apply_committed(process: &mut QuorumProcess, cx: &mut Ctx<'_>, known: &mut BT
             }
         }
     }
-    process.quorum.maybe_snapshot(cx, &process.image);
+    process.quorum.snapshot_if_due(cx, &process.image);
 }
 
 fn to_quorum_request(request: PeerRequest) -> QuorumRequest {

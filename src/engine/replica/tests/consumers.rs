@@ -359,7 +359,7 @@ fn offsets_do_not_go_backwards_while_a_new_leader_learns_its_high_watermark() {
 fn offsets_are_found_by_time_and_by_name() {
     let mut world = World::with_topic(2, &[1, 2]);
     for offset in [10, 30, 20] {
-        let batch = BatchBuilder::new().with_value(NOW_MS + offset, b"v").build().expect("a batch");
+        let batch = BatchBuilder::new().with_keyless_record(NOW_MS + offset, b"v").build().expect("a batch");
         world.produce_batch(1, -1, 1_000, &batch);
         world.run_until_idle();
     }
@@ -403,7 +403,7 @@ fn deleting_records_waits_for_the_in_sync_replicas_to_follow() {
 /// Three records with timestamps of 1970.
 fn produce_old_records(world: &mut World) {
     for value in ["a", "b", "c"] {
-        let old = BatchBuilder::new().with_value(1_000, value.as_bytes()).build().expect("a batch");
+        let old = BatchBuilder::new().with_keyless_record(1_000, value.as_bytes()).build().expect("a batch");
         world.produce_batch(1, -1, 1_000, &old);
         world.run_until_idle();
     }
@@ -476,9 +476,9 @@ fn records_of_internal_topics_cannot_be_deleted() {
 fn producers_and_log_directories_are_described() {
     let mut world = World::with_topic(1, &[1]);
     let batch = BatchBuilder::new()
-        .producer(7, 3, 0)
-        .with_value(NOW_MS, b"v")
-        .with_value(NOW_MS, b"w")
+        .with_producer(7, 3, 0)
+        .with_keyless_record(NOW_MS, b"v")
+        .with_keyless_record(NOW_MS, b"w")
         .build()
         .expect("a batch");
     world.produce_batch(1, 1, 1_000, &batch);
@@ -507,7 +507,7 @@ fn producers_and_log_directories_are_described() {
 #[test]
 fn a_follower_describes_its_producers_too() {
     let mut world = World::with_topic(2, &[1, 2]);
-    let batch = BatchBuilder::new().producer(7, 3, 0).with_value(NOW_MS, b"v").build().expect("a batch");
+    let batch = BatchBuilder::new().with_producer(7, 3, 0).with_keyless_record(NOW_MS, b"v").build().expect("a batch");
     world.produce_batch(1, -1, 1_000, &batch);
     world.run_until_idle();
     let topic =

@@ -51,7 +51,7 @@ impl World {
         let ops = node.harness.store.ops().to_vec();
         let ends = [(); LogDirNumber::MAX as usize].map(|()| {
             let (least, most) = (node.persisted_ops as u64, ops.len() as u64);
-            usize::try_from(rng.range(least, most)).expect("a length")
+            usize::try_from(rng.next_between(least, most)).expect("a length")
         });
         let survives =
             |(at, op): &(usize, StorageOp)| *at < op.dir().map_or(node.persisted_ops, |dir| ends[dir.index()]);
@@ -239,7 +239,7 @@ fn a_power_loss_during_a_move_loses_no_persisted_record() {
         }
         world.move_to(1, 2);
         let slow = rng.chance(1, 2);
-        for _ in 0..rng.range(0, 12) {
+        for _ in 0..rng.next_between(0, 12) {
             world.now = world.now.plus_millis(3);
             world.step(BrokerId(1), |replicas, cx, rpc, env| replicas.on_wake(cx, rpc, env));
             if !slow || rng.chance(1, 3) {

@@ -15,9 +15,9 @@ use crate::controller::image::{BrokerImage, MetadataDelta, MetadataImage, TopicI
 use crate::controller::record::{ConfigResource, PartitionState};
 use crate::data_loss::StoreDataLoss;
 use crate::io::{Ctx, Input, Wake};
-use crate::observe::{EventKind, ReplicaSnapshot, SnapshotScope};
+use crate::observe::{BrokerSnapshotScope, EventKind, ReplicaSnapshot};
 use crate::replica::verification::TxnVerificationResults;
-use crate::rpc::{Rpc, RpcPurpose};
+use crate::rpc::{RpcPurpose, RpcTracker};
 use crate::test_cluster::{Envelope, Fixture, TestCluster, rpc_results};
 use crate::testing::MemoryStore;
 use crate::time::Instant;
@@ -50,7 +50,7 @@ const P0: PartitionId = PartitionId { topic: TOPIC, partition: 0 };
 #[derive(Clone)]
 struct QuorumProcess {
     replicas: ReplicaManager,
-    rpc: Rpc,
+    rpc: RpcTracker,
     image: Arc<MetadataImage>,
     broker_epoch: i64,
 }
@@ -75,7 +75,7 @@ fn ids(numbers: &[i32]) -> Vec<BrokerId> {
 /// A batch of records with a value each.
 fn batch(values: &[&str]) -> Batch {
     let builder =
-        values.iter().fold(BatchBuilder::new(), |builder, value| builder.with_value(NOW_MS, value.as_bytes()));
+        values.iter().fold(BatchBuilder::new(), |builder, value| builder.with_keyless_record(NOW_MS, value.as_bytes()));
     builder.build().expect("a batch")
 }
 
@@ -151,7 +151,7 @@ impl Fixture for ReplicaFixture {
 fn handle_request(
     replicas: &mut ReplicaManager,
     cx: &mut Ctx,
-    rpc: &mut Rpc,
+    rpc: &mut RpcTracker,
     env: &ReplicaEnv,
     caller: &RequestContext,
     request: Request,
@@ -287,9 +287,9 @@ impl World {
     /// Creates a broker's process from its store, without a registration.
     fn recover(&mut self, id: BrokerId, broker_epoch: i64, image: Arc<MetadataImage>) {
         self.with_node(id, |node, _, _| {
-            let replicas = node.harness.step(|cx| ReplicaManager::recover(cx, StoreDataLoss::read(cx.log())));
+            let replicas = node.harness.step(|cx| ReplicaManager::recover(cx, StoreDataLoss::read(cx.log_reader())));
             let replicas = replicas.expect("a readable store");
-            node.process = Some(QuorumProcess { replicas, rpc: Rpc::default(), image, broker_epoch });
+            node.process = Some(QuorumProcess { replicas, rpc: RpcTracker::default(), image, broker_epoch });
         });
     }
 
@@ -303,7 +303,7 @@ impl World {
     fn step<T>(
         &mut self,
         id: BrokerId,
-        run: impl FnOnce(&mut ReplicaManager, &mut Ctx, &mut Rpc, &ReplicaEnv) -> T,
+        run: impl FnOnce(&mut ReplicaManager, &mut Ctx, &mut RpcTracker, &ReplicaEnv) -> T,
     ) -> T {
         self.with_node(id, |node, _, config| {
             let QuorumProcess { replicas, rpc, image, broker_epoch } = node.process.as_mut().expect("it runs");
@@ -391,7 +391,7 @@ impl World {
     }
 
     fn find_replica(&self, broker: i32) -> Option<ReplicaSnapshot> {
-        let scope = SnapshotScope { partitions: Some(vec![P0]), ..SnapshotScope::default() };
+        let scope = BrokerSnapshotScope { partitions: Some(vec![P0]), ..BrokerSnapshotScope::default() };
         self.process(broker).replicas.snapshot(&scope).pop()
     }
 

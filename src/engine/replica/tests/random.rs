@@ -48,7 +48,7 @@ impl RandomReplicaRun {
 
     fn maybe_move(&mut self) {
         let Some(rng) = self.moves.as_mut() else { return };
-        let (is_now, broker, dir) = (rng.chance(1, 5), rng.range(1, 3), rng.range(1, 3));
+        let (is_now, broker, dir) = (rng.chance(1, 5), rng.next_between(1, 3), rng.next_between(1, 3));
         let (broker, dir) = (i32::try_from(broker).expect("small"), u8::try_from(dir).expect("small"));
         if is_now && self.world.is_up(broker) {
             self.world.move_to(broker, dir);
@@ -71,7 +71,7 @@ impl RandomReplicaRun {
         match self.prng.next_below(21) {
             0..8 => self.produce(),
             8 | 9 => {
-                let milliseconds = self.prng.range(1, 400);
+                let milliseconds = self.prng.next_between(1, 400);
                 self.world.advance(milliseconds);
             }
             10 => self.kill(),

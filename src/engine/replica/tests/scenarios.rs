@@ -113,7 +113,7 @@ fn a_deposed_leader_commits_nothing_with_the_new_min_isr() {
 fn what_a_producer_sent_behind_a_refused_batch_is_not_out_of_order() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
     let numbered = |sequence| {
-        let batch = BatchBuilder::new().producer(7, 0, sequence).with_value(100, b"v").build();
+        let batch = BatchBuilder::new().with_producer(7, 0, sequence).with_keyless_record(100, b"v").build();
         batch.expect("a batch")
     };
     world.produce_batch(1, -1, 30_000, &numbered(0));
@@ -240,8 +240,9 @@ fn parked_requests_continue_to_wait_when_the_leader_is_reelected() {
 #[test]
 fn a_duplicate_batch_gets_its_first_offset_and_waits_for_replication() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
-    let producer =
-        |sequence| BatchBuilder::new().producer(7, 0, sequence).with_value(NOW_MS, b"v").build().expect("a batch");
+    let producer = |sequence| {
+        BatchBuilder::new().with_producer(7, 0, sequence).with_keyless_record(NOW_MS, b"v").build().expect("a batch")
+    };
     let first = world.produce_batch(1, -1, 30_000, &producer(0));
     world.run_until_idle();
     assert_eq!(world.produce_response(first).map(|result| result.base_offset), Some(0));
@@ -344,7 +345,7 @@ fn deleting_a_topic_deletes_its_logs_and_fails_parked_requests() {
 #[test]
 fn the_id_of_a_deleted_log_is_not_reused() {
     let mut world = World::with_topic(3, &[1, 2, 3]);
-    let used_ids = world.process(1).replicas.dirs.last_log();
+    let used_ids = world.process(1).replicas.dirs.last_log_number();
     let topic = world.fixture.image.topics.remove(&TOPIC).expect("the topic");
     world.fixture.image.topic_ids.clear();
     world.publish(MetadataDelta { removed_topics: [(TOPIC, topic)].into(), ..MetadataDelta::default() });
@@ -352,7 +353,7 @@ fn the_id_of_a_deleted_log_is_not_reused() {
     assert!(!world.has_replica(1));
     let after =
         world.nodes[&BrokerId(1)].harness.clone().step(|cx| ReplicaManager::recover(cx, StoreDataLoss::default()));
-    assert_eq!((used_ids > 0, after.expect("a readable store").dirs.last_log()), (true, used_ids));
+    assert_eq!((used_ids > 0, after.expect("a readable store").dirs.last_log_number()), (true, used_ids));
 }
 
 #[test]
@@ -415,7 +416,7 @@ fn a_restarted_broker_recovers_its_checkpointed_high_watermark() {
     world.advance(1_500);
     world.power_loss(1);
     let store = world.store(1);
-    assert_eq!(HighWatermarkCheckpoint::recover(store).all(), [3]);
+    assert_eq!(HighWatermarkCheckpoint::recover(store).high_watermarks(), [3]);
     world.start(1);
     assert_eq!(world.replica(1).high_watermark, 3);
 }
@@ -505,7 +506,7 @@ fn a_replica_ahead_of_its_unclean_leader_truncates_its_log() {
     world.advance(2_000);
     assert_eq!((world.replica(1).log_end, world.replica(1).high_watermark), (0, 0));
     let store = world.store(1);
-    assert_eq!(HighWatermarkCheckpoint::recover(store).all(), [0], "a crash must not bring 3 back");
+    assert_eq!(HighWatermarkCheckpoint::recover(store).high_watermarks(), [0], "a crash must not bring 3 back");
     world.produce(2, -1, &["x"]);
     world.advance(500);
     assert_eq!((world.log(1), world.isr().len()), (world.log(2), 2));

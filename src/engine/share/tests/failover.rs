@@ -64,7 +64,7 @@ fn the_state_is_on_several_brokers() {
 #[test]
 fn a_leader_that_has_a_successor_cannot_write() {
     use kafkarium_protocol::peer::{PeerRequest, PeerResponse};
-    use kafkarium_protocol::share_state::{ShareStateOp, ShareStateRequest};
+    use kafkarium_protocol::share_state::{ShareStateOperation, ShareStateRequest};
     let mut world = World::with_shares(3);
     let mut a = TestShareMember::new("a");
     a.join(&mut world);
@@ -80,7 +80,7 @@ fn a_leader_that_has_a_successor_cannot_write() {
             other => panic!("{other:?}"),
         }
     };
-    let write = |state_epoch, leader_epoch| ShareStateOp::Write {
+    let write = |state_epoch, leader_epoch| ShareStateOperation::Write {
         number: None,
         state_epoch,
         leader_epoch,
@@ -88,7 +88,7 @@ fn a_leader_that_has_a_successor_cannot_write() {
         complete_count: 0,
         batches: Vec::new(),
     };
-    assert_eq!(operation(ShareStateOp::Read { leader_epoch: known + 1 }), ErrorCode::None);
+    assert_eq!(operation(ShareStateOperation::Read { leader_epoch: known + 1 }), ErrorCode::None);
     assert_eq!(operation(write(state_epoch, known)), ErrorCode::FencedLeaderEpoch);
     assert_eq!(operation(write(state_epoch - 1, known + 1)), ErrorCode::FencedStateEpoch);
     // The leader gets the error that another broker leads, so the records have to be fetched again.
@@ -100,11 +100,11 @@ fn a_leader_that_has_a_successor_cannot_write() {
 fn a_state_begins_when_its_coordinator_knows_the_topic() {
     use kafkarium_protocol::ids::{PartitionId, TopicId};
     use kafkarium_protocol::peer::{PeerRequest, PeerResponse};
-    use kafkarium_protocol::share_state::{NO_START_OFFSET, ShareStateOp, ShareStateRequest};
+    use kafkarium_protocol::share_state::{NO_START_OFFSET, ShareStateOperation, ShareStateRequest};
     let mut world = World::with_shares(1);
     TestShareMember::new("a").join(&mut world);
     let mut operation = |partition| {
-        let operation = ShareStateOp::Initialize { state_epoch: 1_000, start_offset: NO_START_OFFSET };
+        let operation = ShareStateOperation::Initialize { state_epoch: 1_000, start_offset: NO_START_OFFSET };
         let request = ShareStateRequest { group: Arc::from(GROUP), partition, op: operation };
         match world.request_as_peer(1, FAKE_PEER, PeerRequest::ShareState(request)).expect("a response") {
             PeerResponse::ShareState(response) => response.error,

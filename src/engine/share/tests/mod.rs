@@ -12,7 +12,7 @@ use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{ConnectionId, PartitionId, TopicId};
-use kafkarium_protocol::messages::text;
+use kafkarium_protocol::messages::to_str_bytes;
 use kafkarium_protocol::records::{self, BatchBuilder};
 use std::sync::Arc;
 
@@ -37,10 +37,10 @@ impl TestShareMember {
     }
 
     fn heartbeat_request(&self) -> m::ShareGroupHeartbeatRequest {
-        let topics = (self.epoch == 0).then(|| vec![m::TopicName(text(TOPIC))]);
+        let topics = (self.epoch == 0).then(|| vec![m::TopicName(to_str_bytes(TOPIC))]);
         m::ShareGroupHeartbeatRequest::default()
-            .with_group_id(m::GroupId(text(GROUP)))
-            .with_member_id(text(&self.id))
+            .with_group_id(m::GroupId(to_str_bytes(GROUP)))
+            .with_member_id(to_str_bytes(&self.id))
             .with_member_epoch(self.epoch)
             .with_subscribed_topic_names(topics)
     }
@@ -94,8 +94,8 @@ impl TestShareMember {
             .with_topic_id(world.partition(TOPIC, number).topic.0)
             .with_partitions(vec![partition]);
         let request = m::ShareFetchRequest::default()
-            .with_group_id(Some(m::GroupId(text(GROUP))))
-            .with_member_id(Some(text(&self.id)))
+            .with_group_id(Some(m::GroupId(to_str_bytes(GROUP))))
+            .with_member_id(Some(to_str_bytes(&self.id)))
             .with_share_session_epoch(self.session_epoch)
             .with_max_wait_ms(wait_ms)
             .with_min_bytes(1)
@@ -147,10 +147,11 @@ impl World {
     }
 
     fn set_group_config(&mut self, name: &str, value: &str) {
-        let config = configs::AlterableConfig::default().with_name(text(name)).with_value(Some(text(value)));
+        let config =
+            configs::AlterableConfig::default().with_name(to_str_bytes(name)).with_value(Some(to_str_bytes(value)));
         let resource = configs::AlterConfigsResource::default()
             .with_resource_type(32)
-            .with_resource_name(text(GROUP))
+            .with_resource_name(to_str_bytes(GROUP))
             .with_configs(vec![config]);
         let request = m::IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
         let response = call!(self => 1, IncrementalAlterConfigs, 1, request);
@@ -161,7 +162,7 @@ impl World {
     fn coordinator_for(&mut self, kind: i8, key: &str) -> i32 {
         for _ in 0..50 {
             let request =
-                m::FindCoordinatorRequest::default().with_key_type(kind).with_coordinator_keys(vec![text(key)]);
+                m::FindCoordinatorRequest::default().with_key_type(kind).with_coordinator_keys(vec![to_str_bytes(key)]);
             let broker = self.alive()[0];
             let response = call!(self => broker, FindCoordinator, 6, request);
             if response.coordinators[0].error_code == 0 {
@@ -174,11 +175,11 @@ impl World {
 
     /// Writes a batch with this many records.
     fn produce_records(&mut self, number: i32, count: usize) {
-        let builder = (0..count).fold(BatchBuilder::new(), |builder, _| builder.with_value(1, b"v"));
+        let builder = (0..count).fold(BatchBuilder::new(), |builder, _| builder.with_keyless_record(1, b"v"));
         let batch = builder.build().expect("a batch").to_bytes();
         let data = m::produce_request::PartitionProduceData::default().with_index(number).with_records(Some(batch));
         let data = m::produce_request::TopicProduceData::default()
-            .with_name(m::TopicName(text(TOPIC)))
+            .with_name(m::TopicName(to_str_bytes(TOPIC)))
             .with_partition_data(vec![data]);
         let request = m::ProduceRequest::default().with_acks(-1).with_timeout_ms(5_000).with_topic_data(vec![data]);
         let leader = self.leader(TOPIC, number);
@@ -251,8 +252,8 @@ fn a_session_checks_its_epoch_and_releases_its_records_when_it_ends() {
         .with_topic_id(world.partition(TOPIC, 0).topic.0)
         .with_partitions(vec![topic]);
     let last = m::ShareAcknowledgeRequest::default()
-        .with_group_id(Some(m::GroupId(text(GROUP))))
-        .with_member_id(Some(text("a")))
+        .with_group_id(Some(m::GroupId(to_str_bytes(GROUP))))
+        .with_member_id(Some(to_str_bytes("a")))
         .with_share_session_epoch(-1)
         .with_topics(vec![topic]);
     let response = call!(world => 1, ShareAcknowledge, 2, last);
@@ -271,8 +272,8 @@ fn a_session_ends_with_the_connection_that_it_began_on() {
     assert_eq!(a.fetch(&mut world, 0, &[]).1, [(0, 1, 1)]);
     world.connection = ConnectionId(2);
     let nothing = m::ShareAcknowledgeRequest::default()
-        .with_group_id(Some(m::GroupId(text(GROUP))))
-        .with_member_id(Some(text("a")))
+        .with_group_id(Some(m::GroupId(to_str_bytes(GROUP))))
+        .with_member_id(Some(to_str_bytes("a")))
         .with_share_session_epoch(1);
     let response = call!(world => 1, ShareAcknowledge, 2, nothing);
     assert_eq!(response.error_code, 0);
@@ -288,23 +289,23 @@ fn share_groups_are_listed_with_their_type_and_reject_other_members() {
     let mut world = World::with_shares(1);
     let mut a = TestShareMember::new("a");
     a.join(&mut world);
-    let list = m::ListGroupsRequest::default().with_types_filter(vec![text("share")]);
+    let list = m::ListGroupsRequest::default().with_types_filter(vec![to_str_bytes("share")]);
     let response = call!(world => 1, ListGroups, 5, list);
     let listed = &response.groups[0];
     assert_eq!(
         (listed.group_type.as_str(), listed.group_state.as_str(), response.groups.len()),
         ("share", "Stable", 1)
     );
-    let describe = m::ShareGroupDescribeRequest::default().with_group_ids(vec![m::GroupId(text(GROUP))]);
+    let describe = m::ShareGroupDescribeRequest::default().with_group_ids(vec![m::GroupId(to_str_bytes(GROUP))]);
     let response = call!(world => 1, ShareGroupDescribe, 1, describe);
     let member = &response.groups[0].members[0];
     assert_eq!((member.member_id.as_str(), member.member_epoch), ("a", a.epoch));
     assert_eq!(member.assignment.topic_partitions[0].partitions, [0, 1]);
     let beat = m::ConsumerGroupHeartbeatRequest::default()
-        .with_group_id(m::GroupId(text(GROUP)))
-        .with_member_id(text("c"))
+        .with_group_id(m::GroupId(to_str_bytes(GROUP)))
+        .with_member_id(to_str_bytes("c"))
         .with_rebalance_timeout_ms(1_000)
-        .with_subscribed_topic_names(Some(vec![m::TopicName(text(TOPIC))]))
+        .with_subscribed_topic_names(Some(vec![m::TopicName(to_str_bytes(TOPIC))]))
         .with_topic_partitions(Some(Vec::new()));
     let response = call!(world => 1, ConsumerGroupHeartbeat, 1, beat);
     assert_eq!(response.error_code, ErrorCode::GroupIdNotFound.code());
@@ -319,7 +320,7 @@ fn share_groups_are_listed_with_their_type_and_reject_other_members() {
 
 impl World {
     fn begin_delete_group(&mut self) -> u64 {
-        let delete = m::DeleteGroupsRequest::default().with_groups_names(vec![m::GroupId(text(GROUP))]);
+        let delete = m::DeleteGroupsRequest::default().with_groups_names(vec![m::GroupId(to_str_bytes(GROUP))]);
         let coordinator = self.coordinator_for(GROUP_KEY_TYPE, GROUP);
         self.send_to(coordinator, 2, Request::DeleteGroups(delete))
     }

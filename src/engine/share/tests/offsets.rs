@@ -5,14 +5,14 @@ use crate::txn::tests::world::World;
 use kafka_protocol::messages as m;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::messages::text;
+use kafkarium_protocol::messages::to_str_bytes;
 use kafkarium_protocol::newer_versions::LAG;
 
 impl World {
     /// Start offset and lag of each partition of which there is a state.
     fn offsets(&mut self) -> Vec<(i32, i64, i64)> {
         let group = m::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup::default()
-            .with_group_id(m::GroupId(text(GROUP)))
+            .with_group_id(m::GroupId(to_str_bytes(GROUP)))
             .with_topics(None);
         let request = m::DescribeShareGroupOffsetsRequest::default().with_groups(vec![group]);
         let coordinator = self.coordinator_for(GROUP_KEY_TYPE, GROUP);
@@ -31,10 +31,11 @@ impl World {
             .with_partition_index(number)
             .with_start_offset(offset);
         let topic = m::alter_share_group_offsets_request::AlterShareGroupOffsetsRequestTopic::default()
-            .with_topic_name(m::TopicName(text(TOPIC)))
+            .with_topic_name(m::TopicName(to_str_bytes(TOPIC)))
             .with_partitions(vec![partition]);
-        let request =
-            m::AlterShareGroupOffsetsRequest::default().with_group_id(m::GroupId(text(GROUP))).with_topics(vec![topic]);
+        let request = m::AlterShareGroupOffsetsRequest::default()
+            .with_group_id(m::GroupId(to_str_bytes(GROUP)))
+            .with_topics(vec![topic]);
         let coordinator = self.coordinator_for(GROUP_KEY_TYPE, GROUP);
         self.send_to(coordinator, 0, Request::AlterShareGroupOffsets(request))
     }
@@ -53,8 +54,8 @@ fn leave(world: &mut World, mut member: TestShareMember) {
     assert_eq!(member.heartbeat(world), ErrorCode::None);
     for broker in world.alive() {
         let last = m::ShareAcknowledgeRequest::default()
-            .with_group_id(Some(m::GroupId(text(GROUP))))
-            .with_member_id(Some(text(&member.id)))
+            .with_group_id(Some(m::GroupId(to_str_bytes(GROUP))))
+            .with_member_id(Some(to_str_bytes(&member.id)))
             .with_share_session_epoch(-1);
         world.request(broker, 1, Request::ShareAcknowledge(last));
     }
@@ -93,9 +94,10 @@ fn offsets_are_described_set_and_deleted() {
     assert_eq!(b.fetch(&mut world, 0, &[]).1, [(2, 3, 1)]);
     leave(&mut world, b);
     let topic = m::delete_share_group_offsets_request::DeleteShareGroupOffsetsRequestTopic::default()
-        .with_topic_name(m::TopicName(text(TOPIC)));
-    let request =
-        m::DeleteShareGroupOffsetsRequest::default().with_group_id(m::GroupId(text(GROUP))).with_topics(vec![topic]);
+        .with_topic_name(m::TopicName(to_str_bytes(TOPIC)));
+    let request = m::DeleteShareGroupOffsetsRequest::default()
+        .with_group_id(m::GroupId(to_str_bytes(GROUP)))
+        .with_topics(vec![topic]);
     let coordinator = world.coordinator_for(GROUP_KEY_TYPE, GROUP);
     let response = call!(world => coordinator, DeleteShareGroupOffsets, 0, request);
     assert_eq!((response.error_code, response.responses[0].error_code), (0, 0));

@@ -5,7 +5,7 @@ use kafkarium_protocol::peer::{PeerRequest, PeerResponse, TxnMarker, WriteTxnMar
 
 /// The state of all transactional ids on their coordinators.
 fn states(world: &World) -> Vec<crate::txn::snapshot::TransactionSnapshot> {
-    world.alive().into_iter().flat_map(|id| world.process(id).transactions().snapshot()).collect()
+    world.alive().into_iter().flat_map(|id| world.process(id).transaction_coordinators().snapshot()).collect()
 }
 
 #[test]
@@ -91,7 +91,7 @@ fn read_committed_gets_the_end_offset_while_a_transaction_of_an_older_epoch_is_o
     let latest =
         m::list_offsets_request::ListOffsetsPartition::default().with_timestamp(-1).with_current_leader_epoch(-1);
     let topic = m::list_offsets_request::ListOffsetsTopic::default()
-        .with_name(m::TopicName(text(TOPIC)))
+        .with_name(m::TopicName(to_str_bytes(TOPIC)))
         .with_partitions(vec![latest]);
     let request = m::ListOffsetsRequest::default()
         .with_replica_id(m::BrokerId(-1))
@@ -109,7 +109,7 @@ fn the_marker_of_a_coordinator_that_was_replaced_is_refused() {
     assert_eq!(world.produce(12, producer, 0, 0, "a"), ErrorCode::None);
     let write = |world: &mut World, epoch: i16, coordinator_epoch: i32| {
         let topic = m::write_txn_markers_request::WritableTxnMarkerTopic::default()
-            .with_name(m::TopicName(text(TOPIC)))
+            .with_name(m::TopicName(to_str_bytes(TOPIC)))
             .with_partition_indexes(vec![0, 7]);
         let marker = m::write_txn_markers_request::WritableTxnMarker::default()
             .with_producer_id(m::ProducerId(producer.id))

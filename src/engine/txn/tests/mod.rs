@@ -14,7 +14,7 @@ use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnT
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::messages::text;
+use kafkarium_protocol::messages::to_str_bytes;
 use kafkarium_protocol::records::{self, BatchBuilder};
 use world::{FAKE_PEER, World};
 
@@ -28,7 +28,7 @@ struct ProducerIdAndEpoch {
 }
 
 fn transactional_id() -> m::TransactionalId {
-    m::TransactionalId(text(ID))
+    m::TransactionalId(to_str_bytes(ID))
 }
 
 fn error(code: i16) -> ErrorCode {
@@ -40,7 +40,7 @@ impl World {
     fn coordinator(&mut self) -> i32 {
         for _ in 0..100 {
             let any = self.alive()[0];
-            let find = m::FindCoordinatorRequest::default().with_key(text(ID)).with_key_type(1);
+            let find = m::FindCoordinatorRequest::default().with_key(to_str_bytes(ID)).with_key_type(1);
             let found = call!(self => any, FindCoordinator, 3, find);
             let known = coordinator_of(self.image(), ID).map(|broker| broker.0);
             if found.error_code == 0 && known.is_some_and(|known| self.alive().contains(&known)) {
@@ -91,7 +91,7 @@ impl World {
     fn send_add_partitions(&mut self, producer: ProducerIdAndEpoch, partitions: &[i32]) -> u64 {
         let coordinator = self.coordinator();
         let topic = AddPartitionsToTxnTopic::default()
-            .with_name(m::TopicName(text(TOPIC)))
+            .with_name(m::TopicName(to_str_bytes(TOPIC)))
             .with_partitions(partitions.to_vec());
         let add = m::AddPartitionsToTxnRequest::default()
             .with_v3_and_below_transactional_id(transactional_id())
@@ -144,16 +144,16 @@ impl World {
     ) -> u64 {
         let leader = self.leader(TOPIC, partition);
         let batch = BatchBuilder::new()
-            .producer(producer.id, producer.epoch, sequence)
-            .transactional()
-            .with_value(1_704_067_200_000, value.as_bytes())
+            .with_producer(producer.id, producer.epoch, sequence)
+            .mark_transactional()
+            .with_keyless_record(1_704_067_200_000, value.as_bytes())
             .build()
             .expect("a batch");
         let data = m::produce_request::PartitionProduceData::default()
             .with_index(partition)
             .with_records(Some(batch.to_bytes()));
         let data = m::produce_request::TopicProduceData::default()
-            .with_name(m::TopicName(text(TOPIC)))
+            .with_name(m::TopicName(to_str_bytes(TOPIC)))
             .with_partition_data(vec![data]);
         let produce = m::ProduceRequest::default()
             .with_transactional_id(Some(transactional_id()))
@@ -176,7 +176,7 @@ impl World {
             .with_fetch_offset(0)
             .with_partition_max_bytes(1 << 20);
         let requested = m::fetch_request::FetchTopic::default()
-            .with_topic(m::TopicName(text(TOPIC)))
+            .with_topic(m::TopicName(to_str_bytes(TOPIC)))
             .with_partitions(vec![requested]);
         let fetch = m::FetchRequest::default()
             .with_max_bytes(1 << 20)
@@ -212,7 +212,7 @@ impl World {
 
     fn status(&mut self) -> TransactionStatus {
         let coordinator = self.coordinator();
-        let shards = self.process(coordinator).transactions().shards();
+        let shards = self.process(coordinator).transaction_coordinators().shards();
         shards.into_iter().find_map(|shard| shard.committed_state(ID).map(|state| state.status)).expect("a known id")
     }
 
@@ -220,7 +220,7 @@ impl World {
     fn wait_for_markers(&mut self) {
         for _ in 0..500 {
             let coordinator = self.coordinator();
-            let found = self.process(coordinator).transactions().snapshot();
+            let found = self.process(coordinator).transaction_coordinators().snapshot();
             if found.iter().any(|known| &*known.id == ID && !known.is_open()) {
                 return;
             }
@@ -367,7 +367,7 @@ fn a_timed_out_transaction_is_aborted_and_an_idle_id_expires() {
     assert_eq!(world.read_committed(0), (2, vec![]));
     assert_eq!(world.end_txn(5, producer, true).0, ErrorCode::ProducerFenced);
     world.advance(12_000);
-    assert!(world.process(1).transactions().snapshot().is_empty());
+    assert!(world.process(1).transaction_coordinators().snapshot().is_empty());
     assert_eq!(world.end_txn(5, producer, true).0, ErrorCode::InvalidProducerIdMapping);
 }
 
@@ -377,7 +377,7 @@ fn transactions_are_listed_and_described() {
     let producer = world.init();
     assert_eq!(world.add_partitions(producer, &[1]), ErrorCode::None);
     let describe = m::DescribeTransactionsRequest::default()
-        .with_transactional_ids(vec![transactional_id(), m::TransactionalId(text("nobody"))]);
+        .with_transactional_ids(vec![transactional_id(), m::TransactionalId(to_str_bytes("nobody"))]);
     let response = call!(world => 1, DescribeTransactions, 0, describe);
     let one = &response.transaction_states[0];
     assert_eq!(
@@ -394,11 +394,14 @@ fn transactions_are_listed_and_described() {
     let ours = vec![ID.to_owned()];
     let all = || m::ListTransactionsRequest::default();
     assert_eq!(list(&mut world, all()), (ours.clone(), 0));
-    assert_eq!(list(&mut world, all().with_state_filters(vec![text("Ongoing"), text("What")])), (ours.clone(), 1));
-    assert_eq!(list(&mut world, all().with_state_filters(vec![text("Empty")])), (vec![], 0));
+    assert_eq!(
+        list(&mut world, all().with_state_filters(vec![to_str_bytes("Ongoing"), to_str_bytes("What")])),
+        (ours.clone(), 1)
+    );
+    assert_eq!(list(&mut world, all().with_state_filters(vec![to_str_bytes("Empty")])), (vec![], 0));
     assert_eq!(list(&mut world, all().with_producer_id_filters(vec![m::ProducerId(77)])), (vec![], 0));
     assert_eq!(list(&mut world, all().with_duration_filter(60_000)), (vec![], 0));
-    let named = |pattern: &str| all().with_transactional_id_pattern(Some(text(pattern)));
+    let named = |pattern: &str| all().with_transactional_id_pattern(Some(to_str_bytes(pattern)));
     assert_eq!(list(&mut world, named("other|pay[a-z]*-?[0-9]*")), (ours, 0));
     assert_eq!(list(&mut world, named("pa")), (vec![], 0));
     let response = call!(world => 1, ListTransactions, 2, named("pay("));

@@ -9,7 +9,7 @@ impl World {
     fn group_coordinator(&mut self) -> i32 {
         for _ in 0..100 {
             let any = self.alive()[0];
-            let find = m::FindCoordinatorRequest::default().with_key(text(GROUP));
+            let find = m::FindCoordinatorRequest::default().with_key(to_str_bytes(GROUP));
             self.request(any, 3, Request::FindCoordinator(find));
             let known = group::coordinator_of(self.image(), GROUP).map(|broker| broker.0);
             if let Some(known) = known.filter(|known| self.alive().contains(known)) {
@@ -24,13 +24,13 @@ impl World {
         let coordinator = self.group_coordinator();
         let partition = m::txn_offset_commit_request::TxnOffsetCommitRequestPartition::default()
             .with_committed_offset(offset)
-            .with_committed_metadata(Some(text("")));
+            .with_committed_metadata(Some(to_str_bytes("")));
         let topic = m::txn_offset_commit_request::TxnOffsetCommitRequestTopic::default()
-            .with_name(m::TopicName(text(TOPIC)))
+            .with_name(m::TopicName(to_str_bytes(TOPIC)))
             .with_partitions(vec![partition]);
         let commit = m::TxnOffsetCommitRequest::default()
             .with_transactional_id(transactional_id())
-            .with_group_id(m::GroupId(text(GROUP)))
+            .with_group_id(m::GroupId(to_str_bytes(GROUP)))
             .with_producer_id(m::ProducerId(producer.id))
             .with_producer_epoch(producer.epoch)
             .with_generation_id(-1)
@@ -45,7 +45,7 @@ impl World {
             .with_transactional_id(transactional_id())
             .with_producer_id(m::ProducerId(producer.id))
             .with_producer_epoch(producer.epoch)
-            .with_group_id(m::GroupId(text(GROUP)));
+            .with_group_id(m::GroupId(to_str_bytes(GROUP)));
         let response = call!(self => coordinator, AddOffsetsToTxn, 3, add);
         error(response.error_code)
     }
@@ -53,10 +53,10 @@ impl World {
     fn fetch_offset(&mut self, require_stable: bool) -> Result<i64, ErrorCode> {
         let coordinator = self.group_coordinator();
         let topic = m::offset_fetch_request::OffsetFetchRequestTopics::default()
-            .with_name(m::TopicName(text(TOPIC)))
+            .with_name(m::TopicName(to_str_bytes(TOPIC)))
             .with_partition_indexes(vec![0]);
         let group = m::offset_fetch_request::OffsetFetchRequestGroup::default()
-            .with_group_id(m::GroupId(text(GROUP)))
+            .with_group_id(m::GroupId(to_str_bytes(GROUP)))
             .with_topics(Some(vec![topic]));
         let fetch = m::OffsetFetchRequest::default().with_groups(vec![group]).with_require_stable(require_stable);
         let response = call!(self => coordinator, OffsetFetch, 8, fetch);
@@ -162,9 +162,10 @@ fn an_offset_that_was_deleted_does_not_come_back_with_its_transaction() {
     assert_eq!(world.commit_offset(3, producer, 5), ErrorCode::None);
     let partition = m::offset_delete_request::OffsetDeleteRequestPartition::default();
     let topic = m::offset_delete_request::OffsetDeleteRequestTopic::default()
-        .with_name(m::TopicName(text(TOPIC)))
+        .with_name(m::TopicName(to_str_bytes(TOPIC)))
         .with_partitions(vec![partition]);
-    let delete = m::OffsetDeleteRequest::default().with_group_id(m::GroupId(text(GROUP))).with_topics(vec![topic]);
+    let delete =
+        m::OffsetDeleteRequest::default().with_group_id(m::GroupId(to_str_bytes(GROUP))).with_topics(vec![topic]);
     let response = call!(world => coordinator, OffsetDelete, 0, delete);
     assert_eq!((response.error_code, response.topics[0].partitions[0].error_code), (0, 0));
     assert_eq!(world.end_txn(3, producer, true).0, ErrorCode::None);
@@ -184,11 +185,11 @@ fn a_topic_recreated_without_a_coordinator_has_none_of_the_old_offsets() {
     assert!(!world.process(dead).is_active_controller(), "otherwise no topic could be deleted");
     world.kill(dead);
     let any = world.alive()[0];
-    let delete = m::DeleteTopicsRequest::default().with_topic_names(vec![m::TopicName(text(TOPIC))]);
+    let delete = m::DeleteTopicsRequest::default().with_topic_names(vec![m::TopicName(to_str_bytes(TOPIC))]);
     let response = call!(world => any, DeleteTopics, 5, delete);
     assert_eq!(response.responses[0].error_code, 0);
     let created = m::create_topics_request::CreatableTopic::default()
-        .with_name(m::TopicName(text(TOPIC)))
+        .with_name(m::TopicName(to_str_bytes(TOPIC)))
         .with_num_partitions(2)
         .with_replication_factor(2);
     let create = m::CreateTopicsRequest::default().with_topics(vec![created]).with_timeout_ms(1_000);

@@ -36,7 +36,7 @@ impl TransferWorkload {
     fn inject_fault(&mut self) {
         match (self.rng.next_below(6), self.dead.take()) {
             (0 | 1, None) => {
-                let victim = i32::try_from(self.rng.range(1, 3)).expect("one of three");
+                let victim = i32::try_from(self.rng.next_between(1, 3)).expect("one of three");
                 self.world.kill(victim);
                 self.dead = Some(victim);
                 self.world.advance(1_500);
@@ -51,7 +51,7 @@ impl TransferWorkload {
             }
             (_, dead) => self.dead = dead,
         }
-        let pause = self.rng.range(0, 60);
+        let pause = self.rng.next_between(0, 60);
         self.world.advance(pause);
     }
 
@@ -158,7 +158,7 @@ impl TransferWorkload {
 
     fn assert_nothing_hangs(&self, seed: u64) {
         for id in self.world.alive() {
-            let open: Vec<_> = self.world.process(id).transactions().snapshot();
+            let open: Vec<_> = self.world.process(id).transaction_coordinators().snapshot();
             assert!(open.iter().all(|found| !found.is_open()), "seed {seed}: {open:?}");
             for partition in [0, 1] {
                 let partition = self.world.partition(TOPIC, partition);

@@ -10,7 +10,7 @@ use super::super::partitions::BrokerPartitionCounts;
 use crate::meter::{RateMeter, TimeSeriesRing};
 use crate::view::{BrokerCard, BrokerState, FaultBadge, NextBrokerTimer, OutageSummary, QuorumRoleView};
 use kafkarium_engine::controller::image::MetadataImage;
-use kafkarium_engine::observe::{BrokerSnapshot, EventId, QuorumSnapshot};
+use kafkarium_engine::observe::{BrokerSnapshot, EventId, QuorumNodeStatus};
 use kafkarium_protocol::ids::BrokerId;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -76,7 +76,7 @@ pub(crate) struct ObservedBroker {
     #[serde(rename = "cut")]
     pub(crate) truncated_records: u64,
     #[serde(with = "crate::once::option")]
-    pub(crate) quorum: Option<Arc<QuorumSnapshot>>,
+    pub(crate) quorum: Option<Arc<QuorumNodeStatus>>,
     broker_epoch: Option<i64>,
     next_wake: Option<NextBrokerTimer>,
     /// Bytes and records from producers since its start, and bytes to consumers.
@@ -237,13 +237,13 @@ impl ObservedBroker {
 
     /// Its approximate size in memory, without the data that it shares with its earlier state.
     pub(crate) fn unshared_bytes(&self, before: Option<&ObservedBroker>) -> usize {
-        let is_shared = |quorum: &&Arc<QuorumSnapshot>| {
+        let is_shared = |quorum: &&Arc<QuorumNodeStatus>| {
             before.and_then(|before| before.quorum.as_ref()).is_some_and(|before| Arc::ptr_eq(before, quorum))
         };
         let quorum = self.quorum.as_ref().filter(|quorum| !is_shared(quorum)).map_or(0, |quorum| {
             let lists =
                 quorum.epochs.capacity() * 16 + (quorum.voters.capacity() + quorum.votes_granted.capacity()) * 4;
-            size_of::<QuorumSnapshot>() + lists + quorum.recent_records.capacity() * RECORD_BYTES
+            size_of::<QuorumNodeStatus>() + lists + quorum.recent_records.capacity() * RECORD_BYTES
         });
         let histories = match before {
             Some(before) => {

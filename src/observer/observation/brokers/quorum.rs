@@ -13,8 +13,8 @@ use crate::view::{
     BrokerState, CandidateVotes, ElectionStatus, FaultKind, InFlightQuorumRequest, LeaderTerm, MetadataRecordRow,
     NextBrokerTimer, QuorumMemberView, QuorumReachability, QuorumState, QuorumView, VoteHistoryEntry, VoteState,
 };
-use kafkarium_engine::observe::{BrokerSnapshot, EventId, QuorumRole, QuorumSnapshot};
-use kafkarium_engine::quorum::{MetadataLogEntry, PendingQuorumRequest, VoteDecision, VoteRejection};
+use kafkarium_engine::observe::{BrokerSnapshot, EventId, QuorumNodeStatus, QuorumRole};
+use kafkarium_engine::quorum::{MetadataLogEntry, QuorumRequestSummary, VoteDecision, VoteRejection};
 use kafkarium_protocol::ids::BrokerId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -69,7 +69,7 @@ impl ObservedQuorum {
     }
 
     /// Applies the metadata records that a broker reports.
-    fn apply_records(&mut self, at_ms: u64, quorum: &QuorumSnapshot, applied: i64, names: TopicNameResolver<'_>) {
+    fn apply_records(&mut self, at_ms: u64, quorum: &QuorumNodeStatus, applied: i64, names: TopicNameResolver<'_>) {
         let is_known = |one: &MetadataLogEntry| {
             let known = self.records.get(&one.offset);
             known.is_some_and(|known| known.epoch >= one.epoch && (known.is_final || one.offset >= applied))
@@ -225,7 +225,7 @@ impl Observer {
     }
 
     /// How many voters a broker can reach, itself included if it votes.
-    fn reachable_voters(&self, one: BrokerId, voters: &[BrokerId]) -> usize {
+    fn reachable_voter_count(&self, one: BrokerId, voters: &[BrokerId]) -> usize {
         let is_reachable = |other: &&BrokerId| {
             **other == one || (self.brokers.get(other).is_some_and(is_participating) && !self.is_link_cut(one, **other))
         };
@@ -239,12 +239,12 @@ impl Observer {
         match &broker.state {
             BrokerState::Suspended => QuorumReachability::Suspended,
             _ if !is_participating(broker) => QuorumReachability::Down,
-            _ if self.reachable_voters(broker.id, needed) > needed.len() / 2 => QuorumReachability::Majority,
+            _ if self.reachable_voter_count(broker.id, needed) > needed.len() / 2 => QuorumReachability::Majority,
             _ => QuorumReachability::Minority,
         }
     }
 
-    fn quorum_replica(&self, broker: &ObservedBroker, voters: &[BrokerId]) -> QuorumMemberView {
+    fn quorum_member_view(&self, broker: &ObservedBroker, voters: &[BrokerId]) -> QuorumMemberView {
         let cut_from = voters.iter().filter(|voter| **voter != broker.id && self.is_link_cut(broker.id, **voter));
         let replica = QuorumMemberView {
             cut_from: cut_from.copied().collect(),
@@ -275,7 +275,7 @@ impl Observer {
     pub(crate) fn quorum_view(&self) -> QuorumView {
         let voters = self.voters();
         let mut replicas: Vec<QuorumMemberView> =
-            self.brokers.values().map(|broker| self.quorum_replica(broker, &voters)).collect();
+            self.brokers.values().map(|broker| self.quorum_member_view(broker, &voters)).collect();
         replicas.sort_by_key(|replica| (!replica.is_voter, replica.broker));
         if let Some(leader) = replicas.iter().find(|replica| Some(replica.broker) == self.controller).cloned() {
             for replica in replicas.iter_mut().filter(|replica| replica.state != QuorumState::Unknown) {
@@ -289,16 +289,16 @@ impl Observer {
             epoch: self.quorum_epoch(&voters),
             needed: voters.len() / 2 + 1,
             committed,
-            ballots: self.ballots(&voters),
+            ballots: self.votes_by_candidate(&voters),
             votes: self.vote_history(),
-            messages: self.quorum_messages(),
+            messages: self.in_flight_quorum_requests(),
             terms: self.quorum.terms.to_vec(),
-            records: self.metadata_lines(&replicas, committed),
+            records: self.metadata_record_rows(&replicas, committed),
             replicas,
         }
     }
 
-    fn quorum_snapshot(&self, broker: BrokerId) -> Option<&QuorumSnapshot> {
+    fn quorum_snapshot(&self, broker: BrokerId) -> Option<&QuorumNodeStatus> {
         self.brokers.get(&broker)?.quorum.as_deref()
     }
 
@@ -306,7 +306,7 @@ impl Observer {
         voters.iter().filter_map(|voter| self.quorum_snapshot(*voter)).map(|known| known.epoch).max().unwrap_or(0)
     }
 
-    fn metadata_lines(&self, replicas: &[QuorumMemberView], committed: i64) -> Vec<MetadataRecordRow> {
+    fn metadata_record_rows(&self, replicas: &[QuorumMemberView], committed: i64) -> Vec<MetadataRecordRow> {
         // Uncommitted records of a former leader that are in no log any more are left out.
         let is_held = |(offset, line): &(&i64, &MetadataRecordText)| {
             replicas.iter().any(|log| log.epoch_at(**offset) == Some(line.epoch))
@@ -322,9 +322,9 @@ impl Observer {
     }
 
     /// The present candidates, by epoch and votes.
-    fn candidates(&self, voters: &[BrokerId]) -> Vec<(&ObservedBroker, &QuorumSnapshot)> {
+    fn candidates(&self, voters: &[BrokerId]) -> Vec<(&ObservedBroker, &QuorumNodeStatus)> {
         let known = voters.iter().filter_map(|voter| self.brokers.get(voter)).filter(|broker| is_participating(broker));
-        let mut candidates: Vec<(&ObservedBroker, &QuorumSnapshot)> = known
+        let mut candidates: Vec<(&ObservedBroker, &QuorumNodeStatus)> = known
             .filter_map(|broker| Some((broker, broker.quorum.as_deref()?)))
             .filter(|(_, known)| matches!(known.role, QuorumRole::Candidate | QuorumRole::Prospective))
             .collect();
@@ -333,10 +333,13 @@ impl Observer {
         candidates
     }
 
-    pub(crate) fn ballots(&self, voters: &[BrokerId]) -> Vec<CandidateVotes> {
+    pub(crate) fn votes_by_candidate(&self, voters: &[BrokerId]) -> Vec<CandidateVotes> {
         let candidates = self.candidates(voters);
         if !candidates.is_empty() {
-            return candidates.into_iter().map(|(broker, known)| self.open_ballot(broker.id, known, voters)).collect();
+            return candidates
+                .into_iter()
+                .map(|(broker, known)| self.ongoing_election_votes(broker.id, known, voters))
+                .collect();
         }
         let epoch = self.quorum_epoch(voters);
         let votes = self.count_votes(voters, epoch);
@@ -350,11 +353,16 @@ impl Observer {
         votes.into_iter().map(|(candidate, _)| ballot(candidate)).collect()
     }
 
-    fn open_ballot(&self, candidate: BrokerId, known: &QuorumSnapshot, voters: &[BrokerId]) -> CandidateVotes {
+    fn ongoing_election_votes(
+        &self,
+        candidate: BrokerId,
+        known: &QuorumNodeStatus,
+        voters: &[BrokerId],
+    ) -> CandidateVotes {
         let is_pre_vote = known.role == QuorumRole::Prospective;
         let vote = |voter: BrokerId| {
             let is_requested = known.requests.iter().any(|(to, request)| {
-                *to == voter && matches!(request, PendingQuorumRequest::Vote { epoch, .. } if *epoch == known.epoch)
+                *to == voter && matches!(request, QuorumRequestSummary::Vote { epoch, .. } if *epoch == known.epoch)
             });
             if known.votes_granted.contains(&voter) {
                 VoteState::Granted
@@ -444,21 +452,21 @@ impl Observer {
         notes
     }
 
-    fn quorum_messages(&self) -> Vec<InFlightQuorumRequest> {
+    fn in_flight_quorum_requests(&self) -> Vec<InFlightQuorumRequest> {
         let mut messages = Vec::new();
         for broker in self.brokers.values().filter(|broker| is_participating(broker)) {
             let Some(known) = &broker.quorum else { continue };
             for (to, request) in &known.requests {
                 let (name, detail) = match request {
-                    PendingQuorumRequest::Vote { epoch, is_pre_vote } => {
+                    QuorumRequestSummary::Vote { epoch, is_pre_vote } => {
                         let name = if *is_pre_vote { "PreVote" } else { "Vote" };
                         let epoch = election_epoch(*epoch, *is_pre_vote);
                         (name, format!("epoch {epoch}, log end {}", format_thousands(known.log_end)))
                     }
-                    PendingQuorumRequest::Begin => ("BeginEpoch", format!("leads epoch {}", known.epoch)),
-                    PendingQuorumRequest::End => ("EndEpoch", format!("leads epoch {} no more", known.epoch)),
-                    PendingQuorumRequest::Fetch { offset } => ("Fetch", format!("from {}", format_thousands(*offset))),
-                    PendingQuorumRequest::Snapshot => ("Snapshot", "its log begins too late".to_owned()),
+                    QuorumRequestSummary::Begin => ("BeginEpoch", format!("leads epoch {}", known.epoch)),
+                    QuorumRequestSummary::End => ("EndEpoch", format!("leads epoch {} no more", known.epoch)),
+                    QuorumRequestSummary::Fetch { offset } => ("Fetch", format!("from {}", format_thousands(*offset))),
+                    QuorumRequestSummary::Snapshot => ("Snapshot", "its log begins too late".to_owned()),
                 };
                 let lost = self.unreachable_reason(broker.id, *to);
                 messages.push((request, InFlightQuorumRequest { from: broker.id, to: *to, name, detail, lost }));
@@ -480,7 +488,7 @@ impl Observer {
         let voters = self.voters();
         let needed = voters.len() / 2 + 1;
         let controller = self.controller.and_then(|leader| self.brokers.get(&leader));
-        let cut_off = controller.filter(|broker| self.reachable_voters(broker.id, &voters) < needed);
+        let cut_off = controller.filter(|broker| self.reachable_voter_count(broker.id, &voters) < needed);
         if voters.is_empty() || (controller.is_some() && cut_off.is_none()) {
             return None;
         }
@@ -489,7 +497,7 @@ impl Observer {
             .filter_map(|voter| self.brokers.get(voter))
             .filter(|broker| is_participating(broker))
             .collect();
-        let reachable = up.iter().map(|broker| self.reachable_voters(broker.id, &voters)).max().unwrap_or(0);
+        let reachable = up.iter().map(|broker| self.reachable_voter_count(broker.id, &voters)).max().unwrap_or(0);
         let candidates = self.candidates(&voters);
         let epoch = self.quorum_epoch(&voters);
         let timer = |broker: &ObservedBroker| broker.quorum.as_ref()?.timer.map(|timer| timer.at.as_millis());
@@ -508,13 +516,13 @@ impl Observer {
                 .iter()
                 .map(|(broker, known)| (broker.id, known.votes_granted.len(), known.role == QuorumRole::Prospective))
                 .collect(),
-            split: self.split_vote(&voters, epoch, needed, &up),
+            split: self.votes_if_split(&voters, epoch, needed, &up),
             next: next.map(|(at_ms, broker)| (broker, at_ms)),
         })
     }
 
     /// The votes of an epoch, if no candidate can win any more.
-    fn split_vote(
+    fn votes_if_split(
         &self,
         voters: &[BrokerId],
         epoch: i32,

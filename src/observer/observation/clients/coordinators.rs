@@ -28,7 +28,7 @@ pub(crate) struct GroupOverview {
 
 /// A transactional id.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct ObservedTransaction {
+pub(crate) struct ObservedTransactionalId {
     pub(crate) id: Arc<str>,
     pub(crate) producer_id: i64,
     /// Whether its transaction is open or ending.
@@ -42,7 +42,7 @@ pub(crate) struct ObservedTransaction {
     pub(crate) partitions: usize,
 }
 
-impl ObservedTransaction {
+impl ObservedTransactionalId {
     fn row(&self, coordinator: BrokerId, wall_ms: i64) -> TransactionRow {
         let open = self.is_open.then(|| OpenTransaction {
             for_ms: u64::try_from(wall_ms.saturating_sub(self.started_at_ms)).unwrap_or(0),
@@ -60,7 +60,7 @@ pub(crate) struct CoordinatorSnapshots {
     #[serde(with = "crate::once::values")]
     groups: BTreeMap<BrokerId, Arc<Vec<GroupOverview>>>,
     #[serde(with = "crate::once::values")]
-    transactions: BTreeMap<BrokerId, Arc<Vec<ObservedTransaction>>>,
+    transactions: BTreeMap<BrokerId, Arc<Vec<ObservedTransactionalId>>>,
     /// The records of share groups, by the leader of their partitions.
     #[serde(default, with = "crate::once::values")]
     pub(super) shares: BTreeMap<BrokerId, Arc<Vec<SharePartitionSnapshot>>>,
@@ -83,7 +83,7 @@ impl CoordinatorSnapshots {
             }
         });
         replace_if_changed(&mut self.groups, snapshot.broker, groups.collect());
-        let transactions = snapshot.transactions.iter().map(|transaction| ObservedTransaction {
+        let transactions = snapshot.transactions.iter().map(|transaction| ObservedTransactionalId {
             id: Arc::clone(&transaction.id),
             producer_id: transaction.state.producer_id,
             is_open: transaction.is_open(),
@@ -125,7 +125,7 @@ impl CoordinatorSnapshots {
     }
 
     /// The transactional ids whose coordinator is up.
-    fn transactions<'a>(&'a self, liveness: &'a LivenessByBroker) -> impl Iterator<Item = &'a ObservedTransaction> {
+    fn transactions<'a>(&'a self, liveness: &'a LivenessByBroker) -> impl Iterator<Item = &'a ObservedTransactionalId> {
         self.transactions.iter().filter(|(id, _)| is_up(liveness, **id)).flat_map(|(_, known)| known.iter())
     }
 
@@ -137,7 +137,7 @@ impl CoordinatorSnapshots {
         &'a self,
         liveness: &'a LivenessByBroker,
         id: &str,
-    ) -> Option<&'a ObservedTransaction> {
+    ) -> Option<&'a ObservedTransactionalId> {
         self.transactions(liveness).find(|known| *known.id == *id)
     }
 
@@ -153,10 +153,10 @@ impl CoordinatorSnapshots {
         start: &str,
         limit: usize,
     ) -> Vec<CompletionCandidate> {
-        let mut found: Vec<&ObservedTransaction> =
+        let mut found: Vec<&ObservedTransactionalId> =
             self.transactions(liveness).filter(|known| known.id.starts_with(start)).collect();
         found.sort_by(|a, b| a.id.cmp(&b.id));
-        let value = |known: &ObservedTransaction| {
+        let value = |known: &ObservedTransactionalId| {
             let note = if known.is_open { "open" } else { "no open transaction" };
             CompletionCandidate { text: known.id.to_string(), note: note.to_owned(), is_rejected: false }
         };
@@ -177,11 +177,11 @@ impl Observer {
     pub(crate) fn groups_view(&self, request: &GroupsViewRequest) -> GroupsView {
         let known = &self.coordinated.transactions;
         let up = known.iter().filter(|(id, _)| is_up(&self.liveness, **id));
-        let mut all: Vec<(BrokerId, &ObservedTransaction)> =
+        let mut all: Vec<(BrokerId, &ObservedTransactionalId)> =
             up.flat_map(|(id, known)| known.iter().map(move |one| (*id, one))).collect();
         let transactional_ids = all.len();
         sort_and_truncate(&mut all, request.row_count, self.time.wall_ms);
-        let mut view = self.groups.view(request, &self.group_context());
+        let mut view = self.groups.view(request, &self.group_data_source());
         for member in view.detail.iter_mut().flat_map(|detail| &mut detail.members) {
             member.measured = self.flows.client_metrics(&member.client, &member.host);
             member.throttle_ms = self.flows.throttle_ms(&member.client, &member.host);
@@ -200,12 +200,12 @@ impl Observer {
 
 /// Keeps the first `count`. Transactions that are open for long come first, the oldest at the top. The others are ordered by name, so that rows do
 /// not jump.
-fn sort_and_truncate(all: &mut Vec<(BrokerId, &ObservedTransaction)>, count: usize, wall_ms: i64) {
-    let since = |one: &ObservedTransaction| {
+fn sort_and_truncate(all: &mut Vec<(BrokerId, &ObservedTransactionalId)>, count: usize, wall_ms: i64) {
+    let since = |one: &ObservedTransactionalId| {
         let is_long_open = one.is_open && wall_ms.saturating_sub(one.started_at_ms) >= LONG_OPEN_MS;
         if is_long_open { one.started_at_ms } else { i64::MAX }
     };
-    let order = |(_, one): &(BrokerId, &ObservedTransaction), (_, other): &(BrokerId, &ObservedTransaction)| {
+    let order = |(_, one): &(BrokerId, &ObservedTransactionalId), (_, other): &(BrokerId, &ObservedTransactionalId)| {
         (since(one), &one.id).cmp(&(since(other), &other.id))
     };
     // Rows out of view are not sorted, because this runs for every view.
@@ -240,8 +240,8 @@ pub(crate) fn format_member_count(count: usize) -> String {
 mod tests {
     use super::*;
 
-    fn known(id: &str, started_at_ms: Option<i64>) -> ObservedTransaction {
-        ObservedTransaction {
+    fn known(id: &str, started_at_ms: Option<i64>) -> ObservedTransactionalId {
+        ObservedTransactionalId {
             id: Arc::from(id),
             producer_id: 1,
             is_open: started_at_ms.is_some(),
@@ -255,7 +255,8 @@ mod tests {
     #[test]
     fn hanging_transactions_come_first_and_short_ones_keep_their_order() {
         let reported = [known("a", None), known("b", Some(9_900)), known("c", Some(5_000)), known("d", Some(2_000))];
-        let mut all: Vec<(BrokerId, &ObservedTransaction)> = reported.iter().map(|one| (BrokerId(1), one)).collect();
+        let mut all: Vec<(BrokerId, &ObservedTransactionalId)> =
+            reported.iter().map(|one| (BrokerId(1), one)).collect();
         sort_and_truncate(&mut all, 9, 10_000);
         assert_eq!(all.iter().map(|(_, one)| &*one.id).collect::<Vec<_>>(), ["d", "c", "a", "b"]);
         sort_and_truncate(&mut all, 3, 10_000);

@@ -33,8 +33,8 @@ impl Observer {
     }
 
     /// The applications and their topics, with this many samples in each history.
-    pub fn pipelines(&self, samples: usize) -> PipelineGraph {
-        let groups = self.groups.pipeline_inputs(&self.group_context());
+    pub fn pipeline_graph(&self, samples: usize) -> PipelineGraph {
+        let groups = self.groups.pipeline_group_inputs(&self.group_data_source());
         let topic = |name: &str| self.partitions.pipeline_topic(name, samples);
         build_pipelines(&PipelineGraphInput {
             moment: self.time,

@@ -20,7 +20,7 @@ impl Observer {
         for one in &detail.shared {
             // It may have no reader at the moment.
             if !detail.partitions.iter().any(|partition| partition.name == one.name) {
-                detail.partitions.push(empty_partition(one.name.clone()));
+                detail.partitions.push(empty_partition_view(one.name.clone()));
             }
         }
         detail.partitions.sort_by(|left, right| left.name.cmp(&right.name));
@@ -72,7 +72,7 @@ fn leader_reports<'a>(
     })
 }
 
-fn empty_partition(name: PartitionName) -> GroupPartitionView {
+fn empty_partition_view(name: PartitionName) -> GroupPartitionView {
     let (committed, end, owner, behind_ms) = (None, None, None, None);
     let (follower, lag_history) = (None, Vec::new());
     GroupPartitionView { name, committed, end, owner, follower, behind_ms, stalled_ms: 0, lag_history }

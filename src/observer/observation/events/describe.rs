@@ -41,7 +41,7 @@ fn format_ids(brokers: &[BrokerId]) -> String {
     if brokers.is_empty() { "none".to_owned() } else { join_ids(brokers) }
 }
 
-fn plural(count: i64, what: &str) -> String {
+fn format_count(count: i64, what: &str) -> String {
     format!("{count} {what}{}", if count == 1 { "" } else { "s" })
 }
 
@@ -138,7 +138,7 @@ impl Observer {
             }
             EventKind::AuthenticationFailed { host, user, error, .. } => {
                 let client = user.clone().unwrap_or_else(|| format!("a client at {host}"));
-                self.on_login_failure(event.id.broker, at_ms, format!("{client} cannot log in: {error}"))
+                self.describe_login_failure(event.id.broker, at_ms, format!("{client} cannot log in: {error}"))
             }
             kind => self.on_broker_event(event.id, at_ms, kind),
         };
@@ -151,7 +151,7 @@ impl Observer {
     }
 
     /// Clients retry many times a second, which would push other events out of the timeline: a text is shown once a minute.
-    fn on_login_failure(&self, broker: BrokerId, at_ms: u64, text: String) -> Option<EventDescription> {
+    fn describe_login_failure(&self, broker: BrokerId, at_ms: u64, text: String) -> Option<EventDescription> {
         let mut recent = self.events.of_kind_since(TimelineKind::Access, at_ms.saturating_sub(60_000));
         let is_repeated = recent.any(|entry| entry.text() == text);
         (!is_repeated).then(|| EventDescription::new(TimelineKind::Access, text).with_broker(broker))
@@ -227,7 +227,7 @@ impl Observer {
                 )
             }
             GroupEvent::Stable { group, generation, members } => {
-                let members = plural(i64::try_from(*members).unwrap_or(i64::MAX), "member");
+                let members = format_count(i64::try_from(*members).unwrap_or(i64::MAX), "member");
                 EventDescription::new(
                     TimelineKind::GroupStable,
                     format!("{group} is stable, generation {generation}, {members}"),
@@ -275,7 +275,7 @@ impl Observer {
                 )
             }
             EventKind::TopicCreated { topic, partitions, .. } => {
-                let text = format!("topic {topic} created, {}", plural(i64::from(*partitions), "partition"));
+                let text = format!("topic {topic} created, {}", format_count(i64::from(*partitions), "partition"));
                 EventDescription::new(TimelineKind::TopicChanged, text)
             }
             EventKind::TopicDeleted { topic } => {
@@ -393,7 +393,8 @@ impl Observer {
         if let Some(broker) = self.brokers.get_mut(&broker) {
             broker.truncated_records += u64::try_from(records).unwrap_or(0);
         }
-        let text = format!("{name} on {broker} truncated {} that no other replica had", plural(records, "record"));
+        let text =
+            format!("{name} on {broker} truncated {} that no other replica had", format_count(records, "record"));
         Some(EventDescription {
             partition: Some((id, name)),
             ..EventDescription::new(TimelineKind::Truncated, text).with_broker(broker)
@@ -409,12 +410,12 @@ impl Observer {
         let count = i64::try_from(loss.count).unwrap_or(i64::MAX);
         let text = format!(
             "{} lost in {}, offsets {} to {}",
-            plural(count, "acknowledged record"),
+            format_count(count, "acknowledged record"),
             loss.partition,
             loss.first_offset,
             loss.last_offset
         );
-        let (event, at_ms) = (self.events.next_host_event(), self.time.at_ms);
+        let (event, at_ms) = (self.events.allocate_host_event_id(), self.time.at_ms);
         let kind = TimelineKind::RecordsLost;
         self.events.add(NewClusterEvent {
             event,

@@ -114,7 +114,7 @@ impl ClusterEvent {
 }
 
 /// Kinds that happen to many partitions at once.
-fn is_grouped(kind: TimelineEventKind) -> bool {
+fn is_mergeable(kind: TimelineEventKind) -> bool {
     use TimelineEventKind::{
         HighWatermarkStalled, IsrExpanded, IsrShrunk, LeaderElected, LeaderLost, TopicChanged, Truncated,
     };
@@ -170,12 +170,12 @@ pub(crate) struct EventRing {
 
 impl EventRing {
     /// A new id for an event of the host.
-    pub(crate) fn next_host_event(&mut self) -> EventId {
+    pub(crate) fn allocate_host_event_id(&mut self) -> EventId {
         self.last_host_event += 1;
         EventId { broker: EventId::HOST, seq: self.last_host_event }
     }
 
-    fn link(&mut self, event: EventId, link: EventCauseLink) {
+    fn insert_cause_link(&mut self, event: EventId, link: EventCauseLink) {
         if self.links.insert(event, link).is_none() {
             self.order.push_back(event);
         }
@@ -188,7 +188,7 @@ impl EventRing {
 
     /// Stores the cause of an event without an entry.
     pub(crate) fn link_cause(&mut self, event: EventId, cause: Option<EventId>) {
-        self.link(event, EventCauseLink::Cause(cause));
+        self.insert_cause_link(event, EventCauseLink::Cause(cause));
     }
 
     pub(crate) fn get(&self, id: u64) -> Option<&ClusterEvent> {
@@ -217,7 +217,7 @@ impl EventRing {
                 Arc::make_mut(&mut self.ongoing_for).insert((new.kind, partition), id);
             }
         }
-        self.link(new.event, EventCauseLink::Entry(id));
+        self.insert_cause_link(new.event, EventCauseLink::Entry(id));
         id
     }
 
@@ -249,7 +249,7 @@ impl EventRing {
     /// cause: it is what made the controller decide.
     fn decision_cause(&self, new: &NewClusterEvent) -> Option<EventId> {
         let event = new.cause.filter(|cause| is_controller_decision(new.kind) && cause.broker == new.event.broker);
-        let before = event.and_then(|event| self.resolve_entry(event).ok().flatten());
+        let before = event.and_then(|event| self.nearest_entry(event).ok().flatten());
         match before.filter(|entry| is_controller_decision(entry.kind) && entry.at_ms == new.at_ms) {
             Some(entry) => entry.cause,
             None => new.cause,
@@ -258,7 +258,7 @@ impl EventRing {
 
     /// The entry that a new one is combined with.
     fn merge_target(&self, new: &NewClusterEvent) -> Option<u64> {
-        if !is_grouped(new.kind) {
+        if !is_mergeable(new.kind) {
             return None;
         }
         let is_one = |entry: &&ClusterEvent| {
@@ -272,7 +272,7 @@ impl EventRing {
     }
 
     /// Sets the brokers between which an entry's links are: it is a problem of each.
-    pub(crate) fn set_link_ends(&mut self, id: u64, ends: Vec<BrokerId>) {
+    pub(crate) fn set_network_link_ends(&mut self, id: u64, ends: Vec<BrokerId>) {
         if let Some(entry) = self.ring.by_number_mut(id) {
             entry.ends = ends;
         }
@@ -307,7 +307,7 @@ impl EventRing {
     }
 
     /// The entry of an event, or else that of its nearest cause that has one. `Err`: it is no longer kept.
-    pub(crate) fn resolve_entry(&self, event: EventId) -> Result<Option<&ClusterEvent>, ()> {
+    pub(crate) fn nearest_entry(&self, event: EventId) -> Result<Option<&ClusterEvent>, ()> {
         let mut event = event;
         // A chain is never longer than the links that are kept. A loop would be a bug elsewhere, and must not block the console.
         for _ in 0..LINKS_MAX {
@@ -322,10 +322,10 @@ impl EventRing {
 
     /// The entries that follow from an event, directly or not, up to a time, oldest first.
     pub(crate) fn consequences_of(&self, from: EventId, until_ms: u64) -> Vec<&ClusterEvent> {
-        let Ok(Some(first)) = self.resolve_entry(from) else { return Vec::new() };
+        let Ok(Some(first)) = self.nearest_entry(from) else { return Vec::new() };
         let (mut known, mut found) = (BTreeSet::from([first.id]), Vec::new());
         for entry in self.ring.after(first.id).filter(|entry| entry.at_ms <= until_ms) {
-            let cause = entry.cause.and_then(|cause| self.resolve_entry(cause).ok().flatten());
+            let cause = entry.cause.and_then(|cause| self.nearest_entry(cause).ok().flatten());
             if cause.is_some_and(|cause| known.contains(&cause.id)) {
                 known.insert(entry.id);
                 found.push(entry);
@@ -359,7 +359,7 @@ impl EventRing {
     }
 
     /// The newest cut of a link that still lasts.
-    pub(crate) fn newest_cut(&self) -> Option<&ClusterEvent> {
+    pub(crate) fn newest_link_cut(&self) -> Option<&ClusterEvent> {
         let events = self.ongoing.iter().rev().filter_map(|id| self.get(*id));
         events.into_iter().find(|entry| entry.kind == TimelineEventKind::LinkCut)
     }
@@ -446,7 +446,7 @@ mod tests {
         number: Option<i32>,
     ) -> NewClusterEvent {
         NewClusterEvent {
-            event: events.next_host_event(),
+            event: events.allocate_host_event_id(),
             cause,
             at_ms,
             kind,
@@ -484,7 +484,7 @@ mod tests {
             let lost = new(&mut events, at_ms, TimelineEventKind::LeaderLost, None, Some(number));
             events.add(lost);
         }
-        let other = events.next_host_event();
+        let other = events.allocate_host_event_id();
         let lost = new(&mut events, 1_400, TimelineEventKind::LeaderLost, Some(other), Some(2));
         events.add(lost);
         assert_eq!(events.timeline(2_000, 60_000).events.len(), 3);
@@ -501,7 +501,7 @@ mod tests {
             events.add(mark);
         }
         assert_eq!(events.ring.len(), EVENTS_MAX);
-        assert!(events.resolve_entry(first_event).is_err(), "the first entry is reported as evicted");
+        assert!(events.nearest_entry(first_event).is_err(), "the first entry is reported as evicted");
         let timeline = events.timeline(10_000, 60_000);
         assert_eq!(timeline.events.len() + timeline.dropped as usize, EVENTS_MAX);
         assert!(events.ongoing.is_empty());
@@ -513,15 +513,15 @@ mod tests {
         let death = new(&mut events, 1_000, TimelineEventKind::BrokerDied, None, None);
         let cause = death.event;
         events.add(death);
-        let (middle, last) = (events.next_host_event(), events.next_host_event());
+        let (middle, last) = (events.allocate_host_event_id(), events.allocate_host_event_id());
         events.link_cause(middle, Some(cause));
         events.link_cause(last, Some(middle));
         assert_eq!(
-            events.resolve_entry(last).expect("it is kept").expect("it is a fact").kind,
+            events.nearest_entry(last).expect("it is kept").expect("it is a fact").kind,
             TimelineEventKind::BrokerDied
         );
-        let alone = events.next_host_event();
+        let alone = events.allocate_host_event_id();
         events.link_cause(alone, None);
-        assert!(events.resolve_entry(alone).expect("it is kept").is_none());
+        assert!(events.nearest_entry(alone).expect("it is kept").is_none());
     }
 }

@@ -46,7 +46,7 @@ fn event_kind(fault: &ActiveFault) -> TimelineEventKind {
     }
 }
 
-fn step(fault: &ActiveFault) -> ExplanationStep {
+fn fault_step(fault: &ActiveFault) -> ExplanationStep {
     let mut text = format!("{}: {}", fault.text, describe_fault_effect(fault));
     if let Some(first) = text.get_mut(..1) {
         first.make_ascii_uppercase();
@@ -63,7 +63,7 @@ impl Observer {
             count => format!("What do the {count} active faults do?"),
         };
         let mut explanation = self.build_explanation(question, None, None);
-        explanation.steps.extend(self.faults.iter().take(FAULTS_MAX).rev().map(|fault| step(&fault.active)));
+        explanation.steps.extend(self.faults.iter().take(FAULTS_MAX).rev().map(|fault| fault_step(&fault.active)));
         let more = self.faults.len().saturating_sub(FAULTS_MAX);
         if more > 0 {
             let text = format!("{more} more: the Faults screen (7) lists all.");
@@ -78,7 +78,7 @@ impl Observer {
     pub(crate) fn add_broker_faults(&self, explanation: &mut Explanation, broker: BrokerId) {
         let is_included = |fault: &ActiveFault| !matches!(fault.kind, FaultKind::Down | FaultKind::Suspended);
         let acting = self.faults.iter().filter(|fault| fault.chips.iter().any(|(id, _)| *id == broker));
-        for step in acting.filter(|fault| is_included(&fault.active)).map(|fault| step(&fault.active)) {
+        for step in acting.filter(|fault| is_included(&fault.active)).map(|fault| fault_step(&fault.active)) {
             // The chain may have the fault already, as the event of its injection.
             explanation
                 .steps

@@ -15,13 +15,13 @@ const FOLLOWER_STEPS_MAX: usize = 3;
 
 impl Observer {
     pub(crate) fn explain_group(&self, name: &str) -> Option<Explanation> {
-        let detail = self.groups.detail(name, &self.group_context())?;
+        let detail = self.groups.detail(name, &self.group_data_source())?;
         if let Some(stuck) = detail.stuck_summary(self.time.at_ms) {
             let mut explanation = self.explain_stuck_group(&detail, &stuck);
             explanation.steps.extend(self.slow_poll_step(&detail));
             return Some(explanation);
         }
-        let status = self.groups.status(name, &self.group_context())?;
+        let status = self.groups.status(name, &self.group_data_source())?;
         let (question, from) = match status.state {
             GroupState::NoCoordinator => {
                 let broker = self.brokers.get(&status.coordinator);

@@ -54,13 +54,13 @@ impl Observer {
         let (mut steps, mut next) = (Vec::new(), from);
         let mut last_id = u64::MAX;
         while let Some(event) = next {
-            match self.events.resolve_entry(event) {
-                Err(()) => return (chronological(steps), true),
+            match self.events.nearest_entry(event) {
+                Err(()) => return (order_cause_first(steps), true),
                 Ok(None) => break,
                 Ok(Some(entry)) => {
                     // A cause is older than its effect: otherwise the chain would be a loop.
                     if entry.id >= last_id || steps.len() == STEPS_MAX {
-                        return (chronological(steps), is_chain_truncated(entry.id >= last_id));
+                        return (order_cause_first(steps), is_chain_truncated(entry.id >= last_id));
                     }
                     last_id = entry.id;
                     steps.push(self.event_step(entry));
@@ -68,7 +68,7 @@ impl Observer {
                 }
             }
         }
-        (chronological(steps), false)
+        (order_cause_first(steps), false)
     }
 
     pub(super) fn event_step(&self, entry: &ClusterEvent) -> ExplanationStep {
@@ -98,7 +98,7 @@ impl Observer {
                 }
             }
         };
-        let text = match self.event_time_range(entry) {
+        let text = match self.format_event_time(entry) {
             between if between.is_empty() => text,
             between => format!("{}{between}.", text.trim_end_matches('.')),
         };
@@ -247,7 +247,7 @@ impl Observer {
                 Some(stuck) => self.explain_group(&stuck.name),
                 None if health.disk.is_some() => self.explain_disk_loss(),
                 None => {
-                    let later = || self.explain_denials().or_else(|| self.explain_recovery(self.latest_outage()?));
+                    let later = || self.explain_denials().or_else(|| self.explain_recovery(self.last_lost_broker()?));
                     self.explain_faults().or_else(later)
                 }
             },
@@ -273,7 +273,7 @@ impl Observer {
     }
 
     /// The broker that was lost last, if that is recent.
-    fn latest_outage(&self) -> Option<&ObservedBroker> {
+    fn last_lost_broker(&self) -> Option<&ObservedBroker> {
         let now_ms = self.time.at_ms;
         let is_recent = |broker: &&ObservedBroker| {
             broker.outage.as_ref().is_some_and(|loss| {
@@ -464,7 +464,7 @@ impl Observer {
 }
 
 /// The first cause first. A step that is detected late and dated back (a stalled high watermark) never comes before its cause.
-fn chronological(mut steps: Vec<ExplanationStep>) -> Vec<ExplanationStep> {
+fn order_cause_first(mut steps: Vec<ExplanationStep>) -> Vec<ExplanationStep> {
     steps.reverse();
     let mut at_ms = 0;
     for step in &mut steps {

@@ -22,7 +22,7 @@ fn format_number(value: u64) -> String {
 
 impl Observer {
     pub(crate) fn explain_application(&self, name: &str) -> Option<Explanation> {
-        let pipelines = self.pipelines(0);
+        let pipelines = self.pipeline_graph(0);
         let one = pipelines.application(name)?;
         let slow = pipelines.bottleneck.as_ref().filter(|slow| slow.application == one.name);
         let question = match slow {
@@ -86,7 +86,7 @@ impl Observer {
     ) -> bool {
         let mut is_explained = false;
         for group in &one.groups {
-            let Some(status) = self.groups.status(group, &self.group_context()) else { continue };
+            let Some(status) = self.groups.status(group, &self.group_data_source()) else { continue };
             let since = format_duration(self.time.at_ms.saturating_sub(status.since_ms));
             let text = match status.state {
                 GroupState::Stable | GroupState::Empty => continue,

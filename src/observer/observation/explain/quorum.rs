@@ -15,7 +15,7 @@ impl Observer {
         let lost = self.controller_lost;
         let (question, from) = match (&election.cut_off, &election.split) {
             (Some((leader, _)), _) => {
-                let fault = self.events.ongoing_fault_of(*leader).or_else(|| self.events.newest_cut());
+                let fault = self.events.ongoing_fault_of(*leader).or_else(|| self.events.newest_link_cut());
                 (format!("Why can controller {leader} decide nothing?"), fault.map(|event| event.event))
             }
             (None, _) if election.reachable < election.needed => ("Why can no controller be elected?".to_owned(), lost),
@@ -27,7 +27,7 @@ impl Observer {
         explanation
     }
 
-    fn step_now(&self, kind: TimelineEventKind, text: String) -> ExplanationStep {
+    fn explanation_step_now(&self, kind: TimelineEventKind, text: String) -> ExplanationStep {
         ExplanationStep { at_ms: self.time.at_ms, kind, text, expected: false }
     }
 
@@ -42,15 +42,15 @@ impl Observer {
             };
             let text =
                 format!("{subject}, and a majority is {needed}: no record can be committed and no controller elected.");
-            steps.push(self.step_now(TimelineEventKind::ControllerLost, text));
+            steps.push(self.explanation_step_now(TimelineEventKind::ControllerLost, text));
         }
         if let Some(split) = &election.split {
             let votes_text: Vec<String> = split.iter().map(|(broker, votes)| format!("{votes} for {broker}")).collect();
             let text =
                 format!("Each voter votes once an epoch. In this one: {}; {needed} are needed.", votes_text.join(", "));
-            steps.push(self.step_now(TimelineEventKind::ControllerLost, text));
+            steps.push(self.explanation_step_now(TimelineEventKind::ControllerLost, text));
         }
-        for ballot in self.ballots(&self.voters()).iter().filter(|ballot| !ballot.is_won).take(2) {
+        for ballot in self.votes_by_candidate(&self.voters()).iter().filter(|ballot| !ballot.is_won).take(2) {
             let refused = ballot.votes.iter().filter_map(|(voter, vote)| match vote {
                 VoteState::Refused(reason) => Some(format!("{voter} refuses: {reason}")),
                 VoteState::Silent(reason) => Some(format!("{voter} does not answer: {reason}")),
@@ -67,7 +67,7 @@ impl Observer {
             if !refused.is_empty() {
                 text.push_str(&format!(" {}.", refused.join("; ")));
             }
-            steps.push(self.step_now(TimelineEventKind::CandidateStands, text));
+            steps.push(self.explanation_step_now(TimelineEventKind::CandidateStands, text));
         }
         let expected =
             |at_ms, text| ExplanationStep { at_ms, kind: TimelineEventKind::CandidateStands, text, expected: true };
@@ -95,7 +95,7 @@ impl Observer {
         };
         let mut explanation =
             self.build_explanation(format!("Why is {controller} the controller?"), self.quorum.elected, None);
-        let ballots = self.ballots(&self.voters());
+        let ballots = self.votes_by_candidate(&self.voters());
         if let Some(won) = ballots.iter().find(|ballot| ballot.candidate == controller) {
             let granted = won.votes.iter().filter(|(_, vote)| *vote == VoteState::Granted).map(|(voter, _)| *voter);
             let granted: Vec<BrokerId> = granted.collect();

@@ -174,7 +174,7 @@ impl Observer {
     }
 
     /// The range of a log that brokers report in detail. Details of other partitions are ignored from now on.
-    pub fn selected_range(&mut self) -> Option<PartitionOffsetRange> {
+    pub fn sync_selected_range(&mut self) -> Option<PartitionOffsetRange> {
         let found = self.last_request.partition_detail.as_ref().and_then(|request| {
             let partition = self.partitions.by_name(&request.partition.topic, request.partition.partition)?;
             Some(PartitionOffsetRange { partition: partition.id, from: request.from, to: request.to })
@@ -186,13 +186,13 @@ impl Observer {
     /// Reads the selected range of a log from the store of a broker that does not answer. Without a selection it costs nothing, and each
     /// range is read once.
     pub fn read_selected_from_store(&mut self, broker: BrokerId, store: &dyn LogReader) {
-        let Some(range) = self.selected_range().filter(|range| self.xray.read.get(&broker) != Some(range)) else {
+        let Some(range) = self.sync_selected_range().filter(|range| self.xray.read.get(&broker) != Some(range)) else {
             return;
         };
         self.xray.read.insert(broker, range);
         let Some(log) = current_logs(store).into_iter().find(|log| log.partition == range.partition) else { return };
         let (mut batches, mut epochs) = (Vec::new(), Vec::<(i32, i64)>::new());
-        let visited = store.scan(log.log, log.start_offset, &mut |header| {
+        let visited = store.scan_headers(log.log, log.start_offset, &mut |header| {
             if epochs.last().is_none_or(|(epoch, _)| *epoch != header.leader_epoch) {
                 epochs.push((header.leader_epoch, header.base_offset));
             }

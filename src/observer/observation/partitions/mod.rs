@@ -58,16 +58,16 @@ struct PartitionListing {
     is_unsorted: bool,
 }
 
-fn folded_severity(folded: CollapsedPartitions) -> PartitionSeverity {
+fn collapsed_severity(folded: CollapsedPartitions) -> PartitionSeverity {
     if folded.under_replicated > 0 { PartitionSeverity::MissingCopy } else { PartitionSeverity::Healthy }
 }
 
 /// The row that the partitions of a topic share.
-fn folded_row(name: &PartitionName, folded: CollapsedPartitions) -> PartitionRow {
+fn collapsed_row(name: &PartitionName, folded: CollapsedPartitions) -> PartitionRow {
     PartitionRow {
         name: name.clone(),
         folded,
-        severity: folded_severity(folded),
+        severity: collapsed_severity(folded),
         leader: None,
         leader_epoch: 0,
         leader_since_ms: 0,
@@ -85,7 +85,7 @@ fn folded_row(name: &PartitionName, folded: CollapsedPartitions) -> PartitionRow
 }
 
 impl PartitionListing {
-    fn unsorted() -> PartitionListing {
+    fn new_unsorted() -> PartitionListing {
         PartitionListing { is_unsorted: true, ..PartitionListing::default() }
     }
 
@@ -94,7 +94,7 @@ impl PartitionListing {
     }
 
     /// Whether a partition shares the row of its topic. One that lets clients wait has its own.
-    fn is_folded(&self, partition: &ObservedPartition) -> bool {
+    fn is_collapsed(&self, partition: &ObservedPartition) -> bool {
         // A filter for a name shows every partition that matches.
         let is_sought = !self.filter.is_empty() && !self.filter.starts_with('!');
         let is_opened = self.opened.as_ref().is_none_or(|opened| opened.contains(&partition.name.topic));
@@ -106,24 +106,24 @@ impl PartitionListing {
 
     /// Adds a partition to the list.
     fn add(&mut self, partition: &ObservedPartition) {
-        if !self.is_folded(partition) {
+        if !self.is_collapsed(partition) {
             self.rows.insert(self.sort_key(partition));
             return;
         }
-        self.update_folded(partition, |count| *count += 1);
+        self.update_collapsed(partition, |count| *count += 1);
     }
 
     /// Removes a partition from the list, with the same values as when it was added.
     fn remove(&mut self, partition: &ObservedPartition) {
-        if !self.is_folded(partition) {
+        if !self.is_collapsed(partition) {
             self.rows.remove(&self.sort_key(partition));
             return;
         }
-        self.update_folded(partition, |count| *count -= 1);
+        self.update_collapsed(partition, |count| *count -= 1);
     }
 
     /// Adds a partition to the shared row of its topic, or removes it.
-    fn update_folded(&mut self, partition: &ObservedPartition, step: impl Fn(&mut u32)) {
+    fn update_collapsed(&mut self, partition: &ObservedPartition, step: impl Fn(&mut u32)) {
         let topic = &partition.name.topic;
         let before = self.folded.remove(topic);
         let mut folded = before.unwrap_or_default();
@@ -131,10 +131,10 @@ impl PartitionListing {
         if partition.counted.severity == PartitionSeverity::MissingCopy {
             step(&mut folded.under_replicated);
         }
-        if let Some(before) = before.filter(|before| folded_severity(*before) != folded_severity(folded)) {
-            self.rows.remove(&self.folded_key(topic, before));
+        if let Some(before) = before.filter(|before| collapsed_severity(*before) != collapsed_severity(folded)) {
+            self.rows.remove(&self.collapsed_sort_key(topic, before));
         }
-        let key = self.folded_key(topic, folded);
+        let key = self.collapsed_sort_key(topic, folded);
         if folded.partitions == 0 {
             self.rows.remove(&key);
         } else {
@@ -154,8 +154,8 @@ impl PartitionListing {
     }
 
     /// The sort key of the row that the partitions of a topic share.
-    fn folded_key(&self, topic: &Arc<str>, folded: CollapsedPartitions) -> PartitionRowKey {
-        (self.sort_group(folded_severity(folded)), true, Reverse(0), PartitionName::all_of_topic(topic))
+    fn collapsed_sort_key(&self, topic: &Arc<str>, folded: CollapsedPartitions) -> PartitionRowKey {
+        (self.sort_group(collapsed_severity(folded)), true, Reverse(0), PartitionName::all_of_topic(topic))
     }
 
     /// Sorted by severity, each is a group. Otherwise there are two: partitions that need attention, and the others.
@@ -182,7 +182,7 @@ struct PartitionCounters {
     /// All partitions that are not healthy, worst first.
     #[serde(with = "crate::once")]
     attention: Arc<BTreeSet<(PartitionSeverity, bool, PartitionName)>>,
-    #[serde(skip, default = "PartitionListing::unsorted")]
+    #[serde(skip, default = "PartitionListing::new_unsorted")]
     listing: PartitionListing,
     topics: ObservedTopics,
 }
@@ -286,7 +286,7 @@ impl ObservedPartitions {
         self.tally.totals
     }
 
-    pub(super) fn topics(&mut self) -> &mut ObservedTopics {
+    pub(super) fn topics_mut(&mut self) -> &mut ObservedTopics {
         &mut self.tally.topics
     }
 
@@ -295,7 +295,7 @@ impl ObservedPartitions {
         self.tally.topics.pipeline_topic(name, samples)
     }
 
-    pub(super) fn under_replicated(&self) -> u32 {
+    pub(super) fn under_replicated_count(&self) -> u32 {
         self.tally.under_replicated
     }
 
@@ -354,14 +354,14 @@ impl ObservedPartitions {
     }
 
     /// The changes that follow from the snapshot of a replica; `None`: there are none.
-    pub(super) fn replica_update(
+    pub(super) fn compute_replica_update(
         &mut self,
         at_ms: u64,
         broker: BrokerId,
         replica: &ReplicaSnapshot,
     ) -> Option<ObservedReplicaUpdate> {
         let partition = self.map.get(&replica.partition)?;
-        partition.replica_update(self.rates.entry(replica.partition).or_default(), at_ms, broker, replica)
+        partition.compute_replica_update(self.rates.entry(replica.partition).or_default(), at_ms, broker, replica)
     }
 
     /// A copy without the measurements.
@@ -405,17 +405,18 @@ impl ObservedPartitions {
         }
         let listing = &self.tally.listing;
         let row = |key: &PartitionRowKey| match listing.folded.get(&key.3.topic).filter(|_| key.3.is_all_of_topic()) {
-            Some(folded) => Some(folded_row(&key.3, *folded)),
+            Some(folded) => Some(collapsed_row(&key.3, *folded)),
             None => self.names.get(&key.3).and_then(|id| self.map.get(id)).map(|found| found.row(liveness)),
         };
-        let rows: Vec<_> = listing.rows.iter_from(request.first_row).take(request.row_count).filter_map(row).collect();
+        let rows: Vec<_> =
+            listing.rows.iter_from_rank(request.first_row).take(request.row_count).filter_map(row).collect();
         let selected = request.selected.as_ref().filter(|name| listing.matches_filter(name));
         let selected = selected.and_then(|name| {
             if name.is_all_of_topic() {
-                return listing.folded.get(&name.topic).map(|folded| listing.folded_key(&name.topic, *folded));
+                return listing.folded.get(&name.topic).map(|folded| listing.collapsed_sort_key(&name.topic, *folded));
             }
             let partition = self.map.get(self.names.get(name)?)?;
-            (!listing.is_folded(partition)).then(|| listing.sort_key(partition))
+            (!listing.is_collapsed(partition)).then(|| listing.sort_key(partition))
         });
         self.rows_touched += rows.len();
         PartitionRows {
@@ -437,7 +438,7 @@ impl ObservedPartitions {
         self.rows_touched += self.map.len();
         let passing = self.map.values().filter(|partition| listing.matches_filter(&partition.name));
         let (folded, shown): (Vec<&ObservedPartition>, Vec<&ObservedPartition>) =
-            passing.partition(|one| listing.is_folded(one));
+            passing.partition(|one| listing.is_collapsed(one));
         listing.rows = shown.into_iter().map(|partition| listing.sort_key(partition)).collect();
         folded.into_iter().for_each(|partition| listing.add(partition));
         self.tally.listing = listing;
@@ -469,7 +470,7 @@ impl ObservedPartitions {
 
     /// The partitions in a window of rows, in the order of the last request.
     pub(super) fn ids_in_window(&self, first: usize, count: usize) -> impl Iterator<Item = PartitionId> {
-        self.tally.listing.rows.iter_from(first).take(count).filter_map(|(.., name)| self.names.get(name).copied())
+        self.tally.listing.rows.iter_from_rank(first).take(count).filter_map(|(.., name)| self.names.get(name).copied())
     }
 
     /// Their size in memory, without the data that they share with others.

@@ -207,7 +207,7 @@ impl ObservedPartition {
     }
 
     /// The changes that follow from a broker's report of its replica; `None`: there are none.
-    pub(crate) fn replica_update(
+    pub(crate) fn compute_replica_update(
         &self,
         rates: &mut PartitionRates,
         at_ms: u64,
@@ -242,8 +242,8 @@ impl ObservedPartition {
         let (watermark, end) = (unsigned(replica.high_watermark), unsigned(replica.log_end));
         let stalled_since_ms = replica.stalled_since.map(|since| since.as_millis());
         let is_unchanged = is_same
-            && rates.watermark.is_unchanged(watermark)
-            && rates.end.is_unchanged(end)
+            && rates.watermark.is_redundant_sample(watermark)
+            && rates.end.is_redundant_sample(end)
             && self.stalled_since_ms.is_none()
             && stalled_since_ms.is_none();
         rates.watermark.record(at_ms, watermark);
@@ -396,7 +396,7 @@ impl ObservedPartition {
         (unsigned(end - shared), unsigned(to_cut))
     }
 
-    fn replica_role(&self, broker: BrokerId, leader: Option<BrokerId>, liveness: &LivenessByBroker) -> ReplicaStatus {
+    fn replica_status(&self, broker: BrokerId, leader: Option<BrokerId>, liveness: &LivenessByBroker) -> ReplicaStatus {
         let in_isr = self.state.isr.contains(&broker);
         let report = self.replica_report(broker);
         let is_back = match liveness_of(liveness, broker) {
@@ -428,7 +428,7 @@ impl ObservedPartition {
             let report = self.replica_report(*broker);
             ReplicaView {
                 broker: *broker,
-                role: self.replica_role(*broker, leader, liveness),
+                role: self.replica_status(*broker, leader, liveness),
                 log_start: report.map_or(0, |report| report.log_start),
                 log_end: report.map(|report| report.log_end),
                 behind,

@@ -107,7 +107,7 @@ impl<K: Ord + Clone> RankedSet<K> {
     }
 
     /// The members from an index on.
-    pub(crate) fn iter_from(&self, index: usize) -> impl Iterator<Item = &K> {
+    pub(crate) fn iter_from_rank(&self, index: usize) -> impl Iterator<Item = &K> {
         let (mut at, mut skip) = (0, index);
         while let Some(chunk) = self.chunks.get(at)
             && skip >= chunk.len()
@@ -138,7 +138,7 @@ mod tests {
             }
             if step % 500 == 0 {
                 let first = usize::try_from(rng.next_below(3_000)).expect("small");
-                let window: Vec<u64> = ranking.iter_from(first).take(40).copied().collect();
+                let window: Vec<u64> = ranking.iter_from_rank(first).take(40).copied().collect();
                 assert_eq!(window, model.iter().skip(first).take(40).copied().collect::<Vec<_>>());
                 assert_eq!(ranking.rank(&key), model.range(..key).count());
                 assert_eq!(ranking.count_while(|member| *member <= key), model.range(..=key).count());
@@ -148,14 +148,14 @@ mod tests {
         for key in model {
             assert!(ranking.remove(&key));
         }
-        assert_eq!((ranking.len(), ranking.iter_from(0).count()), (0, 0));
+        assert_eq!((ranking.len(), ranking.iter_from_rank(0).count()), (0, 0));
     }
 
     #[test]
     fn many_at_once_are_sorted_and_each_is_in_once() {
         let ranking: RankedSet<u32> = (0..2_000).rev().chain(500..700).collect();
         assert_eq!(ranking.len(), 2_000);
-        assert!(ranking.iter_from(1_998).copied().eq([1_998, 1_999]));
-        assert_eq!(ranking.iter_from(5_000).count(), 0);
+        assert!(ranking.iter_from_rank(1_998).copied().eq([1_998, 1_999]));
+        assert_eq!(ranking.iter_from_rank(5_000).count(), 0);
     }
 }

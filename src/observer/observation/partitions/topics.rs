@@ -92,7 +92,7 @@ struct TopicListing {
 }
 
 impl TopicListing {
-    fn unsorted() -> TopicListing {
+    fn new_unsorted() -> TopicListing {
         TopicListing { is_unsorted: true, ..TopicListing::default() }
     }
 
@@ -123,7 +123,7 @@ pub(crate) struct ObservedTopics {
     known: CowMap<Arc<str>, TopicCounters>,
     own: TopicTotals,
     internal: TopicTotals,
-    #[serde(skip, default = "TopicListing::unsorted")]
+    #[serde(skip, default = "TopicListing::new_unsorted")]
     listing: TopicListing,
     sampled_at: Option<u64>,
     /// How many rows were built or compared for views. A test compares it with the size of the window.
@@ -230,8 +230,9 @@ impl ObservedTopics {
             selected.and_then(|name| self.known.get(name).map(|topic| rows.rank(&self.listing.sort_key(name, topic))));
         let selected_index = selected.unwrap_or(0);
         let row = |key: &TopicRowKey| self.row(&key.3, request, image, cluster);
-        let detail = rows.iter_from(selected_index).next().and_then(row);
-        let window: Vec<TopicRow> = rows.iter_from(request.first_row).take(request.row_count).filter_map(row).collect();
+        let detail = rows.iter_from_rank(selected_index).next().and_then(row);
+        let window: Vec<TopicRow> =
+            rows.iter_from_rank(request.first_row).take(request.row_count).filter_map(row).collect();
         self.rows_touched += window.len() + 1;
         TopicsView {
             rows: window,
@@ -240,7 +241,8 @@ impl ObservedTopics {
             own: TopicTotals { bytes: self.own.bytes.or(Some(0)), ..self.own },
             internal: TopicTotals { bytes: self.internal.bytes.or(Some(0)), ..self.internal },
             selected_index,
-            detail: detail.map(|row| Box::new(TopicDetail { settings: settings(&row.name, image, cluster), row })),
+            detail: detail
+                .map(|row| Box::new(TopicDetail { settings: topic_settings(&row.name, image, cluster), row })),
         }
     }
 
@@ -287,7 +289,7 @@ impl ObservedTopics {
     }
 }
 
-fn settings(topic: &str, image: &MetadataImage, cluster: &ClusterConfig) -> Vec<TopicSetting> {
+fn topic_settings(topic: &str, image: &MetadataImage, cluster: &ClusterConfig) -> Vec<TopicSetting> {
     let none = BTreeMap::new();
     let own = image.configs.get(&ConfigResource::Topic(topic.to_owned())).unwrap_or(&none);
     let entries = config_entries::topic_entries(image, cluster, None, own);

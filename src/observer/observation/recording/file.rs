@@ -19,7 +19,7 @@
 use super::super::Observer;
 pub use super::recorder::Recording;
 use super::recorder::StateRecorder;
-use crate::once::{with_read_table, with_write_table};
+use crate::once::{with_read_deduplication, with_write_deduplication};
 use rmp_serde::decode::{self, ReadReader};
 use serde::{Deserialize, Serialize};
 use std::fs::File;
@@ -52,7 +52,7 @@ struct RecordingHeader {
 
 /// Why a file cannot be shown.
 #[derive(Debug, thiserror::Error)]
-pub enum RecordingError {
+pub enum RecordingFileError {
     /// It is another kind of file.
     #[error("it is no recording of kafkarium: `ctl keep FILE` and `GET /recording` make one")]
     NotARecording,
@@ -99,7 +99,7 @@ impl Recording {
         let mut content = BufWriter::new(LimitedWriter { to: packer, left: CONTENT_MAX });
         let head = RecordingHeader { program: env!("CARGO_PKG_VERSION").to_owned(), frames: frames.len() };
         let mut to = rmp_serde::Serializer::new(&mut content).with_struct_map();
-        let written = with_write_table(|| {
+        let written = with_write_deduplication(|| {
             head.serialize(&mut to)?;
             frames.iter().try_for_each(|frame| frame.serialize(&mut to))?;
             self.present.serialize(&mut to)
@@ -112,28 +112,28 @@ impl Recording {
     ///
     /// # Errors
     /// Why the file cannot be shown.
-    pub fn read(file: impl Read) -> Result<Recording, RecordingError> {
+    pub fn read(file: impl Read) -> Result<Recording, RecordingFileError> {
         let mut bytes = Vec::new();
         file.take(SIZE_MAX as u64 + 1).read_to_end(&mut bytes)?;
         let Some((mark, rest)) = bytes.split_at_checked(MAGIC.len()) else {
             let is_prefix = !bytes.is_empty() && MAGIC.starts_with(&bytes);
-            return Err(if is_prefix { RecordingError::Truncated } else { RecordingError::NotARecording });
+            return Err(if is_prefix { RecordingFileError::Truncated } else { RecordingFileError::NotARecording });
         };
         if mark != MAGIC {
             let was_text = bytes.windows(MAGIC_TEXT.len()).take(4).any(|part| part == MAGIC_TEXT);
-            let damaged = || RecordingError::Damaged("it was sent as text on its way here".to_owned());
-            return Err(if was_text { damaged() } else { RecordingError::NotARecording });
+            let damaged = || RecordingFileError::Damaged("it was sent as text on its way here".to_owned());
+            return Err(if was_text { damaged() } else { RecordingFileError::NotARecording });
         }
         match rest.split_first() {
-            None => Err(RecordingError::Truncated),
-            Some((version, _)) if !(1..=VERSION).contains(version) => Err(RecordingError::NewerFormat(*version)),
-            Some(_) if bytes.len() > SIZE_MAX => Err(RecordingError::TooLarge),
+            None => Err(RecordingFileError::Truncated),
+            Some((version, _)) if !(1..=VERSION).contains(version) => Err(RecordingFileError::NewerFormat(*version)),
+            Some(_) if bytes.len() > SIZE_MAX => Err(RecordingFileError::TooLarge),
             Some((_, packed)) => decode(packed),
         }
     }
 
     /// The recorded states and the present one, for viewing.
-    pub fn open(self) -> (StateRecorder, Observer) {
+    pub fn into_parts(self) -> (StateRecorder, Observer) {
         (StateRecorder::from_frames(self.frames), self.present)
     }
 }
@@ -145,11 +145,11 @@ fn deserializer<R: Read>(content: R) -> rmp_serde::Deserializer<ReadReader<R>> {
     deserializer
 }
 
-fn decode(packed: &[u8]) -> Result<Recording, RecordingError> {
+fn decode(packed: &[u8]) -> Result<Recording, RecordingFileError> {
     let unpacker = zstd::Decoder::with_buffer(packed)?.single_frame();
     let mut content = BufReader::new(unpacker.take(CONTENT_MAX));
     let mut from = deserializer(&mut content);
-    let read = with_read_table(|| {
+    let read = with_read_deduplication(|| {
         let head = RecordingHeader::deserialize(&mut from)?;
         let frames = (0..head.frames).map(|_| Observer::deserialize(&mut from).map(Arc::new));
         let frames = frames.collect::<Result<Vec<_>, _>>()?;
@@ -157,21 +157,21 @@ fn decode(packed: &[u8]) -> Result<Recording, RecordingError> {
     });
     let recording = read.map_err(|cause| match cause {
         decode::Error::InvalidMarkerRead(error) | decode::Error::InvalidDataRead(error) => to_recording_error(&error),
-        other => RecordingError::Damaged(other.to_string()),
+        other => RecordingFileError::Damaged(other.to_string()),
     })?;
     // The checksum comes at the end.
     let more = io::copy(&mut content, &mut io::sink()).map_err(|error| to_recording_error(&error))?;
     let follows = content.into_inner().into_inner().finish();
     if more > 0 || !follows.is_empty() {
-        return Err(RecordingError::Damaged("there is more in it than there should be".to_owned()));
+        return Err(RecordingFileError::Damaged("there is more in it than there should be".to_owned()));
     }
     Ok(recording)
 }
 
-fn to_recording_error(error: &io::Error) -> RecordingError {
+fn to_recording_error(error: &io::Error) -> RecordingFileError {
     match error.kind() {
-        ErrorKind::UnexpectedEof => RecordingError::Truncated,
-        _ => RecordingError::Damaged(error.to_string()),
+        ErrorKind::UnexpectedEof => RecordingFileError::Truncated,
+        _ => RecordingFileError::Damaged(error.to_string()),
     }
 }
 

@@ -68,7 +68,7 @@ impl Observer {
     }
 
     /// Adapts an observer from a file: the name and the capabilities of its host no longer apply.
-    pub fn reopen(&mut self, name: &str, can: HostCapabilities) {
+    pub fn adapt_for_replay(&mut self, name: &str, can: HostCapabilities) {
         let setup = Arc::make_mut(&mut self.setup);
         (setup.name, setup.can, setup.quit_loses) = (name.to_owned(), can, None);
         (self.notice, self.http_url) = (None, None);

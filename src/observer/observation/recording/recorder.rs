@@ -46,7 +46,7 @@ struct RecordedFrame {
     observer: Arc<Observer>,
 }
 
-/// The recorded states of a cluster: see [`StateRecorder::recording`].
+/// The recorded states of a cluster: see [`StateRecorder::to_recording`].
 #[derive(Debug)]
 pub struct Recording {
     pub(crate) frames: Vec<Arc<Observer>>,
@@ -91,7 +91,7 @@ impl StateRecorder {
     }
 
     /// All recorded states and the present one. Costs a pointer per state.
-    pub fn recording(&self, live: &Observer) -> Recording {
+    pub fn to_recording(&self, live: &Observer) -> Recording {
         let frames = self.frames.iter().map(|frame| Arc::clone(&frame.observer)).collect();
         Recording { frames, present: live.clone() }
     }

@@ -191,8 +191,8 @@ fn a_stalled_high_watermark_names_the_slow_replica_until_it_moves() {
 fn a_full_disk_is_named_before_the_crash_and_a_start_is_predicted_to_fail() {
     let mut host = FakeHost::new(6);
     host.advance(100);
-    let full =
-        FaultDescription::new(FaultKind::Disk, "disk of 2 full".into(), "disk heal 2").with_chip(broker_id(2), "full");
+    let full = FaultDescription::new(FaultKind::Disk, "disk of 2 full".into(), "disk heal 2")
+        .with_broker_label(broker_id(2), "full");
     let full_ms = host.now_ms;
     host.observer.set_faults(active_faults::to_displayed_faults(vec![full], |_| full_ms));
     host.advance(100);

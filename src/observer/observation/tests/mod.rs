@@ -8,7 +8,7 @@ use crate::view::{
     TopicSort, TopicsViewRequest,
 };
 use kafkarium_client::metadata::TopicPartition;
-use kafkarium_command::predicate::{ClusterMetric, ClusterQuery as _, PartitionMetric, ReplicaListKind};
+use kafkarium_command::predicate::{ClusterMetric, ClusterStateSource as _, PartitionMetric, ReplicaListKind};
 use kafkarium_command::{Acks, BrokerSelector, CompletionSource as _, PartitionArg, complete, parse_line};
 use kafkarium_engine::config::Timing;
 use kafkarium_engine::controller::image::{BrokerImage, TopicImage};
@@ -18,7 +18,7 @@ use kafkarium_engine::group::record::CommittedOffset;
 use kafkarium_engine::group::snapshot::{GroupMemberSnapshot, GroupSnapshot};
 use kafkarium_engine::io::StoreLogSummary;
 use kafkarium_engine::observe::{
-    self, BrokerEvent, BrokerSnapshot, ElectionReason, QuorumRole as Role, QuorumSnapshot, ReplicaRole,
+    self, BrokerEvent, BrokerSnapshot, ElectionReason, QuorumNodeStatus, QuorumRole as Role, ReplicaRole,
     ReplicaSnapshot, TruncationReason,
 };
 use kafkarium_engine::time::Instant;
@@ -160,7 +160,7 @@ impl FakeHost {
                 stalled_since: self.stalled.get(&partition).filter(|_| leads).map(|at| Instant::from_millis(*at)),
             });
         }
-        let quorum = QuorumSnapshot {
+        let quorum = QuorumNodeStatus {
             role: if self.controller == id { Role::Leader } else { Role::Follower },
             epoch: 1,
             leader: Some(self.controller),
@@ -697,7 +697,7 @@ fn a_lost_record_is_shown_with_its_rule_and_a_gap_makes_counts_unknown() {
     let counts = LedgerView { acked: 9, readable: 7, lost: 2, ..LedgerView::default() };
     let partition = TopicPartition::new("orders", 0);
     let loss = AckedRecordLoss { count: 2, partition, first_offset: 3, last_offset: 4, acks: Acks::Leader };
-    host.observer.set_ledger(Some(LedgerReport { counts, lost: Some(loss) }));
+    host.observer.set_ledger_report(Some(LedgerReport { counts, lost: Some(loss) }));
     let view = host.view();
     let lost = view.health.lost.expect("two are lost");
     assert_eq!((lost.count, lost.rule.as_str(), lost.last_offset), (2, "acks=1 and the leader died", 4));

@@ -1,7 +1,7 @@
 //! Tests recordings: which states are kept, their content and their size.
 
 use super::*;
-use crate::observation::file::{Recording, RecordingError, VERSION};
+use crate::observation::file::{Recording, RecordingFileError, VERSION};
 use crate::observation::recorder::{FRAME_INTERVAL_MS, LIMITS, OLD_FRAME_INTERVAL_MS, RecordingLimits, StateRecorder};
 use crate::view::GroupsViewRequest;
 
@@ -232,8 +232,8 @@ fn failover() -> RecordedHost {
 #[test]
 fn a_file_shows_every_moment_as_the_recording_does() {
     let mut recorded = failover();
-    let file = recorded.recorder.recording(&recorded.host.observer).to_bytes().expect("written");
-    let (mut recorder, mut present) = Recording::read(&file[..]).expect("read").open();
+    let file = recorded.recorder.to_recording(&recorded.host.observer).to_bytes().expect("written");
+    let (mut recorder, mut present) = Recording::read(&file[..]).expect("read").into_parts();
     assert_eq!(recorder.len(), recorded.recorder.len());
     let topics = TopicsViewRequest {
         sort: TopicSort::default(),
@@ -269,7 +269,7 @@ fn a_file_shows_every_moment_as_the_recording_does() {
 fn what_frames_share_is_in_a_file_once() {
     let mut recorded = RecordedHost::new(300, LIMITS);
     let size = |recorded: &RecordedHost| {
-        let file = recorded.recorder.recording(&recorded.host.observer).to_bytes().expect("written");
+        let file = recorded.recorder.to_recording(&recorded.host.observer).to_bytes().expect("written");
         file.len()
     };
     (0..20).for_each(|_| recorded.advance(250, 0));
@@ -282,10 +282,10 @@ fn what_frames_share_is_in_a_file_once() {
 #[test]
 fn a_file_that_is_damaged_cut_short_or_something_else_is_refused_with_the_reason() {
     let recorded = failover();
-    let file = recorded.recorder.recording(&recorded.host.observer).to_bytes().expect("written");
+    let file = recorded.recorder.to_recording(&recorded.host.observer).to_bytes().expect("written");
     let refused = |bytes: &[u8]| Recording::read(bytes).expect_err("it cannot be shown");
     for end in [1, 7, 8, 9, 60, file.len() / 2, file.len() - 1] {
-        assert!(matches!(refused(&file[..end]), RecordingError::Truncated), "{end}: {}", refused(&file[..end]));
+        assert!(matches!(refused(&file[..end]), RecordingFileError::Truncated), "{end}: {}", refused(&file[..end]));
     }
     for index in (8..file.len()).step_by(file.len() / 200) {
         let mut damaged = file.clone();
@@ -294,14 +294,14 @@ fn a_file_that_is_damaged_cut_short_or_something_else_is_refused_with_the_reason
         let decodes_the_same = || zstd::decode_all(&damaged[8..]).ok() == zstd::decode_all(&file[8..]).ok();
         assert!(Recording::read(&damaged[..]).is_err() || decodes_the_same(), "a bit of byte {index} is another one");
     }
-    assert!(matches!(refused(&[&file[..], b"more"].concat()), RecordingError::Damaged(_)));
+    assert!(matches!(refused(&[&file[..], b"more"].concat()), RecordingFileError::Damaged(_)));
     let mut newer = file.clone();
     newer[7] = VERSION + 1;
-    assert!(matches!(refused(&newer), RecordingError::NewerFormat(version) if version == VERSION + 1));
+    assert!(matches!(refused(&newer), RecordingFileError::NewerFormat(version) if version == VERSION + 1));
     let as_text = String::from_utf8_lossy(&file).replace("\r\n", "\n");
-    assert!(matches!(refused(as_text.as_bytes()), RecordingError::Damaged(_)));
+    assert!(matches!(refused(as_text.as_bytes()), RecordingFileError::Damaged(_)));
     for other in [&b""[..], b"{", b"{\"version\": 3, \"width\": 80}", &[0; 4_096]] {
-        assert!(matches!(refused(other), RecordingError::NotARecording), "{other:?}");
+        assert!(matches!(refused(other), RecordingFileError::NotARecording), "{other:?}");
     }
 }
 

@@ -8,9 +8,9 @@ fn a_topic_adds_up_its_partitions_as_they_change() {
     let request =
         ViewRequest { topics: Some(TopicsViewRequest { row_count: 40, ..Default::default() }), ..Default::default() };
     let topics = |host: &mut FakeHost| {
-        let before = host.observer.partitions.topics().rows_touched;
+        let before = host.observer.partitions.topics_mut().rows_touched;
         let view = host.observer.view(&request).topics.expect("it was requested");
-        assert!(host.observer.partitions.topics().rows_touched - before <= 2, "one topic, and its detail");
+        assert!(host.observer.partitions.topics_mut().rows_touched - before <= 2, "one topic, and its detail");
         let row = view.rows[0].clone();
         assert_eq!((view.total, row.partitions, view.own.partitions, row.replicas), (1, 10_000, 10_000, 3));
         row

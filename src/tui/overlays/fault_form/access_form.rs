@@ -36,28 +36,32 @@ const NAME_HELP: &str = "The resource's name; * is every one. The cluster has no
 /// The fields of a form, filled with the values of an ACL.
 pub(super) fn build_fields(subject: CommandFormKind, acl: Option<&Acl>) -> Vec<FormField> {
     let of_acl = |of: fn(&Acl) -> String| acl.map(of).unwrap_or_default();
-    let user = FormField::text("user", of_acl(|acl| acl.principal.clone()), USER_HELP);
-    let operation = FormField::text("operation", of_acl(|acl| acl.operation.to_string()), OPERATION_HELP);
+    let user = FormField::new_text("user", of_acl(|acl| acl.principal.clone()), USER_HELP);
+    let operation = FormField::new_text("operation", of_acl(|acl| acl.operation.to_string()), OPERATION_HELP);
     let kind = acl.and_then(|acl| KINDS.iter().position(|kind| *kind == resource_type_name(acl.resource))).unwrap_or(0);
-    let resource = FormField::choice("resource", KINDS, kind, "What it is about. ← → change a choice.");
-    let name = FormField::text("name", of_acl(|acl| acl.name.clone()), NAME_HELP);
+    let resource = FormField::new_choice("resource", KINDS, kind, "What it is about. ← → change a choice.");
+    let name = FormField::new_text("name", of_acl(|acl| acl.name.clone()), NAME_HELP);
     match subject {
         CommandFormKind::Explain => {
             let host =
-                FormField::text("from host", String::new(), "The client's address. Empty: any that no ACL names.");
+                FormField::new_text("from host", String::new(), "The client's address. Empty: any that no ACL names.");
             vec![user, operation, resource, name, host]
         }
         CommandFormKind::Quota => vec![
-            FormField::text("user", String::new(), "A user, or * for every user without a quota of its own."),
-            FormField::text("client", String::new(), "A client by its client.id, or *; alone or together with a user."),
-            FormField::text("address", String::new(), "Only for connection_creation_rate: an address, or *."),
-            FormField::choice("quota", QUOTAS, 0, "What is limited. ← → change a choice."),
-            FormField::text("limit", String::new(), "Bytes a second, percent of a thread, or how many a second."),
+            FormField::new_text("user", String::new(), "A user, or * for every user without a quota of its own."),
+            FormField::new_text(
+                "client",
+                String::new(),
+                "A client by its client.id, or *; alone or together with a user.",
+            ),
+            FormField::new_text("address", String::new(), "Only for connection_creation_rate: an address, or *."),
+            FormField::new_choice("quota", QUOTAS, 0, "What is limited. ← → change a choice."),
+            FormField::new_text("limit", String::new(), "Bytes a second, percent of a thread, or how many a second."),
         ],
         CommandFormKind::Password => vec![
-            FormField::text("user", String::new(), "The name that the user logs in with, without User: before it."),
-            FormField::secret("password", "Only a salted hash of it is sent."),
-            FormField::choice("logs in by", MECHANISMS, 0, "The SCRAM mechanism that the client is set to."),
+            FormField::new_text("user", String::new(), "The name that the user logs in with, without User: before it."),
+            FormField::new_secret("password", "Only a salted hash of it is sent."),
+            FormField::new_choice("logs in by", MECHANISMS, 0, "The SCRAM mechanism that the client is set to."),
         ],
         _ => {
             let pattern = usize::from(acl.is_some_and(|acl| acl.pattern == PatternType::Prefixed));
@@ -68,14 +72,14 @@ pub(super) fn build_fields(subject: CommandFormKind, acl: Option<&Acl>) -> Vec<F
                 operation,
                 resource,
                 name,
-                FormField::choice(
+                FormField::new_choice(
                     "applies to",
                     PATTERNS,
                     pattern,
                     "Only this resource, or every one whose name starts with this text.",
                 ),
-                FormField::text("from host", host, "The address that clients come from; * is any."),
-                FormField::choice("permission", PERMISSIONS, permission, "deny counts more than every allow."),
+                FormField::new_text("from host", host, "The address that clients come from; * is any."),
+                FormField::new_choice("permission", PERMISSIONS, permission, "deny counts more than every allow."),
             ]
         }
     }

@@ -17,7 +17,7 @@ mod access_form;
 
 use super::fields::{FieldValidation, FormField, FormFieldValue};
 use super::{draw_dialog, palette};
-use crate::commands::is_valid_name;
+use crate::commands::is_valid_lesson_name;
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::msg::{Cmd, CommandPreview, DialogResponse};
 use crate::pen::{Pen, wrap};
@@ -90,7 +90,7 @@ fn format_optional_duration(time: Duration) -> String {
     if time.is_zero() { String::new() } else { format_duration_arg(time) }
 }
 
-fn fields(subject: CommandFormKind, faults: LinkFaults) -> Vec<FormField> {
+fn build_fields(subject: CommandFormKind, faults: LinkFaults) -> Vec<FormField> {
     match subject {
         CommandFormKind::Link(..) => {
             let traffic = if faults.is_cut { 1 } else { usize::from(faults.is_held) * 2 };
@@ -100,53 +100,53 @@ fn fields(subject: CommandFormKind, faults: LinkFaults) -> Vec<FormField> {
             let reordered = if faults.reordered_per_million == 0 { String::new() } else { reordered.to_string() };
             let rate = faults.bytes_per_s.map(|rate| ByteRate(kafkarium_command::values::ByteSize(rate)).to_string());
             vec![
-                FormField::choice("applies to", DIRECTIONS, 0, "One direction, or both. ← → change a choice."),
-                FormField::choice(
+                FormField::new_choice("applies to", DIRECTIONS, 0, "One direction, or both. ← → change a choice."),
+                FormField::new_choice(
                     "traffic",
                     TRAFFIC,
                     traffic,
                     "cut: messages are lost. hold: messages wait until released.",
                 ),
-                FormField::text(
+                FormField::new_text(
                     "delay",
                     format_optional_duration(faults.delay),
                     "The delay of each message: 120ms, 2s. Empty: none.",
                 ),
-                FormField::text(
+                FormField::new_text(
                     "jitter",
                     format_optional_duration(faults.jitter),
                     "A random delay on top, for each message: up to 40ms.",
                 ),
-                FormField::text("loss", loss, "The share of messages that are lost: 5%, 0.5%. Empty: none."),
-                FormField::text(
+                FormField::new_text("loss", loss, "The share of messages that are lost: 5%, 0.5%. Empty: none."),
+                FormField::new_text(
                     "reorder",
                     reordered,
                     "The share that arrives seconds late, out of order: 5%. Empty: none.",
                 ),
-                FormField::text("rate", rate.unwrap_or_default(), "The bandwidth: 64KiB/s. Empty: no limit."),
+                FormField::new_text("rate", rate.unwrap_or_default(), "The bandwidth: 64KiB/s. Empty: no limit."),
             ]
         }
         CommandFormKind::SlowDisk(_) => {
-            vec![FormField::text(
+            vec![FormField::new_text(
                 "each write",
                 "200ms".to_owned(),
                 "The extra time of each write: 200ms, 2s. 0s: none.",
             )]
         }
         CommandFormKind::Corrupt(_) => vec![
-            FormField::text("partition", String::new(), "The partition: orders-0. Empty: the largest one."),
-            FormField::text("offset", String::new(), "The batch that holds this offset. Empty: the last one."),
+            FormField::new_text("partition", String::new(), "The partition: orders-0. Empty: the largest one."),
+            FormField::new_text("offset", String::new(), "The batch that holds this offset. Empty: the last one."),
         ],
         CommandFormKind::Save => vec![
-            FormField::text(
+            FormField::new_text(
                 "name",
                 "faults".to_owned(),
                 "Writes NAME.md in this folder; kafkarium play NAME.md --check checks it.",
             ),
-            FormField::choice("file", FILE, 0, "Whether a file that exists is kept or written over."),
+            FormField::new_choice("file", FILE, 0, "Whether a file that exists is kept or written over."),
         ],
         CommandFormKind::Skew(_) => {
-            vec![FormField::text(
+            vec![FormField::new_text(
                 "ahead by",
                 "+5s".to_owned(),
                 "How far its clock is ahead (+5s) or behind (-500ms). +0s: correct.",
@@ -164,7 +164,7 @@ impl CommandForm {
         let before = shown.map_or(LinkFaults::default(), |link| link.faults);
         CommandForm {
             subject,
-            fields: fields(subject, before),
+            fields: build_fields(subject, before),
             focus: 0,
             before,
             lag_time_max_ms: shown.map(|link| link.lag_time_max_ms),
@@ -235,7 +235,7 @@ impl CommandForm {
                 Ok(skew) if skew.millis < 0 => FieldValidation::Info("behind".to_owned()),
                 Ok(_) => FieldValidation::Info("ahead".to_owned()),
             },
-            "name" if !is_valid_name(value) => {
+            "name" if !is_valid_lesson_name(value) => {
                 FieldValidation::Invalid("letters, digits, dot, dash and underscore".to_owned())
             }
             "name" => FieldValidation::Info(format!("{value}.md")),
@@ -360,7 +360,7 @@ impl CommandForm {
     }
 
     /// Takes the effect of a line.
-    pub fn forecast(&mut self, forecast: CommandPreview) {
+    pub fn set_preview(&mut self, forecast: CommandPreview) {
         self.forecast = Some(forecast);
     }
 
@@ -463,7 +463,7 @@ impl CommandForm {
         y += gap;
         let mut write_line = |text: &str, style| {
             if y < inside.bottom() {
-                pen.text(inside.x, y, inside.width, text, style);
+                pen.draw_text(inside.x, y, inside.width, text, style);
                 y += 1;
             }
         };

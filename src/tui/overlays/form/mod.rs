@@ -85,50 +85,63 @@ const RETENTION_HELP: &str = "How long records are kept: 90m, 7d, forever. Empty
 const MIN_ISR_HELP: &str = "In-sync replicas that acks=all needs. Empty: the cluster's.";
 const SETTINGS_HELP: &str = "Any other setting: segment.bytes=1048576 max.message.bytes=2000000 …";
 
-fn fields(kind: TopicFormKind, topic: &str, brokers: usize, current: Option<&CurrentTopicConfig>) -> Vec<FormField> {
+fn build_fields(
+    kind: TopicFormKind,
+    topic: &str,
+    brokers: usize,
+    current: Option<&CurrentTopicConfig>,
+) -> Vec<FormField> {
     match (kind, current) {
         (TopicFormKind::Produce, _) => vec![
-            FormField::text("topic", topic, "The topic. Tab: next field. ↑ ↓ change a choice."),
-            FormField::text("key", "", "Records with the same key go to the same partition, in order. Empty: no key."),
-            FormField::text("value", "", "The record. Empty: a tombstone, which deletes its key in a compacted topic."),
-            FormField::text("partition", "", "Empty: by the key's hash; without a key, in turn."),
-            FormField::text("times", "1", "How many times to send it."),
-            FormField::choice(
+            FormField::new_text("topic", topic, "The topic. Tab: next field. ↑ ↓ change a choice."),
+            FormField::new_text(
+                "key",
+                "",
+                "Records with the same key go to the same partition, in order. Empty: no key.",
+            ),
+            FormField::new_text(
+                "value",
+                "",
+                "The record. Empty: a tombstone, which deletes its key in a compacted topic.",
+            ),
+            FormField::new_text("partition", "", "Empty: by the key's hash; without a key, in turn."),
+            FormField::new_text("times", "1", "How many times to send it."),
+            FormField::new_choice(
                 "acks",
                 ACKS,
                 0,
                 "all: every in-sync replica has it. 1: the leader has it. 0: no acknowledgement.",
             ),
-            FormField::text("headers", "", "Names and values: trace=7f3a source=web"),
+            FormField::new_text("headers", "", "Names and values: trace=7f3a source=web"),
         ],
         (TopicFormKind::Consume, _) => {
             vec![
-                FormField::text("topic", topic, "The topic."),
-                FormField::choice("from", FROM, 0, "Where to start reading."),
+                FormField::new_text("topic", topic, "The topic."),
+                FormField::new_choice("from", FROM, 0, "Where to start reading."),
             ]
         }
         (TopicFormKind::AlterTopic, Some(current)) => {
             let cleanup = CLEANUP.iter().position(|policy| *policy == current.cleanup).unwrap_or(0);
             vec![
-                FormField::text("partitions", current.partitions.to_string(), "It can grow, never shrink."),
-                FormField::text(MIN_ISR, &current.min_isr, MIN_ISR_HELP),
-                FormField::choice(POLICY, CLEANUP, cleanup, CLEANUP_HELP),
-                FormField::text(RETENTION, &current.retention, RETENTION_HELP),
-                FormField::text("settings", "", SETTINGS_HELP),
+                FormField::new_text("partitions", current.partitions.to_string(), "It can grow, never shrink."),
+                FormField::new_text(MIN_ISR, &current.min_isr, MIN_ISR_HELP),
+                FormField::new_choice(POLICY, CLEANUP, cleanup, CLEANUP_HELP),
+                FormField::new_text(RETENTION, &current.retention, RETENTION_HELP),
+                FormField::new_text("settings", "", SETTINGS_HELP),
             ]
         }
         (TopicFormKind::NewTopic | TopicFormKind::AlterTopic, _) => vec![
-            FormField::text("name", topic, "Letters, digits, dot, dash, underscore."),
-            FormField::text("partitions", "6", "The number of partitions. It can grow later, never shrink."),
-            FormField::text(
+            FormField::new_text("name", topic, "Letters, digits, dot, dash, underscore."),
+            FormField::new_text("partitions", "6", "The number of partitions. It can grow later, never shrink."),
+            FormField::new_text(
                 "replicas",
                 brokers.clamp(1, 3).to_string(),
                 "How many brokers have a replica of each partition.",
             ),
-            FormField::text(MIN_ISR, "", MIN_ISR_HELP),
-            FormField::choice(POLICY, CLEANUP, 0, CLEANUP_HELP),
-            FormField::text(RETENTION, "", RETENTION_HELP),
-            FormField::text("settings", "", SETTINGS_HELP),
+            FormField::new_text(MIN_ISR, "", MIN_ISR_HELP),
+            FormField::new_choice(POLICY, CLEANUP, 0, CLEANUP_HELP),
+            FormField::new_text(RETENTION, "", RETENTION_HELP),
+            FormField::new_text("settings", "", SETTINGS_HELP),
         ],
     }
 }
@@ -136,7 +149,7 @@ fn fields(kind: TopicFormKind, topic: &str, brokers: usize, current: Option<&Cur
 impl CurrentTopicConfig {
     fn from_detail(detail: &TopicDetail) -> CurrentTopicConfig {
         let known = |text: String| if detail.row.has_settings { text } else { String::new() };
-        let retention = detail.value("retention.ms").unwrap_or_default();
+        let retention = detail.setting_value("retention.ms").unwrap_or_default();
         CurrentTopicConfig {
             name: detail.row.name.to_string(),
             partitions: detail.row.partitions,
@@ -154,13 +167,17 @@ impl CurrentTopicConfig {
 impl TopicForm {
     /// A form for a topic (empty: none chosen yet).
     pub fn new(kind: TopicFormKind, topic: &str, view: &ClusterView) -> TopicForm {
-        TopicForm::with_state(kind, topic, None, view)
+        TopicForm::with_current_config(kind, topic, None, view)
     }
 
     /// The form that alters a topic; with a setting (`segment.bytes=…`) the cursor is there.
     pub fn for_alter(detail: &TopicDetail, setting: Option<&str>, view: &ClusterView) -> TopicForm {
-        let mut form =
-            TopicForm::with_state(TopicFormKind::AlterTopic, "", Some(CurrentTopicConfig::from_detail(detail)), view);
+        let mut form = TopicForm::with_current_config(
+            TopicFormKind::AlterTopic,
+            "",
+            Some(CurrentTopicConfig::from_detail(detail)),
+            view,
+        );
         if let Some(setting) = setting {
             form.focus = form.fields.len() - 1;
             form.fields[form.focus].content = FormFieldValue::Text(Input::new(setting.to_owned()));
@@ -170,8 +187,8 @@ impl TopicForm {
     }
 
     /// The form that sends a record again. The user may edit it.
-    pub fn resend(topic: &str, record: &DisplayRecord, view: &ClusterView) -> TopicForm {
-        let mut form = TopicForm::with_state(TopicFormKind::Produce, topic, None, view);
+    pub fn for_resend(topic: &str, record: &DisplayRecord, view: &ClusterView) -> TopicForm {
+        let mut form = TopicForm::with_current_config(TopicFormKind::Produce, topic, None, view);
         let text_of = |part: &Option<String>| part.clone().unwrap_or_default();
         let headers: Vec<String> = record.headers.iter().map(|(name, value)| format!("{name}={value}")).collect();
         // A negative partition means: by the key.
@@ -196,7 +213,7 @@ impl TopicForm {
         form
     }
 
-    fn with_state(
+    fn with_current_config(
         kind: TopicFormKind,
         topic: &str,
         current: Option<CurrentTopicConfig>,
@@ -204,7 +221,7 @@ impl TopicForm {
     ) -> TopicForm {
         TopicForm {
             kind,
-            fields: fields(kind, topic, view.brokers.len(), current.as_ref()),
+            fields: build_fields(kind, topic, view.brokers.len(), current.as_ref()),
             focus: usize::from(kind == TopicFormKind::Produce && !topic.is_empty()),
             topics: Vec::new(),
             current,
@@ -223,7 +240,7 @@ impl TopicForm {
     }
 
     /// The existing topics, for validation and completion.
-    pub fn topics(&mut self, topics: Vec<TopicSummary>) {
+    pub fn set_topics(&mut self, topics: Vec<TopicSummary>) {
         // Only the first time: a user who empties the field types another one.
         if self.topics.is_empty()
             && self.value_at(0).is_empty()
@@ -531,12 +548,12 @@ mod tests {
     fn a_new_topic_is_a_line_of_the_command_language() {
         let mut form = TopicForm::new(TopicFormKind::NewTopic, "orders", &ClusterView::default());
         form.brokers = 3;
-        form.fields[2] = FormField::text("replicas", "3", "");
-        form.fields[3] = FormField::text(MIN_ISR, "2", "");
+        form.fields[2] = FormField::new_text("replicas", "3", "");
+        form.fields[3] = FormField::new_text(MIN_ISR, "2", "");
         let line = "topic create orders --partitions 6 --replicas 3 --config min.insync.replicas=2";
         assert_eq!(press(&mut form, KeyCode::Enter), DialogResponse::close_with(Cmd::Run(line.into())));
-        form.fields[5] = FormField::text(RETENTION, "1h 30m", "");
-        form.fields[6] = FormField::text("settings", "segment.bytes=1048576", "");
+        form.fields[5] = FormField::new_text(RETENTION, "1h 30m", "");
+        form.fields[6] = FormField::new_text("settings", "segment.bytes=1048576", "");
         let line = format!("{line} --config retention.ms=5400000 --config segment.bytes=1048576");
         assert_eq!(press(&mut form, KeyCode::Enter), DialogResponse::close_with(Cmd::Run(line.clone())));
         assert!(line.parse::<kafkarium_command::Command>().is_ok());
@@ -556,7 +573,7 @@ mod tests {
 
     #[test]
     fn a_form_that_alters_names_what_it_changes_and_nothing_else() {
-        let mut form = TopicForm::with_state(
+        let mut form = TopicForm::with_current_config(
             TopicFormKind::AlterTopic,
             "",
             Some(CurrentTopicConfig {
@@ -590,9 +607,9 @@ mod tests {
             let topic = |number| TopicSummary { name: name(number), partitions: 1, replicas: 1, internal: false };
             (0..count).map(topic).collect()
         };
-        form.topics(summaries(TOPICS_MAX - 1));
+        form.set_topics(summaries(TOPICS_MAX - 1));
         assert!(matches!(form.validate(0), FieldValidation::Invalid(_)));
-        form.topics(summaries(TOPICS_MAX));
+        form.set_topics(summaries(TOPICS_MAX));
         assert_eq!(form.validate(0), FieldValidation::Valid);
     }
 
@@ -606,17 +623,17 @@ mod tests {
             headers: vec![("trace id".into(), "7 f".into()), ("none".into(), String::new())],
             ..DisplayRecord::default()
         };
-        let mut form = TopicForm::resend("orders", &record, &ClusterView::default());
+        let mut form = TopicForm::for_resend("orders", &record, &ClusterView::default());
         let draft = form.build_draft();
         assert_eq!((draft.key, draft.value, draft.headers), (record.key.clone(), record.value.clone(), record.headers));
         assert_eq!((draft.partition, draft.count), (Some(2), 1));
         press(&mut form, KeyCode::Char('x'));
         assert_ne!(form.build_draft().value, record.value, "what is typed counts");
         let tombstone = DisplayRecord { key: Some("k".into()), ..DisplayRecord::default() };
-        assert_eq!(TopicForm::resend("orders", &tombstone, &ClusterView::default()).build_draft().value, None);
+        assert_eq!(TopicForm::for_resend("orders", &tombstone, &ClusterView::default()).build_draft().value, None);
         let empty = DisplayRecord { value: Some(String::new()), ..tombstone };
         assert_eq!(
-            TopicForm::resend("orders", &empty, &ClusterView::default()).build_draft().value,
+            TopicForm::for_resend("orders", &empty, &ClusterView::default()).build_draft().value,
             Some(String::new())
         );
     }
@@ -625,7 +642,7 @@ mod tests {
     fn an_empty_value_with_a_key_is_a_tombstone() {
         let mut form = TopicForm::new(TopicFormKind::Produce, "orders", &ClusterView::default());
         assert!(matches!(form.validate(2), FieldValidation::Invalid(_)));
-        form.fields[1] = FormField::text("key", "k", "");
+        form.fields[1] = FormField::new_text("key", "k", "");
         assert!(matches!(form.validate(2), FieldValidation::Warning(_)));
         assert_eq!(form.build_draft().value, None);
     }

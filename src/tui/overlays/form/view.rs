@@ -64,7 +64,7 @@ impl TopicForm {
         let y = self.draw_fields(pen, Rect { y: inside.y + gap, height: inside.height.saturating_sub(gap), ..inside });
         let mut y = y + gap;
         let theme = pen.theme;
-        let (help, role) = match self.validate(self.focus).glyph_text_color() {
+        let (help, role) = match self.validate(self.focus).display_parts() {
             // It does not fit beside the field, so it is shown here in full.
             (glyph, message, role) if pen.width(message) + 2 > validation_width(inside, label_width) => {
                 (format!("{glyph} {message}"), role)
@@ -75,7 +75,7 @@ impl TopicForm {
             // Further lines of the help replace the blank row below it.
             y += u16::from(row > 0);
             if y < inside.bottom() {
-                pen.text(inside.x, y, inside.width, &line, theme.fg(role));
+                pen.draw_text(inside.x, y, inside.width, &line, theme.fg(role));
             }
         }
         y += 1 + gap;
@@ -84,7 +84,7 @@ impl TopicForm {
                 let label = if row == 0 { "Same as       " } else { "              " };
                 let pieces =
                     [styled(label, theme.fg(ColorRole::Faint)), styled(line.as_str(), theme.fg(ColorRole::Dim))];
-                pen.styled_text(inside.x, y, inside.width, &pieces);
+                pen.draw_styled(inside.x, y, inside.width, &pieces);
             }
             y += 1;
         }
@@ -122,7 +122,7 @@ impl TopicForm {
         pen.draw_rule(area.x, area.right(), area.y, &title, &details);
         if !placement.problem.is_empty() {
             let text = format!("{} {}", glyphs::DEAD, placement.problem);
-            pen.paragraph(area, area.y + 1, &text, theme.fg(ColorRole::Dead));
+            pen.draw_paragraph(area, area.y + 1, &text, theme.fg(ColorRole::Dead));
             return;
         }
         let available = area.width.saturating_sub(LABEL_CELLS);
@@ -131,7 +131,7 @@ impl TopicForm {
         for (x, card) in (0u16..).map(|index| at + index * step).zip(view.brokers.iter().take(shown)) {
             let role = if card.state.is_responsive() { ColorRole::Dim } else { ColorRole::Dead };
             let name = if step >= 10 { format!("broker {}", card.id) } else { card.id.to_string() };
-            pen.text(x, area.y + 1, step - 1, &name, theme.fg(role));
+            pen.draw_text(x, area.y + 1, step - 1, &name, theme.fg(role));
         }
         let first = self.current.as_ref().map_or(0, |subject| subject.partitions);
         let rows = usize::from(area.height - 2);
@@ -142,20 +142,20 @@ impl TopicForm {
         let fits = if all as usize > rows.min(placement.rows.len()) { rows.saturating_sub(1) } else { rows };
         let mut y = area.y + 2;
         for (number, replicas) in (first..).zip(placement.rows.iter().take(fits)) {
-            pen.text(area.x, y, LABEL_CELLS - 1, &format!("partition {number}"), theme.fg(ColorRole::Dim));
+            pen.draw_text(area.x, y, LABEL_CELLS - 1, &format!("partition {number}"), theme.fg(ColorRole::Dim));
             for (x, card) in (0u16..).map(|index| at + index * step).zip(view.brokers.iter().take(shown)) {
                 let (glyph, role) = match replicas.iter().position(|replica| *replica == card.id) {
                     Some(0) => (glyphs::LEADER, ColorRole::Lead),
                     Some(_) => (glyphs::ALIVE, ColorRole::Sync),
                     None => continue,
                 };
-                pen.text(x + (step - 1) / 2 * u16::from(step >= 10), y, 1, glyph, theme.bold(role));
+                pen.draw_text(x + (step - 1) / 2 * u16::from(step >= 10), y, 1, glyph, theme.bold(role));
             }
             y += 1;
         }
         let hidden = all as usize - placement.rows.len().min(fits).min(all as usize);
         if hidden > 0 && y < area.bottom() {
-            pen.text(area.x, y, area.width, &format!("… {hidden} more"), theme.fg(ColorRole::Dim));
+            pen.draw_text(area.x, y, area.width, &format!("… {hidden} more"), theme.fg(ColorRole::Dim));
         }
     }
 }

@@ -67,7 +67,7 @@ impl HelpDialog {
         let lesson = model.view.lesson.as_ref().filter(|_| model.screen == Screen::Learn);
         let terms = lesson.map(terms::lesson_terms).unwrap_or_default();
         let commands = Arc::clone(&model.commands);
-        HelpDialog { spec: model.spec(), terms, commands, search: Input::default(), scroll: 0 }
+        HelpDialog { spec: model.screen_spec(), terms, commands, search: Input::default(), scroll: 0 }
     }
 
     pub(crate) fn on_key(&mut self, key: &KeyEvent, context: DialogContext<'_>) -> DialogResponse {
@@ -110,7 +110,7 @@ impl HelpDialog {
         let inside = draw_dialog(pen, area, cells, rows, ColorRole::Focus, &title, &keys);
         let mut y = inside.y;
         if !self.search.value().is_empty() {
-            let x = pen.text(inside.x, y, 10, "search ", pen.theme.fg(ColorRole::Dim));
+            let x = pen.draw_text(inside.x, y, 10, "search ", pen.theme.fg(ColorRole::Dim));
             draw_input(pen, x, y, 24.min(inside.width), &self.search, true);
             y += 1;
         }
@@ -119,7 +119,7 @@ impl HelpDialog {
         // The terminal may have become larger since.
         let first = self.scroll.min(lines.len() - visible_rows);
         for (y, line) in (y..).zip(&lines[first..first + visible_rows]) {
-            pen.styled_text(inside.x, y, inside.width, line);
+            pen.draw_styled(inside.x, y, inside.width, line);
         }
         pen.draw_more_line(
             inside.x,

@@ -63,7 +63,7 @@ impl CommandPalette {
             matches: Vec::new(),
             list: ListState::default(),
             is_chosen: false,
-            parse_error: parse_error(line),
+            parse_error: find_syntax_error(line),
             completion: LineCompletion::default(),
             forecast: None,
             history_index: None,
@@ -100,13 +100,13 @@ impl CommandPalette {
     }
 
     /// Requests the completion and the effect of the new line.
-    pub fn pending_requests(&self) -> Vec<Cmd> {
+    pub fn preview_requests(&self) -> Vec<Cmd> {
         let line = self.line().trim_start().to_string();
         vec![Cmd::Complete(line.clone()), Cmd::RequestForecast(line)]
     }
 
     /// Takes the values for the end of the line.
-    pub fn completion(&mut self, line: &str, completion: LineCompletion) {
+    pub fn set_completion(&mut self, line: &str, completion: LineCompletion) {
         if line == self.line().trim_start() {
             self.completion = commands::complete(line).unwrap_or(completion);
             self.update_matches();
@@ -114,7 +114,7 @@ impl CommandPalette {
     }
 
     /// Takes the effect of the line.
-    pub fn forecast(&mut self, forecast: CommandPreview) {
+    pub fn set_preview(&mut self, forecast: CommandPreview) {
         if forecast.line == self.line().trim_start() {
             self.forecast = Some(forecast);
         }
@@ -144,10 +144,10 @@ impl CommandPalette {
         self.error = None;
         self.forecast = None;
         self.completion = commands::complete(self.line().trim_start()).unwrap_or_default();
-        self.parse_error = parse_error(self.line());
+        self.parse_error = find_syntax_error(self.line());
         (self.list.index, self.is_chosen) = (0, false);
         self.update_matches();
-        DialogResponse { close: false, cmds: self.pending_requests() }
+        DialogResponse { close: false, cmds: self.preview_requests() }
     }
 
     /// Copies the highlighted entry into the line, or opens its screen.
@@ -277,7 +277,7 @@ impl CommandPalette {
         }
         let theme = pen.theme;
         pen.set_background(Rect { height: 1, ..inside }, BackgroundRole::Selection);
-        let x = pen.text(inside.x, inside.y, 1, ":", theme.bold(ColorRole::Focus));
+        let x = pen.draw_text(inside.x, inside.y, 1, ":", theme.bold(ColorRole::Focus));
         let masked_line = Input::new(self.masked_line.clone()).with_cursor(self.input.cursor());
         let at = draw_input(pen, x, inside.y, inside.width.saturating_sub(1), &masked_line, true);
         self.draw_suggestion(pen, x, at, inside.y);
@@ -288,7 +288,7 @@ impl CommandPalette {
         self.draw_list(pen, Rect { width: list_cells, height: list_rows, ..body });
         let doc = if two {
             for y in body.y..body.bottom() {
-                pen.text(body.x + list_cells + 1, y, 1, "│", theme.fg(ColorRole::Line));
+                pen.draw_text(body.x + list_cells + 1, y, 1, "│", theme.fg(ColorRole::Line));
             }
             Rect { x: body.x + list_cells + 3, width: body.width.saturating_sub(list_cells + 3), ..body }
         } else {
@@ -307,7 +307,7 @@ impl CommandPalette {
         };
         // From the cell of the cursor, which is on the first letter.
         let at = x + crate::pen::width(&self.masked_line);
-        pen.text(at, y, end.saturating_sub(at), rest, pen.theme.fg(ColorRole::Faint));
+        pen.draw_text(at, y, end.saturating_sub(at), rest, pen.theme.fg(ColorRole::Faint));
     }
 
     fn draw_list(&self, pen: &mut Pen<'_>, area: Rect) {
@@ -318,10 +318,10 @@ impl CommandPalette {
             true => "VALUES".into(),
             false => "MATCHES".into(),
         };
-        pen.text(area.x, area.y, area.width, &title, faint);
+        pen.draw_text(area.x, area.y, area.width, &title, faint);
         if !self.is_typing_args() {
             let total = numbers::format_count(self.commands.len() as u64);
-            pen.text_right(area.x, area.right(), area.y, &format!("{} of {total}", self.matches.len()), faint);
+            pen.draw_text_right(area.x, area.right(), area.y, &format!("{} of {total}", self.matches.len()), faint);
         }
         let rows = usize::from(area.height.saturating_sub(1));
         let shown = visible_range(0, self.list.index, rows, self.matches.len());
@@ -343,18 +343,24 @@ impl CommandPalette {
                     theme.fg(ColorRole::Text)
                 };
                 let mut bytes = [0; 4];
-                x = pen.text(x, y, (area.x + text_cells).saturating_sub(x), character.encode_utf8(&mut bytes), style);
+                x = pen.draw_text(
+                    x,
+                    y,
+                    (area.x + text_cells).saturating_sub(x),
+                    character.encode_utf8(&mut bytes),
+                    style,
+                );
             }
             let key_cells = crate::pen::width(found.key) + 1;
             let note = area.x + text_cells + 1;
             let style = theme.fg(if found.refused { ColorRole::Dead } else { ColorRole::Dim });
             let available = area.right().saturating_sub(note + key_cells);
-            pen.text(note, y, available, &truncate_words(&found.note, available), style);
-            pen.text_right(note, area.right(), y, found.key, theme.bold(ColorRole::Focus));
+            pen.draw_text(note, y, available, &truncate_words(&found.note, available), style);
+            pen.draw_text_right(note, area.right(), y, found.key, theme.bold(ColorRole::Focus));
         }
         if self.matches.is_empty() && area.height > 1 {
             let text = if self.is_typing_args() { "type a value" } else { "no such command" };
-            pen.text(area.x + 1, area.y + 1, area.width, text, theme.fg(ColorRole::Dim));
+            pen.draw_text(area.x + 1, area.y + 1, area.width, text, theme.fg(ColorRole::Dim));
         }
     }
 
@@ -364,7 +370,7 @@ impl CommandPalette {
         let mut y = area.y;
         let mut line = |pen: &mut Pen<'_>, pieces: &[StyledText<'_>]| {
             if y < area.bottom() {
-                pen.styled_text(area.x, y, area.width, pieces);
+                pen.draw_styled(area.x, y, area.width, pieces);
             }
             y += 1;
         };
@@ -431,7 +437,7 @@ pub fn severity_style(severity: EffectSeverity) -> (ColorRole, &'static str) {
 }
 
 /// Why a line is not a complete command; `None`: it is one.
-fn parse_error(line: &str) -> Option<String> {
+fn find_syntax_error(line: &str) -> Option<String> {
     let line = line.trim();
     match commands::parse(line) {
         Some(own) => own.err(),

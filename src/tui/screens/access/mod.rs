@@ -7,22 +7,22 @@ mod update;
 mod view;
 
 pub use state::{AccessPane, AccessScreen};
-pub(crate) use update::{on_reply, on_response, request_if_due};
+pub(crate) use update::{on_command_reply, on_list_response, request_if_due};
 
 use super::{Screen, ScreenSpec};
-use crate::keymap::{ScreenKeymap, key};
+use crate::keymap::{ScreenKeymap, key_binding};
 use crate::layout::TimelineHeight;
 
 /// The name, keys and handlers of the Access screen.
 pub const SPEC: ScreenSpec = ScreenSpec {
     name: "Access",
-    tab: key("0", "ACLs, users, quotas", |model| super::show(model, Screen::Access)),
+    tab: key_binding("0", "ACLs, users, quotas", |model| super::show(model, Screen::Access)),
     keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
     timeline_height: TimelineHeight::Least,
     on_cluster_change: |model| model.access = AccessScreen::default(),
     on_key: update::on_filter_key,
-    on_paste: |model, text| model.access.filter.on_paste(text),
+    on_paste: |model, text| model.access.filter.on_filter_paste(text),
     filter_prompt: view::filter_prompt,
     on_move: update::on_move,
     on_click: update::on_click,

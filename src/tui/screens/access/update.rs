@@ -27,7 +27,7 @@ pub(crate) fn request_if_due(model: &mut Model) -> Vec<Cmd> {
     let now_ms = model.now_ms;
     let host = &model.view.host;
     let is_reached = host.attached.as_ref().is_none_or(|attached| attached.last_response_age_ms.is_some());
-    let is_open = model.screen == Screen::Access && model.past.is_none() && !host.is_recording() && is_reached;
+    let is_open = model.screen == Screen::Access && model.past.is_none() && !host.is_replay() && is_reached;
     let access = &mut model.access;
     let is_pending = access.pending.is_some_and(|(_, since_ms)| now_ms < since_ms + REQUEST_TIMEOUT_MS);
     if !is_open || is_pending || now_ms < access.due_ms {
@@ -43,7 +43,7 @@ fn request_list(access: &mut AccessScreen, pane: AccessPane, now_ms: u64) -> Vec
 }
 
 /// Takes a list, and requests the next one.
-pub(crate) fn on_response(model: &mut Model, line: &str, reply: Reply) -> Vec<Cmd> {
+pub(crate) fn on_list_response(model: &mut Model, line: &str, reply: Reply) -> Vec<Cmd> {
     let is_it = |pane: &AccessPane| pane.list_command().to_string() == line;
     let Some(pane) = AccessPane::ALL.into_iter().find(is_it) else { return Vec::new() };
     let access = &mut model.access;
@@ -56,7 +56,7 @@ pub(crate) fn on_response(model: &mut Model, line: &str, reply: Reply) -> Vec<Cm
 }
 
 /// After a command that changes the lists, they are requested again.
-pub(crate) fn on_reply(model: &mut Model, line: &str) {
+pub(crate) fn on_command_reply(model: &mut Model, line: &str) {
     let is_about = matches!(parse_line(line), Ok(Command::Acl(_) | Command::User(_) | Command::Quota(_)));
     // A new password has no command: its reply has the line `user NAME`.
     if is_about || line.starts_with("user ") {
@@ -87,7 +87,7 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     let names: Vec<String> = table.filtered_rows(&filter).iter().map(|row| row.remove_command.clone()).collect();
     if !matches!(to, SelectionMove::Left | SelectionMove::Right) {
         let total = names.len();
-        table.list.move_within(to, names, page_rows);
+        table.list.move_among_items(to, names, page_rows);
         table.list.scroll_to_selection(total, page_rows, |_| true);
     }
     Vec::new()
@@ -104,7 +104,7 @@ pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick
 }
 
 pub(super) fn on_filter_key(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
-    model.access.filter.on_key(key).then(Vec::new)
+    model.access.filter.on_filter_key(key).then(Vec::new)
 }
 
 pub(super) fn open_filter(model: &mut Model) -> Vec<Cmd> {
@@ -126,11 +126,11 @@ pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
 fn open_form(model: &mut Model, subject: CommandFormKind) -> Vec<Cmd> {
     let acl = model.access.selected_row().and_then(|row| row.acl.as_ref()?.to_acl());
     let form = CommandForm::for_access(subject, acl.as_ref(), &model.view);
-    changes::open_fault_form(model, form)
+    changes::open_command_form(model, form)
 }
 
 /// Opens the form that checks a right, filled with the selected ACL.
-pub(super) fn open_explain_form(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn open_explain_acl_form(model: &mut Model) -> Vec<Cmd> {
     open_form(model, CommandFormKind::Explain)
 }
 

@@ -101,7 +101,7 @@ fn empty_list_text(
     pane: AccessPane,
 ) -> Option<(String, ColorRole)> {
     let all = match &table.response {
-        _ if view.host.is_recording() => return Some(("A recording does not have it.".to_owned(), ColorRole::Dim)),
+        _ if view.host.is_replay() => return Some(("A recording does not have it.".to_owned(), ColorRole::Dim)),
         None => return Some(("The cluster is being asked.".to_owned(), ColorRole::Dim)),
         Some(Err(reason)) => return Some((reason.clone(), ColorRole::Lag)),
         Some(Ok(all)) => all,
@@ -123,7 +123,7 @@ fn empty_list_text(
 fn draw_message(pen: &mut Pen<'_>, text: &str, role: ColorRole, area: Rect) {
     let lines = text.lines().flat_map(|line| wrap(line.trim(), area.width));
     for (line, y) in lines.zip(area.y..area.bottom()) {
-        pen.text(area.x, y, area.width, &line, pen.theme.fg(role));
+        pen.draw_text(area.x, y, area.width, &line, pen.theme.fg(role));
     }
 }
 
@@ -158,7 +158,7 @@ fn draw_list(
         let mut x = area.x;
         for (text, cells) in texts.zip(&widths) {
             let available = area.right().saturating_sub(x).min(*cells);
-            pen.text(x, y, available, &truncate_middle(text, available), style);
+            pen.draw_text(x, y, available, &truncate_middle(text, available), style);
             x += cells + GAP;
         }
     };

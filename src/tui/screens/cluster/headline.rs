@@ -1,6 +1,6 @@
 //! The headline of a healthy cluster: its load, and faults that have no effect.
 
-use crate::headline::sentence::{HeadlineSeverity, StatusHeadline, headline, keys, plain, strong};
+use crate::headline::sentence::{HeadlineSeverity, StatusHeadline, headline, key_hint_span, plain, strong};
 use crate::numbers::{format_count, pluralize};
 use kafkarium_observer::view::{BrokerId, BrokerState, ClusterView, ExplainSubject};
 
@@ -8,7 +8,7 @@ use kafkarium_observer::view::{BrokerId, BrokerState, ClusterView, ExplainSubjec
 const MEASURED_MS: u64 = 10_000;
 
 /// The broker that has just returned and leads nothing yet, while others lead.
-fn follower_only_broker(view: &ClusterView) -> Option<BrokerId> {
+fn returned_follower_broker(view: &ClusterView) -> Option<BrokerId> {
     let back = view.health.last_outage.as_ref().filter(|outage| outage.back_at_ms.is_some() && outage.elected > 0)?;
     let card = view.brokers.iter().find(|card| card.id == back.broker)?;
     (card.leaders == 0 && card.state == BrokerState::Running).then_some(card.id)
@@ -25,22 +25,22 @@ pub(crate) fn healthy_headline(view: &ClusterView) -> StatusHeadline {
             "COPES",
             HeadlineSeverity::Notice,
             [
-                vec![strong(format!("All in sync, with {faults} active.")), keys(" H heals.")],
+                vec![strong(format!("All in sync, with {faults} active.")), key_hint_span(" H heals.")],
                 vec![
                     strong(format!("{partitions}, all in sync, ")),
                     plain(format!("with {faults} active.")),
-                    keys(" u undoes the last, H all."),
+                    key_hint_span(" u undoes the last, H all."),
                 ],
                 vec![
                     strong(format!("{partitions}, all replicas in sync, ")),
                     plain(format!("{rate} records/s in, with {faults} active.")),
-                    keys(" u undoes the last one, H heals everything."),
+                    key_hint_span(" u undoes the last one, H heals everything."),
                 ],
             ],
         )
-        .subject(ExplainSubject::Faults);
+        .with_subject(ExplainSubject::Faults);
     }
-    if let Some(back) = follower_only_broker(view) {
+    if let Some(back) = returned_follower_broker(view) {
         return headline(
             "HEALTHY",
             HeadlineSeverity::Good,
@@ -48,15 +48,15 @@ pub(crate) fn healthy_headline(view: &ClusterView) -> StatusHeadline {
                 vec![strong(format!("All in sync. Broker {back} is back and leads none."))],
                 vec![
                     strong(format!("All in sync. Broker {back} is back, and only follows. ")),
-                    keys(":elect preferred changes that."),
+                    key_hint_span(":elect preferred changes that."),
                 ],
                 vec![
                     strong(format!("{partitions}, all replicas in sync. Broker {back} is back, and only follows. ")),
-                    keys(":elect preferred gives it its leaders back."),
+                    key_hint_span(":elect preferred gives it its leaders back."),
                 ],
             ],
         )
-        .subject(ExplainSubject::Broker(back));
+        .with_subject(ExplainSubject::Broker(back));
     }
     if view.totals.records_in_per_s == 0 {
         // The rate of an attached cluster is known after the second query of the offsets.

@@ -9,25 +9,25 @@ mod view;
 mod welcome;
 
 pub use state::{ClusterPane, ClusterScreen, WINDOW_MS};
-pub use view::{has_first_heading, layout};
+pub use view::{layout, shows_first_heading};
 
 pub(crate) use update::{select_adjacent_event, select_partition, sort_by};
 
 use super::ScreenSpec;
-use crate::keymap::{ScreenKeymap, key};
+use crate::keymap::{ScreenKeymap, key_binding};
 
 /// The name, keys and handlers of the Cluster screen.
 pub const SPEC: ScreenSpec = ScreenSpec {
     name: "Cluster",
-    tab: key("1", "the cluster", update::open),
+    tab: key_binding("1", "the cluster", update::open),
     keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
     // Every screen requests its rows, because all act on the selected one.
     request: |_, _| {},
     on_view: update::on_view,
     on_cluster_change: |model| model.cluster = ClusterScreen::default(),
-    on_key: |model, key| model.cluster.list.on_key(key).then(Vec::new),
-    on_paste: |model, text| model.cluster.list.on_paste(text),
+    on_key: |model, key| model.cluster.list.on_filter_key(key).then(Vec::new),
+    on_paste: |model, text| model.cluster.list.on_filter_paste(text),
     filter_prompt: view::filter_prompt,
     on_move: update::on_move,
     on_click: update::on_click,

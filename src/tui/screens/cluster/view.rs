@@ -55,12 +55,12 @@ fn visible_lines(layout: &ClusterLayout, model: &Model, view: &ClusterView) -> V
         rows.total,
         rows.attention_total,
         layout.table.height,
-        has_first_heading(layout),
+        shows_first_heading(layout),
     )
 }
 
 /// Whether the first group has a heading: not if rows are scarce.
-pub fn has_first_heading(layout: &ClusterLayout) -> bool {
+pub fn shows_first_heading(layout: &ClusterLayout) -> bool {
     layout.frame.height != HeightBreakpoint::Short
 }
 
@@ -99,7 +99,7 @@ fn draw_cards(pen: &mut Pen<'_>, layout: &ClusterLayout, model: &Model, view: &C
     if layout.hidden > 0 {
         let text = format!("+{} ›", layout.hidden);
         let end = layout.frame.area.right();
-        pen.text_right(end.saturating_sub(6), end, layout.cards_area.y, &text, pen.theme.bold(ColorRole::Focus));
+        pen.draw_text_right(end.saturating_sub(6), end, layout.cards_area.y, &text, pen.theme.bold(ColorRole::Focus));
     }
 }
 
@@ -110,7 +110,7 @@ fn draw_totals(pen: &mut Pen<'_>, layout: &ClusterLayout, view: &ClusterView) {
     let totals = &view.totals;
     let all = u64::from(totals.partitions);
     let word = if all == 1 { " partition" } else { " partitions" };
-    pen.styled_text(
+    pen.draw_styled(
         x,
         y,
         cells,
@@ -131,7 +131,7 @@ fn draw_totals(pen: &mut Pen<'_>, layout: &ClusterLayout, view: &ClusterView) {
         y += 1;
         let is_short = cells < width(mark.label) + 3 + width(&format_count(u64::from(number)));
         let word = if is_short && severity == PartitionSeverity::MissingCopy { "URP" } else { mark.label };
-        pen.styled_text(
+        pen.draw_styled(
             x,
             y,
             cells,
@@ -145,14 +145,14 @@ fn draw_totals(pen: &mut Pen<'_>, layout: &ClusterLayout, view: &ClusterView) {
         let (Some(bytes_in), Some(bytes_out)) = (totals.bytes_in_per_s, totals.bytes_out_per_s) else {
             let rate = format!("{}/s", format_count(totals.records_in_per_s));
             let pieces = [styled("records ", theme.fg(ColorRole::Dim)), styled(rate, theme.bold(ColorRole::Text))];
-            pen.styled_text(x, bottom - 1, cells, &pieces);
+            pen.draw_styled(x, bottom - 1, cells, &pieces);
             return;
         };
         let narrow = layout.frame.width < WidthBreakpoint::Full;
         let short = |rate| if narrow { format_bytes_narrow(rate) } else { format_bytes(rate) };
         let (bytes_in, bytes_out) = (short(bytes_in), short(bytes_out));
         let unit = if width(&bytes_in) + width(&bytes_out) + 10 <= cells { "/s" } else { "" };
-        pen.styled_text(
+        pen.draw_styled(
             x,
             bottom - 1,
             cells,
@@ -172,7 +172,7 @@ fn draw_short_totals(pen: &mut Pen<'_>, layout: &ClusterLayout, view: &ClusterVi
     let (x, y) = (layout.cards_area.x + 1, layout.cards_area.y);
     let cells = layout.columns.first().map_or(18, |column| column.x.saturating_sub(x + 1));
     let totals = &view.totals;
-    pen.styled_text(
+    pen.draw_styled(
         x,
         y,
         cells,
@@ -193,7 +193,7 @@ fn draw_short_totals(pen: &mut Pen<'_>, layout: &ClusterLayout, view: &ClusterVi
             pieces.push(styled(format!("{}{} ", mark.glyph, format_count(u64::from(number))), theme.fg(mark.role)));
         }
     }
-    pen.styled_text(x, y + 1, cells, &pieces);
+    pen.draw_styled(x, y + 1, cells, &pieces);
 }
 
 fn draw_headings(pen: &mut Pen<'_>, layout: &ClusterLayout, model: &Model, y: u16) {
@@ -206,19 +206,19 @@ fn draw_headings(pen: &mut Pen<'_>, layout: &ClusterLayout, model: &Model, y: u1
         PartitionSort::RecordsBehind => "BY BEHIND ↓",
         PartitionSort::Rate => "BY RATE ↓",
     };
-    pen.text(left + 1, y, 14, by, style);
+    pen.draw_text(left + 1, y, 14, by, style);
     if let Some(end) = layout.epoch_end {
-        pen.text_right(left, left + end, y, "EPOCH", style);
+        pen.draw_text_right(left, left + end, y, "EPOCH", style);
     }
-    pen.text(left + layout.isr, y, 3, "ISR", style);
+    pen.draw_text(left + layout.isr, y, 3, "ISR", style);
     let behind = if layout.shape.long_labels { "lag in records" } else { "lag" };
     for column in &layout.columns {
-        pen.text_right(column.x, column.x + layout.shape.width, y, behind, style);
+        pen.draw_text_right(column.x, column.x + layout.shape.width, y, behind, style);
     }
     if let Some((end, rate)) = layout.high_watermark {
         let (word, end) =
             if layout.frame.width >= WidthBreakpoint::Full { ("HIGH WATERMARK", rate + 5) } else { ("HW", end) };
-        pen.text_right(left, end, y, word, style);
+        pen.draw_text_right(left, end, y, word, style);
     }
 }
 
@@ -234,11 +234,11 @@ fn draw_table(pen: &mut Pen<'_>, layout: &ClusterLayout, model: &Model, view: &C
             (true, true) => "No partitions.".into(),
             (true, false) => "No broker answers. Partitions appear when one is up.".into(),
         };
-        let x = pen.text(area.x + 3, area.y + area.height / 3, area.width, &text, theme.fg(ColorRole::Text));
+        let x = pen.draw_text(area.x + 3, area.y + area.height / 3, area.width, &text, theme.fg(ColorRole::Text));
         if !filter.is_empty() {
             let y = area.y + area.height / 3;
             let keys = theme.key_hint("  Esc", " clears the filter");
-            pen.styled_text(x, y, area.right().saturating_sub(x), &keys);
+            pen.draw_styled(x, y, area.right().saturating_sub(x), &keys);
         }
         return;
     }
@@ -264,10 +264,10 @@ fn draw_table(pen: &mut Pen<'_>, layout: &ClusterLayout, model: &Model, view: &C
                 let kind =
                     if rows.total.saturating_sub(hidden) >= rows.attention_total { "more healthy" } else { "more" };
                 let text = format!("… {} {kind}", format_count(hidden as u64));
-                let x = pen.text(area.x + 3, y, area.width, &text, theme.fg(ColorRole::Faint));
+                let x = pen.draw_text(area.x + 3, y, area.width, &text, theme.fg(ColorRole::Faint));
                 if !model.cluster.dense {
                     let keys = theme.key_hint("   z", " show all");
-                    pen.styled_text(x, y, area.right().saturating_sub(x), &keys);
+                    pen.draw_styled(x, y, area.right().saturating_sub(x), &keys);
                 }
             }
         }
@@ -294,17 +294,17 @@ fn draw_partition_row(
     let healthy = row.severity == PartitionSeverity::Healthy;
     let mark = mark::for_severity(row.severity);
     let role = if healthy { mark.role.dimmed() } else { mark.role };
-    pen.text(area.x + 1, y, 1, mark.glyph, theme.fg(role));
+    pen.draw_text(area.x + 1, y, 1, mark.glyph, theme.fg(role));
     let name = row.name.to_string();
     let name_style = if healthy && !selected { theme.fg(ColorRole::Dim) } else { theme.bold(ColorRole::Text) };
-    pen.text(area.x + 3, y, layout.name_cells, &truncate_partition_name(&name, layout.name_cells), name_style);
+    pen.draw_text(area.x + 3, y, layout.name_cells, &truncate_partition_name(&name, layout.name_cells), name_style);
     if let Some(end) = layout.epoch_end {
-        pen.text_right(area.x, area.x + end, y, &format!("e{}", row.leader_epoch), theme.fg(ColorRole::Dim));
+        pen.draw_text_right(area.x, area.x + end, y, &format!("e{}", row.leader_epoch), theme.fg(ColorRole::Dim));
     }
     let short = row.is_under_replicated;
     if short || layout.frame.width >= WidthBreakpoint::Medium {
         let style = if short { theme.bold(ColorRole::Lag) } else { theme.fg(ColorRole::Dim) };
-        pen.text(area.x + layout.isr, y, 5, &format!("{}/{}", row.isr.len(), row.replicas.len()), style);
+        pen.draw_text(area.x + layout.isr, y, 5, &format!("{}/{}", row.isr.len(), row.replicas.len()), style);
     }
     for column in &layout.columns {
         let Some(replica) = row.replicas.iter().find(|replica| replica.broker == column.broker) else { continue };
@@ -329,7 +329,7 @@ fn draw_folded_topic(pen: &mut Pen<'_>, area: Rect, row: &PartitionRow, selected
     if selected {
         pieces.extend(theme.key_hint("  ↵", " opens it"));
     }
-    pen.styled_text(area.x + 1, y, area.width.saturating_sub(2), &pieces);
+    pen.draw_styled(area.x + 1, y, area.width.saturating_sub(2), &pieces);
 }
 
 /// Whether the symbol of the leader is inverted now: the leader is new, and this is an even turn of 150 ms.
@@ -350,7 +350,7 @@ fn draw_high_watermark(
     let Some((end, rate)) = layout.high_watermark else { return };
     let text = row.high_watermark.map_or(UNKNOWN.to_string(), format_offset);
     let style = if is_dimmed { theme.fg(ColorRole::Dim) } else { theme.bold(ColorRole::Text) };
-    pen.text_right(end.saturating_sub(13), end, y, &text, style);
+    pen.draw_text_right(end.saturating_sub(13), end, y, &text, style);
     let available = layout.frame.area.right().saturating_sub(rate);
     let short = layout.frame.width < WidthBreakpoint::Full;
     let (text, style) = match (row.severity, row.stalled_since_ms) {
@@ -371,7 +371,7 @@ fn draw_high_watermark(
             None => (UNKNOWN.to_string(), theme.fg(ColorRole::Faint)),
         },
     };
-    pen.text(rate, y, available, &text, style);
+    pen.draw_text(rate, y, available, &text, style);
 }
 
 fn draw_legend(pen: &mut Pen<'_>, layout: &ClusterLayout, view: &ClusterView, y: u16) {
@@ -418,7 +418,7 @@ fn draw_legend(pen: &mut Pen<'_>, layout: &ClusterLayout, view: &ClusterView, y:
         pieces.extend(sign);
     }
     pieces.extend(bars);
-    pen.styled_text(layout.frame.area.x, y, layout.frame.area.width, &pieces);
+    pen.draw_styled(layout.frame.area.x, y, layout.frame.area.width, &pieces);
 }
 
 /// `newest 64 to 4,096 records`: the scales of the bars in view.
@@ -489,14 +489,14 @@ pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, fram
         styled("  ?", theme.bold(ColorRole::Focus)),
         styled(" help", theme.fg(ColorRole::Dim)),
     ];
-    let until = pen.styled_text_right(x, end, y, &tail);
+    let until = pen.draw_styled_right(x, end, y, &tail);
     if let Some(pending) = &model.pending_confirm {
         return draw_confirm_hint(pen, pending, x, until, y);
     }
     let mut at = x;
     let filter = &model.cluster.list.filter;
     if !filter.is_empty() {
-        at = pen.text(at, y, 24, &format!(" /{filter} "), theme.badge(ColorRole::Focus)) + 2;
+        at = pen.draw_text(at, y, 24, &format!(" /{filter} "), theme.badge(ColorRole::Focus)) + 2;
     }
     let most = if frame.height == HeightBreakpoint::Short { 7 } else { 9 };
     let hints = ScreenKeymap(keys::KEYS).hints(model).into_iter().take(most);
@@ -506,12 +506,12 @@ pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, fram
         if at + cells > until {
             continue;
         }
-        at = pen.text(at, y, cells, key, theme.bold(ColorRole::Focus));
-        at = pen.text(at, y, cells, &format!(" {word}"), theme.fg(ColorRole::Dim)) + 2;
+        at = pen.draw_text(at, y, cells, key, theme.bold(ColorRole::Focus));
+        at = pen.draw_text(at, y, cells, &format!(" {word}"), theme.fg(ColorRole::Dim)) + 2;
     }
     // The tabs of a narrow terminal have no names, so users would not find the lessons.
     if frame.width == WidthBreakpoint::Narrow && at + 10 <= until {
         let lessons = theme.key_hint("9", " lessons");
-        pen.styled_text(at, y, until - at, &lessons);
+        pen.draw_styled(at, y, until - at, &lessons);
     }
 }

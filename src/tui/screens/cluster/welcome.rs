@@ -11,7 +11,7 @@ use ratatui::layout::Rect;
 /// Draws the page into the frame's body.
 pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, body: Rect) {
     let theme = pen.theme;
-    let choices = choices(view);
+    let choices = first_steps(view);
     let spread = if body.height >= 20 { 2 } else { 1 };
     let height = 2 + 1 + spread * choices.len() as u16 + 2;
     let mut y = body.y + body.height.saturating_sub(height) / 2;
@@ -26,10 +26,10 @@ pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, body: Rect) {
         if y >= bottom {
             return;
         }
-        let at = pen.text(x, y, 3, &format!(" {key} "), theme.badge(ColorRole::Focus));
-        pen.text(at + 2, y, name_cells, name, theme.bold(ColorRole::Text));
+        let at = pen.draw_text(x, y, 3, &format!(" {key} "), theme.badge(ColorRole::Focus));
+        pen.draw_text(at + 2, y, name_cells, name, theme.bold(ColorRole::Text));
         let from = x + 5 + name_cells;
-        pen.text(from, y, body.right().saturating_sub(from), text, theme.fg(ColorRole::Dim));
+        pen.draw_text(from, y, body.right().saturating_sub(from), text, theme.fg(ColorRole::Dim));
         y += spread;
     }
     y += 1;
@@ -41,12 +41,12 @@ pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, body: Rect) {
             styled(":", theme.bold(ColorRole::Focus)),
             styled(" finds every command.", theme.fg(ColorRole::Dim)),
         ];
-        pen.text_centered(body, y, &help);
+        pen.draw_styled_centered(body, y, &help);
     }
 }
 
 /// The first steps: the key, name and description of each.
-fn choices(view: &ClusterView) -> Vec<(&'static str, &'static str, String)> {
+fn first_steps(view: &ClusterView) -> Vec<(&'static str, &'static str, String)> {
     let mut choices = Vec::new();
     if view.host.can.demo {
         let text = "A stream of orders with keys, and its consumers.".to_string();
@@ -73,13 +73,13 @@ fn draw_brokers(pen: &mut Pen<'_>, view: &ClusterView, body: Rect, y: u16) {
         if let Some(quorum) = mark::for_quorum_role(card.quorum) {
             name.push(styled(format!(" {}", quorum.glyph), theme.fg(quorum.role)));
         }
-        let at = pen.styled_text(x + 2, y, each, &name);
+        let at = pen.draw_styled(x + 2, y, each, &name);
         if index + 1 < shown.len() {
             let until = x + each + 1;
             pen.repeat_glyph(at + 1, y, until.saturating_sub(at + 1), "─", theme.fg(ColorRole::Line));
         }
         if view.host.world.is_none() {
-            pen.text(x + 2, y + 1, each, &format!("localhost:{}", card.port), theme.fg(ColorRole::Dim));
+            pen.draw_text(x + 2, y + 1, each, &format!("localhost:{}", card.port), theme.fg(ColorRole::Dim));
         }
         x += each;
     }

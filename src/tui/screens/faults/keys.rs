@@ -3,62 +3,77 @@
 use super::FaultsPane::{self, Active, Broker, Links};
 use super::update;
 use crate::keymap::HostCapability::Faults;
-use crate::keymap::{KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND, help_only, hint_only, key};
+use crate::keymap::{
+    KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND, help_only, hint_only, key_binding,
+};
 use crate::model::Model;
 use crate::update::open_help;
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[
-    help_only("h j k l", "link; broker; fault").hint(1, "hjkl", |model| hint_in_pane(model, Links, "link")),
+    help_only("h j k l", "link; broker; fault").with_hint(1, "hjkl", |model| hint_in_pane(model, Links, "link")),
     hint_only("h l", 1, |model| hint_in_pane(model, Broker, "other broker")),
     hint_only("j k", 1, |model| hint_in_pane(model, Active, "fault")),
-    key("Tab", "links, broker, faults", |model| update::cycle_pane(model, true)).hint(10, "Tab", |_| "next pane"),
-    key("⇧Tab", "", |model| update::cycle_pane(model, false)),
-    key("↵", "edit a link; undo a fault", update::open_selected).requires(Faults).hint(2, "↵", |model| {
-        match model.faults.pane {
+    key_binding("Tab", "links, broker, faults", |model| update::cycle_pane(model, true)).with_hint(
+        10,
+        "Tab",
+        |_| "next pane",
+    ),
+    key_binding("⇧Tab", "", |model| update::cycle_pane(model, false)),
+    key_binding("↵", "edit a link; undo a fault", update::open_selected).with_requirement(Faults).with_hint(
+        2,
+        "↵",
+        |model| match model.faults.pane {
             Links => "edit",
             Broker => "",
             Active => "undo it",
-        }
-    }),
-    key("e", "", update::edit_traffic).requires(Faults).present_only(),
-    key("c", "cut one way", update::cut_one_way)
-        .requires(Faults)
-        .present_only()
-        .hint(3, "c", |model| hint_in_pane(model, Links, "cut one way")),
-    key("X", "cut both ways", update::cut_both_ways)
-        .requires(Faults)
-        .present_only()
-        .hint(4, "X", |model| hint_in_pane(model, Links, "cut both")),
-    key("t", "delay", update::edit_delay).requires(Faults).hint(5, "t", |model| hint_in_pane(model, Links, "delay")),
-    key("o", "lose messages", update::edit_loss)
-        .requires(Faults)
-        .hint(6, "o", |model| hint_in_pane(model, Links, "loss")),
-    KILL.hint(7, "K", |model| hint_in_pane(model, Broker, "kill −9")),
+        },
+    ),
+    key_binding("e", "", update::open_traffic_form).with_requirement(Faults).live_only(),
+    key_binding("c", "cut one way", update::cut_one_way).with_requirement(Faults).live_only().with_hint(
+        3,
+        "c",
+        |model| hint_in_pane(model, Links, "cut one way"),
+    ),
+    key_binding("X", "cut both ways", update::cut_both_ways).with_requirement(Faults).live_only().with_hint(
+        4,
+        "X",
+        |model| hint_in_pane(model, Links, "cut both"),
+    ),
+    key_binding("t", "delay", update::open_delay_form)
+        .with_requirement(Faults)
+        .with_hint(5, "t", |model| hint_in_pane(model, Links, "delay")),
+    key_binding("o", "lose messages", update::open_loss_form)
+        .with_requirement(Faults)
+        .with_hint(6, "o", |model| hint_in_pane(model, Links, "loss")),
+    KILL.with_hint(7, "K", |model| hint_in_pane(model, Broker, "kill −9")),
     POWER_LOSS,
     SUSPEND,
     RESTART,
-    key("W", "slow its disk", update::open_slow_disk_form)
-        .requires(Faults)
+    key_binding("W", "slow its disk", update::open_slow_disk_form)
+        .with_requirement(Faults)
         .with_commands(&["disk slow"])
-        .present_only()
-        .hint(8, "W", |model| hint_in_pane(model, Broker, "slow disk")),
-    key("F", "fill its disk, heal it", update::toggle_disk_full)
-        .requires(Faults)
+        .live_only()
+        .with_hint(8, "W", |model| hint_in_pane(model, Broker, "slow disk")),
+    key_binding("F", "fill its disk, heal it", update::toggle_disk_full)
+        .with_requirement(Faults)
         .with_commands(&["disk full"])
-        .present_only(),
-    key("C", "corrupt its disk", update::open_corrupt_form)
-        .requires(Faults)
+        .live_only(),
+    key_binding("C", "corrupt its disk", update::open_corrupt_form)
+        .with_requirement(Faults)
         .with_commands(&["disk corrupt"])
-        .present_only(),
-    key("T", "skew its clock", update::open_skew_form).requires(Faults).with_commands(&["clock skew"]).present_only(),
-    key("x", "", update::open_actions).requires(Faults).present_only(),
+        .live_only(),
+    key_binding("T", "skew its clock", update::open_skew_form)
+        .with_requirement(Faults)
+        .with_commands(&["clock skew"])
+        .live_only(),
+    key_binding("x", "", update::open_actions).with_requirement(Faults).live_only(),
     PRODUCE,
     NEW_TOPIC,
-    key("/", "search the help", open_help).overrides_global(),
-    hint_only("u", 9, |_| "undo last").requires(Faults),
-    hint_only("H", 9, |_| "heal all").requires(Faults),
-    key("Esc", "", update::go_back).hint(11, "Esc", |_| "cluster"),
+    key_binding("/", "search the help", open_help).overriding_global(),
+    hint_only("u", 9, |_| "undo last").with_requirement(Faults),
+    hint_only("H", 9, |_| "heal all").with_requirement(Faults),
+    key_binding("Esc", "", update::go_back).with_hint(11, "Esc", |_| "cluster"),
 ];
 
 /// Returns the hint if `pane` has the focus, else an empty text.

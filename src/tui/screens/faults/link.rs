@@ -54,7 +54,13 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, panels:
 
 fn draw_placeholder(pen: &mut Pen<'_>, is_itself: bool, area: Rect) {
     let text = if is_itself { "No link: choose another column with h and l." } else { "Not known." };
-    pen.text(area.x, area.y, area.width, text, pen.theme.fg(if is_itself { ColorRole::Dim } else { ColorRole::Lag }));
+    pen.draw_text(
+        area.x,
+        area.y,
+        area.width,
+        text,
+        pen.theme.fg(if is_itself { ColorRole::Dim } else { ColorRole::Lag }),
+    );
 }
 
 /// The faults, each with its value and its position on the scale, in thousandths. Reordering is rare: it has a row only if it is set.
@@ -110,7 +116,7 @@ fn traffic_state_badges(pen: &Pen<'_>, faults: LinkFaults, held: usize) -> Vec<S
     vec![
         chip(cut, faults.is_cut, ColorRole::Dead),
         chip(holds, faults.is_held && !faults.is_cut, ColorRole::Lag),
-        chip("deliver".to_owned(), !faults.is_stopped(), ColorRole::Sync),
+        chip("deliver".to_owned(), !faults.is_blocked(), ColorRole::Sync),
     ]
 }
 
@@ -124,7 +130,7 @@ fn draw_summary(pen: &mut Pen<'_>, link: &NetworkLinkView, area: Rect) {
         }
     }
     pieces.push(styled(format!("  {}", format_traffic(link)), theme.fg(ColorRole::Dim)));
-    pen.styled_text(area.x, area.y, area.width, &pieces);
+    pen.draw_styled(area.x, area.y, area.width, &pieces);
 }
 
 fn draw_fault_sliders(pen: &mut Pen<'_>, view: &ClusterView, link: &NetworkLinkView, area: Rect) {
@@ -132,9 +138,9 @@ fn draw_fault_sliders(pen: &mut Pen<'_>, view: &ClusterView, link: &NetworkLinkV
     let is_spacious = area.height >= 9;
     let mut y = area.y;
     let x = area.x + LABEL_CELLS;
-    pen.text(area.x, y, LABEL_CELLS, "Traffic", theme.fg(ColorRole::Dim));
+    pen.draw_text(area.x, y, LABEL_CELLS, "Traffic", theme.fg(ColorRole::Dim));
     let mut pieces = traffic_state_badges(pen, link.faults, link.held);
-    if link.faults.is_stopped() {
+    if link.faults.is_blocked() {
         let back = view.faults.iter().any(|fault| {
             let kinds = [kafkarium_observer::view::FaultKind::Cut, kafkarium_observer::view::FaultKind::Loss];
             fault.links.contains(&(link.ends.1, link.ends.0)) && kinds.contains(&fault.kind)
@@ -142,7 +148,7 @@ fn draw_fault_sliders(pen: &mut Pen<'_>, view: &ClusterView, link: &NetworkLinkV
         let note = if back { "   both directions" } else { "   this way only; the way back works" };
         pieces.push(styled(note, theme.fg(ColorRole::Dim)));
     }
-    pen.styled_text(x, y, area.right().saturating_sub(x), &pieces);
+    pen.draw_styled(x, y, area.right().saturating_sub(x), &pieces);
     y += 1 + u16::from(is_spacious);
     let has_directions = area.width >= LABEL_CELLS + VALUE_CELLS + DIRECTIONS_CELLS + 14;
     let available =
@@ -156,18 +162,18 @@ fn draw_fault_sliders(pen: &mut Pen<'_>, view: &ClusterView, link: &NetworkLinkV
         if y >= area.bottom() {
             return;
         }
-        pen.text(area.x, y, LABEL_CELLS, label, theme.fg(ColorRole::Dim));
+        pen.draw_text(area.x, y, LABEL_CELLS, label, theme.fg(ColorRole::Dim));
         let style = theme.fg(if is_set { ColorRole::Lag } else { ColorRole::Line });
         pen.repeat_glyph(x, y, bar, "─", style);
         let knob = u16::try_from(u64::from(bar - 1) * position / 1_000).unwrap_or(0);
-        pen.text(x + knob, y, 1, glyphs::ALIVE, theme.fg(if is_set { ColorRole::Lag } else { ColorRole::Text }));
+        pen.draw_text(x + knob, y, 1, glyphs::ALIVE, theme.fg(if is_set { ColorRole::Lag } else { ColorRole::Text }));
         let style = theme.bold(if is_set { ColorRole::Lag } else { ColorRole::Text });
-        pen.text(x + bar + 2, y, VALUE_CELLS, &value, style);
+        pen.draw_text(x + bar + 2, y, VALUE_CELLS, &value, style);
         y += 1;
     }
     y += u16::from(is_spacious);
     for (text, role) in describe_effects(view, link) {
-        y = pen.paragraph(area, y, &text, theme.fg(role));
+        y = pen.draw_paragraph(area, y, &text, theme.fg(role));
     }
 }
 
@@ -201,11 +207,11 @@ fn draw_directions(pen: &mut Pen<'_>, view: &ClusterView, link: &NetworkLinkView
         let (glyph, role) =
             if is_dead(end) { (glyphs::DEAD, ColorRole::Dead) } else { (glyphs::ALIVE, ColorRole::Sync) };
         let text = format!("{glyph} {text}");
-        pen.text(x, area.y, cells, &text, pen.theme.bold(role));
+        pen.draw_text(x, area.y, cells, &text, pen.theme.bold(role));
     }
     let line = Rect { x: area.x + cells + 1, width: area.width.saturating_sub(2 * cells + 2), ..area };
     let is_any_down = is_dead(from) || is_dead(to);
-    draw_arrow(pen, line, forward, is_any_down || link.faults.is_stopped(), true);
+    draw_arrow(pen, line, forward, is_any_down || link.faults.is_blocked(), true);
     draw_arrow(pen, Rect { y: line.y + 2, ..line }, backward, is_any_down || is_back_cut, false);
 }
 
@@ -218,9 +224,9 @@ fn draw_arrow(pen: &mut Pen<'_>, line: Rect, label: &str, is_stopped: bool, is_f
     let style = pen.theme.fg(role);
     pen.repeat_glyph(line.x, line.y, line.width, "─", style);
     let x = line.x + (line.width - width(label) - 2) / 2;
-    pen.text(x, line.y, width(label) + 2, &format!(" {label} "), pen.theme.bold(role));
+    pen.draw_text(x, line.y, width(label) + 2, &format!(" {label} "), pen.theme.bold(role));
     let (head, at) = if is_forward { ("►", line.right() - 1) } else { ("◄", line.x) };
-    pen.text(at, line.y, 1, if is_stopped { glyphs::DEAD } else { head }, style);
+    pen.draw_text(at, line.y, 1, if is_stopped { glyphs::DEAD } else { head }, style);
 }
 
 /// `12 messages and 3.4 kB a second`.

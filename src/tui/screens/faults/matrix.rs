@@ -81,7 +81,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, area: R
     let chosen = selected_endpoints(model);
     let [left, right, above, below] = grid.more;
     let corner = if left { "FROM  ‹ TO" } else { "FROM  TO ▸" };
-    pen.text(area.x, area.y, NAME_CELLS, corner, theme.fg(ColorRole::Faint));
+    pen.draw_text(area.x, area.y, NAME_CELLS, corner, theme.fg(ColorRole::Faint));
     let style = |end: BrokerId| match () {
         () if is_down(view, end) => theme.fg(ColorRole::Dead),
         () if is_suspended(view, end) => theme.fg(ColorRole::Lag),
@@ -89,24 +89,24 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, area: R
     };
     for (column, to) in grid.to.iter().enumerate() {
         let cell = grid.cell_area(0, column);
-        pen.text(cell.x, area.y, cell.width, &endpoint_name(*to, grid.step > 10), style(*to));
+        pen.draw_text(cell.x, area.y, cell.width, &endpoint_name(*to, grid.step > 10), style(*to));
     }
     if right {
-        pen.text(area.right().saturating_sub(1), area.y, 1, "›", theme.fg(ColorRole::Faint));
+        pen.draw_text(area.right().saturating_sub(1), area.y, 1, "›", theme.fg(ColorRole::Faint));
     }
     for (row, from) in grid.from.iter().enumerate() {
         let y = grid.cell_area(row, 0).y;
-        pen.text(area.x, y, NAME_CELLS, &endpoint_name(*from, true), style(*from));
+        pen.draw_text(area.x, y, NAME_CELLS, &endpoint_name(*from, true), style(*from));
         let is_edge = (row == 0 && above) || (row + 1 == grid.from.len() && below);
         if is_edge {
-            pen.text(area.x + NAME_CELLS - 2, y, 1, "…", theme.fg(ColorRole::Faint));
+            pen.draw_text(area.x + NAME_CELLS - 2, y, 1, "…", theme.fg(ColorRole::Faint));
         }
         for (column, to) in grid.to.iter().enumerate() {
             let cell = grid.cell_area(row, column);
             if chosen == Some((*from, *to)) {
                 pen.set_background(Rect { x: cell.x - 1, width: cell.width + 1, ..cell }, BackgroundRole::Raised);
                 for y in cell.y..cell.bottom() {
-                    pen.text(cell.x - 1, y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
+                    pen.draw_text(cell.x - 1, y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
                 }
             }
             draw_link_cell(pen, view, (*from, *to), cell);
@@ -118,26 +118,26 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, area: R
 fn draw_link_cell(pen: &mut Pen<'_>, view: &ClusterView, link: (BrokerId, BrokerId), cell: Rect) {
     let theme = pen.theme;
     if link.0 == link.1 {
-        pen.text(cell.x, cell.y, cell.width, "╲", theme.fg(ColorRole::Faint));
+        pen.draw_text(cell.x, cell.y, cell.width, "╲", theme.fg(ColorRole::Faint));
         return;
     }
     let mut faults = view.faults.iter().filter(|fault| fault.links.contains(&link));
     let Some(first) = faults.next() else {
         let is_dead = is_down(view, link.0) || is_down(view, link.1);
         let (text, role) = if is_dead { (glyphs::DEAD, ColorRole::DeadLow) } else { (glyphs::MISSING, ColorRole::Dim) };
-        pen.text(cell.x, cell.y, cell.width, text, theme.fg(role));
+        pen.draw_text(cell.x, cell.y, cell.width, text, theme.fg(role));
         return;
     };
     let (text, role) = fault_label(first);
     // A narrow cell has no room for the space.
     let text = if width(&text) > cell.width { text.replacen(' ', "", 1) } else { text };
-    pen.text(cell.x, cell.y, cell.width, &truncate_middle(&text, cell.width), theme.bold(role));
+    pen.draw_text(cell.x, cell.y, cell.width, &truncate_middle(&text, cell.width), theme.bold(role));
     if cell.height > 1 {
         let ago = format_duration(view.at_ms.saturating_sub(first.since_ms));
         let second = faults.next().map(|fault| fault_label(fault).0).unwrap_or(ago);
-        pen.text(cell.x, cell.y + 1, cell.width, &truncate_middle(&second, cell.width), theme.fg(ColorRole::Dim));
+        pen.draw_text(cell.x, cell.y + 1, cell.width, &truncate_middle(&second, cell.width), theme.fg(ColorRole::Dim));
     } else if faults.next().is_some() && width(&text) + 1 < cell.width {
-        pen.text(cell.x + cell.width - 1, cell.y, 1, "+", theme.bold(role));
+        pen.draw_text(cell.x + cell.width - 1, cell.y, 1, "+", theme.bold(role));
     }
 }
 

@@ -12,22 +12,22 @@ mod view;
 
 pub use state::{FaultsPane, FaultsScreen};
 
-pub(crate) use update::open_save_form;
+pub(crate) use update::open_save_lesson_form;
 
 use super::ScreenSpec;
-use crate::keymap::{ScreenKeymap, key};
+use crate::keymap::{ScreenKeymap, key_binding};
 use kafkarium_observer::view::FaultsViewRequest;
 
 /// The name, keys and handlers of the Faults screen.
 pub const SPEC: ScreenSpec = ScreenSpec {
     name: "Faults",
-    tab: key("7", "links and faults", update::open),
+    tab: key_binding("7", "links and faults", update::open),
     keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
     request: |model, want| {
         want.faults = Some(FaultsViewRequest {
             link: matrix::selected_endpoints(model),
-            line: side_panel::forecast_command(model),
+            line: side_panel::command_to_forecast(model),
         });
     },
     on_cluster_change: |model| model.faults = FaultsScreen::default(),

@@ -25,7 +25,7 @@ const LABEL_CELLS: u16 = 13;
 pub(super) fn draw_actions(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, area: Rect) {
     let theme = pen.theme;
     let Some(card) = view.brokers.iter().find(|card| Some(card.id) == model.cluster.broker) else {
-        pen.text(area.x, area.y, area.width, "Tab, then h and l choose one.", theme.fg(ColorRole::Dim));
+        pen.draw_text(area.x, area.y, area.width, "Tab, then h and l choose one.", theme.fg(ColorRole::Dim));
         return;
     };
     let chip = |text: &str| card.faults.iter().find(|chip| chip.text.starts_with(text));
@@ -66,11 +66,11 @@ pub(super) fn draw_actions(pen: &mut Pen<'_>, model: &Model, view: &ClusterView,
         }
         let is_disabled = card.state.is_dead() && matches!(key, "K" | "O" | "S" | "F" | "W");
         let role = if ends && key != "R" { ColorRole::Dead } else { ColorRole::Focus };
-        pen.text(area.x, y, KEY_CELLS, key, if is_disabled { theme.fg(ColorRole::Dim) } else { theme.bold(role) });
+        pen.draw_text(area.x, y, KEY_CELLS, key, if is_disabled { theme.fg(ColorRole::Dim) } else { theme.bold(role) });
         let style = if is_disabled { theme.fg(ColorRole::Dim) } else { theme.bold(ColorRole::Text) };
-        pen.text(area.x + KEY_CELLS, y, LABEL_CELLS, word, style);
+        pen.draw_text(area.x + KEY_CELLS, y, LABEL_CELLS, word, style);
         let x = area.x + KEY_CELLS + LABEL_CELLS;
-        pen.text(x, y, area.right().saturating_sub(x), &note, theme.fg(ColorRole::Dim));
+        pen.draw_text(x, y, area.right().saturating_sub(x), &note, theme.fg(ColorRole::Dim));
         y += 1 + u16::from(is_spacious && at == 3);
     }
     y += u16::from(is_spacious);
@@ -93,10 +93,10 @@ fn forecast_title(line: &str) -> String {
 /// The effect of a line, point by point, under its heading.
 pub(super) fn draw_forecast(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, area: Rect) {
     let theme = pen.theme;
-    let Some(line) = forecast_command(model) else {
+    let Some(line) = command_to_forecast(model) else {
         pen.draw_heading(area, area.y, "If you do it now", &[]);
         let text = "Choose a broker to see what killing it would do.";
-        pen.paragraph(area, area.y + 1, text, theme.fg(ColorRole::Dim));
+        pen.draw_paragraph(area, area.y + 1, text, theme.fg(ColorRole::Dim));
         return;
     };
     let confirm_key = model.pending_confirm.as_ref().and_then(|_| {
@@ -111,7 +111,7 @@ pub(super) fn draw_forecast(pen: &mut Pen<'_>, model: &Model, view: &ClusterView
     let outlook = view.link_faults.as_ref().and_then(|faults| faults.impact.as_ref());
     let mut y = area.y + 1;
     let Some(outlook) = outlook.filter(|outlook| outlook.line == line) else {
-        pen.paragraph(area, y, &format!("{} not known", glyphs::ATTENTION), theme.fg(ColorRole::Lag));
+        pen.draw_paragraph(area, y, &format!("{} not known", glyphs::ATTENTION), theme.fg(ColorRole::Lag));
         return;
     };
     let available = usize::from(area.bottom().saturating_sub(y));
@@ -148,12 +148,12 @@ fn allocate_rows(points: &[&ImpactItem], width: u16, available: usize) -> Vec<u1
 }
 
 /// The number before the text of a point.
-fn count_prefix(point: &ImpactItem) -> String {
+fn format_count_prefix(point: &ImpactItem) -> String {
     point.count.map(|number| format!("{} ", format_count(number))).unwrap_or_default()
 }
 
 fn wrap_impact_point(point: &ImpactItem, cells: u16) -> Vec<String> {
-    wrap(&point.text, cells.saturating_sub(3 + width(&count_prefix(point))))
+    wrap(&point.text, cells.saturating_sub(3 + width(&format_count_prefix(point))))
 }
 
 /// The severity of a point, of 100.
@@ -186,10 +186,10 @@ fn draw_impact_point(pen: &mut Pen<'_>, point: &ImpactItem, area: Rect) -> u16 {
             (glyph, role, role)
         }
     };
-    let number = count_prefix(point);
+    let number = format_count_prefix(point);
     let head = 2 + width(&number);
-    pen.text(area.x, area.y, 2, glyph, theme.bold(role));
-    pen.text(area.x + 2, area.y, head, &number, theme.bold(role));
+    pen.draw_text(area.x, area.y, 2, glyph, theme.bold(role));
+    pen.draw_text(area.x + 2, area.y, head, &number, theme.bold(role));
     let mut lines = wrap_impact_point(point, area.width);
     let rows = usize::from(area.height);
     if lines.len() > rows && rows > 0 {
@@ -197,7 +197,7 @@ fn draw_impact_point(pen: &mut Pen<'_>, point: &ImpactItem, area: Rect) -> u16 {
     }
     let mut y = area.y;
     for line in lines.iter().take(rows) {
-        pen.text(area.x + head, y, area.width.saturating_sub(head), line, theme.fg(text));
+        pen.draw_text(area.x + head, y, area.width.saturating_sub(head), line, theme.fg(text));
         y += 1;
     }
     y.max(area.y + 1)
@@ -209,7 +209,7 @@ pub(super) fn selected_fault<'a>(model: &Model, view: &'a ClusterView) -> Option
 }
 
 /// The first visible fault, and the number of visible ones: the selected one is among them.
-pub(super) fn visible_faults(model: &Model, view: &ClusterView, rows: u16) -> (usize, usize) {
+pub(super) fn visible_fault_range(model: &Model, view: &ClusterView, rows: u16) -> (usize, usize) {
     let (all, rows) = (view.faults.len(), usize::from(rows));
     if all <= rows {
         return (0, all);
@@ -223,10 +223,10 @@ pub(super) fn visible_faults(model: &Model, view: &ClusterView, rows: u16) -> (u
 pub(super) fn draw_active_faults(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, area: Rect) {
     let theme = *pen.theme;
     if view.faults.is_empty() {
-        pen.text(area.x, area.y, area.width, "none: everything works", theme.fg(ColorRole::Dim));
+        pen.draw_text(area.x, area.y, area.width, "none: everything works", theme.fg(ColorRole::Dim));
         return;
     }
-    let (skip, shown) = visible_faults(model, view, area.height);
+    let (skip, shown) = visible_fault_range(model, view, area.height);
     let chosen =
         selected_fault(model, view).filter(|_| model.faults.pane == FaultsPane::Active).map(|fault| &fault.text);
     let mut y = area.y;
@@ -234,19 +234,19 @@ pub(super) fn draw_active_faults(pen: &mut Pen<'_>, model: &Model, view: &Cluste
         if chosen == Some(&fault.text) {
             let left = area.x.saturating_sub(1);
             pen.set_background(Rect { x: left, y, width: area.right() - left, height: 1 }, BackgroundRole::Selection);
-            pen.text(left, y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
+            pen.draw_text(left, y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
         }
         let (glyph, role) = fault_glyph(fault.kind);
-        pen.text(area.x, y, 2, glyph, theme.bold(role));
+        pen.draw_text(area.x, y, 2, glyph, theme.bold(role));
         let ago = format!("{} ago", format_duration(view.at_ms.saturating_sub(fault.since_ms)));
-        let until = pen.text_right(area.x + 2, area.right(), y, &ago, theme.fg(ColorRole::Dim));
+        let until = pen.draw_text_right(area.x + 2, area.right(), y, &ago, theme.fg(ColorRole::Dim));
         let cells = until.saturating_sub(area.x + 3);
-        pen.text(area.x + 2, y, cells, &truncate_middle(&fault.text, cells), theme.fg(ColorRole::Text));
+        pen.draw_text(area.x + 2, y, cells, &truncate_middle(&fault.text, cells), theme.fg(ColorRole::Text));
         y += 1;
     }
     let hidden = view.faults.len() - shown;
     if hidden > 0 && y < area.bottom() {
-        pen.text(
+        pen.draw_text(
             area.x,
             y,
             area.width,
@@ -260,20 +260,20 @@ pub(super) fn draw_active_faults(pen: &mut Pen<'_>, model: &Model, view: &Cluste
             styled("Save what was done as a demo: ", theme.fg(ColorRole::Dim)),
             styled(":save", theme.bold(ColorRole::Focus)),
         ];
-        pen.styled_text(area.x, y + 1, area.width, &keys);
+        pen.draw_styled(area.x, y + 1, area.width, &keys);
         if let Some(world) = view.host.world {
             let text = [
                 styled("Seed ", theme.fg(ColorRole::Dim)),
                 styled(world.seed.to_string(), theme.bold(ColorRole::Text)),
                 styled(" replays it exactly.", theme.fg(ColorRole::Dim)),
             ];
-            pen.styled_text(area.x, y + 2, area.width, &text);
+            pen.draw_styled(area.x, y + 2, area.width, &text);
         }
     }
 }
 
 /// The line of the forecast: the one that waits for a second key press, else the kill (or start) of the broker.
-pub(super) fn forecast_command(model: &Model) -> Option<String> {
+pub(super) fn command_to_forecast(model: &Model) -> Option<String> {
     if let Some(pending) = &model.pending_confirm {
         return Some(pending.forecast.line.clone());
     }

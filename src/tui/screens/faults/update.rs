@@ -42,7 +42,7 @@ pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
 /// Edits the link, or opens the actions on the fault or the broker.
 pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
     match model.faults.pane {
-        FaultsPane::Links => edit_traffic(model),
+        FaultsPane::Links => open_traffic_form(model),
         FaultsPane::Broker => open_broker_menu(model),
         FaultsPane::Active => open_fault_menu(model),
     }
@@ -83,24 +83,24 @@ fn cut_link(model: &Model, between: &str) -> Vec<Cmd> {
 }
 
 /// Opens the form for the faults of the selected link, at its traffic.
-pub(super) fn edit_traffic(model: &mut Model) -> Vec<Cmd> {
-    edit_link(model, "traffic")
+pub(super) fn open_traffic_form(model: &mut Model) -> Vec<Cmd> {
+    open_link_form(model, "traffic")
 }
 
 /// Opens the form for the faults of the selected link, at its delay.
-pub(super) fn edit_delay(model: &mut Model) -> Vec<Cmd> {
-    edit_link(model, "delay")
+pub(super) fn open_delay_form(model: &mut Model) -> Vec<Cmd> {
+    open_link_form(model, "delay")
 }
 
 /// Opens the form for the faults of the selected link, at its loss.
-pub(super) fn edit_loss(model: &mut Model) -> Vec<Cmd> {
-    edit_link(model, "loss")
+pub(super) fn open_loss_form(model: &mut Model) -> Vec<Cmd> {
+    open_link_form(model, "loss")
 }
 
-fn edit_link(model: &mut Model, label: &str) -> Vec<Cmd> {
+fn open_link_form(model: &mut Model, label: &str) -> Vec<Cmd> {
     let Some((from, to)) = selected_link(model) else { return Vec::new() };
     let form = CommandForm::new(CommandFormKind::Link(from, to), &model.view).with_focus(label);
-    changes::open_fault_form(model, form)
+    changes::open_command_form(model, form)
 }
 
 /// Opens the form for a slow disk.
@@ -121,7 +121,7 @@ pub(super) fn open_skew_form(model: &mut Model) -> Vec<Cmd> {
 fn open_broker_form(model: &mut Model, subject: fn(BrokerId) -> CommandFormKind) -> Vec<Cmd> {
     let Some(card) = selected_broker(model) else { return Vec::new() };
     let form = CommandForm::new(subject(card.id), &model.view);
-    changes::open_fault_form(model, form)
+    changes::open_command_form(model, form)
 }
 
 /// Fills a disk after the effect was shown, or heals a full one.
@@ -196,7 +196,7 @@ fn open_fault_menu(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Opens the form that saves the latest commands as a lesson.
-pub(crate) fn open_save_form(model: &mut Model) {
+pub(crate) fn open_save_lesson_form(model: &mut Model) {
     let form = CommandForm::new(CommandFormKind::Save, &model.view);
     model.overlays.push(Dialog::Fault(Box::new(form)));
 }
@@ -207,7 +207,7 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
         return Vec::new();
     }
     match model.faults.pane {
-        FaultsPane::Links => return select_link(model, to),
+        FaultsPane::Links => return move_link_selection(model, to),
         FaultsPane::Broker => {
             return changes::select_adjacent_broker(
                 model,
@@ -216,14 +216,14 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
         }
         FaultsPane::Active => {
             let view = Arc::clone(&model.view);
-            model.faults.active.move_within(to, view.faults.iter().map(|fault| fault.text.clone()).collect(), 1);
+            model.faults.active.move_among_items(to, view.faults.iter().map(|fault| fault.text.clone()).collect(), 1);
         }
     }
     Vec::new()
 }
 
 /// Moves the selection. The keys of brokers act on the sender.
-fn select_link(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
+fn move_link_selection(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     let Some((from, receiver)) = selected_endpoints(model) else { return Vec::new() };
     let ends = link_endpoints(&model.view);
     let beside =

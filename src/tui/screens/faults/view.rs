@@ -59,7 +59,7 @@ pub(super) fn hit_test(
             let area = inner_area(panels, panels.active);
             let first = if panels.framed { area.y } else { area.y + 1 };
             let rows = area.bottom().saturating_sub(first);
-            let (skip, shown) = side_panel::visible_faults(model, view, rows);
+            let (skip, shown) = side_panel::visible_fault_range(model, view, rows);
             let row = y.checked_sub(first).map(usize::from);
             let fault = row.and_then(|row| view.faults.iter().skip(skip).take(shown).nth(row));
             fault.map_or(FaultsClickTarget::Pane(FaultsPane::Active), |fault| {

@@ -5,7 +5,7 @@
 //!
 //! Not here: more important headlines (no broker runs, lost records).
 
-use crate::headline::sentence::{HeadlineSeverity, StatusHeadline, headline, plain, strong, waiting};
+use crate::headline::sentence::{HeadlineSeverity, StatusHeadline, headline, plain, strong, waiting_span};
 use crate::numbers::{format_duration, pluralize};
 use kafkarium_observer::view::{ClusterView, ExplainSubject, GroupDetail, GroupState, StuckGroup};
 
@@ -29,12 +29,12 @@ pub(crate) fn long_transaction_headline(view: &ClusterView) -> Option<StatusHead
             "OPEN TRANSACTION",
             HeadlineSeverity::Notice,
             [
-                vec![waiting(since.clone())],
-                vec![waiting(since.clone()), plain("Consumers with read_committed wait.")],
-                vec![waiting(since), plain(format!("{waits_for} In {left} it is aborted."))],
+                vec![waiting_span(since.clone())],
+                vec![waiting_span(since.clone()), plain("Consumers with read_committed wait.")],
+                vec![waiting_span(since), plain(format!("{waits_for} In {left} it is aborted."))],
             ],
         )
-        .subject(ExplainSubject::Transaction(row.id.clone())),
+        .with_subject(ExplainSubject::Transaction(row.id.clone())),
     )
 }
 
@@ -49,13 +49,13 @@ pub(crate) fn for_selected_group(view: &ClusterView) -> Option<StatusHeadline> {
         GroupState::Stable => stuck_headline(&group.stuck_summary(view.at_ms)?),
         GroupState::Empty => return None,
     };
-    Some(state_headline.subject(ExplainSubject::Group(group.name.clone())))
+    Some(state_headline.with_subject(ExplainSubject::Group(group.name.clone())))
 }
 
 /// The group without progress for the longest time, on every screen.
 pub(crate) fn find_stuck_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let stuck = view.health.stuck.as_ref()?;
-    Some(stuck_headline(stuck).subject(ExplainSubject::Group(stuck.name.clone())))
+    Some(stuck_headline(stuck).with_subject(ExplainSubject::Group(stuck.name.clone())))
 }
 
 /// Members with heartbeats may still read nothing: a fetch from a leader that is cut off returns no record and no error.
@@ -67,13 +67,13 @@ fn stuck_headline(stuck: &StuckGroup) -> StatusHeadline {
         "COMMITS NOTHING",
         HeadlineSeverity::Notice,
         [
-            vec![waiting(format!("{name} has committed nothing for {ago}."))],
+            vec![waiting_span(format!("{name} has committed nothing for {ago}."))],
             vec![
-                waiting(format!("{name} has committed nothing in {partition} for {ago}. ")),
+                waiting_span(format!("{name} has committed nothing in {partition} for {ago}. ")),
                 plain(format!("{behind} wait.")),
             ],
             vec![
-                waiting(format!("{name} has committed nothing in {partition}{more} for {ago}, {behind} wait. ")),
+                waiting_span(format!("{name} has committed nothing in {partition}{more} for {ago}, {behind} wait. ")),
                 plain("Its member is stuck, or gets no records."),
             ],
         ],
@@ -123,14 +123,14 @@ fn preparing_headline(view: &ClusterView, group: &GroupDetail) -> StatusHeadline
         "REBALANCING",
         HeadlineSeverity::Notice,
         [
-            vec![strong(format!("{name} rebalances: ")), waiting(format!("{joined} of {all} joined."))],
+            vec![strong(format!("{name} rebalances: ")), waiting_span(format!("{joined} of {all} joined."))],
             vec![
                 strong(format!("{name}: {cause}. ")),
-                waiting(format!("{joined} of {all} members {have} joined again.")),
+                waiting_span(format!("{joined} of {all} members {have} joined again.")),
             ],
             vec![
                 strong(format!("{name}: {cause}. ")),
-                waiting(format!("{joined} of {all} members {have} joined again. ")),
+                waiting_span(format!("{joined} of {all} members {have} joined again. ")),
                 plain(format!("{}{at_most}.", rebalance_pause_text(group))),
             ],
         ],
@@ -144,14 +144,14 @@ fn completing_headline(group: &GroupDetail) -> StatusHeadline {
         "REBALANCING",
         HeadlineSeverity::Notice,
         [
-            vec![strong(format!("{name} rebalances: ")), waiting("its leader assigns.")],
+            vec![strong(format!("{name} rebalances: ")), waiting_span("its leader assigns.")],
             vec![
                 strong(format!("{name}: {}. ", rebalance_cause(group))),
-                waiting("Its leader assigns the partitions."),
+                waiting_span("Its leader assigns the partitions."),
             ],
             vec![
                 strong(format!("{name}: {}. ", rebalance_cause(group))),
-                waiting(format!("The leader of its {members} assigns the partitions. ")),
+                waiting_span(format!("The leader of its {members} assigns the partitions. ")),
                 plain(format!("{}.", rebalance_pause_text(group))),
             ],
         ],
@@ -167,14 +167,14 @@ fn reconciling_headline(group: &GroupDetail) -> StatusHeadline {
         "REBALANCING",
         HeadlineSeverity::Notice,
         [
-            vec![strong(format!("{name}: ")), waiting(format!("{partitions} on the way."))],
+            vec![strong(format!("{name}: ")), waiting_span(format!("{partitions} on the way."))],
             vec![
                 strong(format!("{name}: {}. ", rebalance_cause(group))),
-                waiting(format!("{partitions} {are} on the way.")),
+                waiting_span(format!("{partitions} {are} on the way.")),
             ],
             vec![
                 strong(format!("{name}: {}. ", rebalance_cause(group))),
-                waiting(format!("{partitions} {are} on the way to another member. ")),
+                waiting_span(format!("{partitions} {are} on the way to another member. ")),
                 plain("The others are still read."),
             ],
         ],

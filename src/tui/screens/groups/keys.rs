@@ -2,51 +2,50 @@
 
 use super::GroupsPane::{self, List, Members, Partitions};
 use super::update;
-use crate::keymap::{CONSUME, HostCapability, KeyBinding, NEW_TOPIC, help_only, key, pause_hint_at};
+use crate::keymap::{CONSUME, HostCapability, KeyBinding, NEW_TOPIC, help_only, key_binding, pause_hint_at};
 use crate::model::Model;
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[
-    help_only("j k ↓ ↑", "group, member, partition").hint(1, "j k", |model| match model.groups.pane {
+    help_only("j k ↓ ↑", "group, member, partition").with_hint(1, "j k", |model| match model.groups.pane {
         List => "group",
         Members => "member",
         Partitions => "partition",
     }),
-    key("Tab", "next pane", |model| update::cycle_pane(model, true)).hint(2, "Tab", |_| "pane"),
-    key("⇧Tab", "", |model| update::cycle_pane(model, false)),
-    key("↵", "open the member, partition", update::open_selected).hint(3, "↵", |model| match model.groups.pane {
-        List if !has_members(model) => "",
-        List => "member",
-        Members if model.groups.is_member_open => "close",
-        Members => "detail",
-        Partitions => "x-ray",
+    key_binding("Tab", "next pane", |model| update::cycle_pane(model, true)).with_hint(2, "Tab", |_| "pane"),
+    key_binding("⇧Tab", "", |model| update::cycle_pane(model, false)),
+    key_binding("↵", "open the member, partition", update::open_selected).with_hint(3, "↵", |model| {
+        match model.groups.pane {
+            List if !has_members(model) => "",
+            List => "member",
+            Members if model.groups.is_member_open => "close",
+            Members => "detail",
+            Partitions => "x-ray",
+        }
     }),
-    key("p", "pause, resume a consumer", update::toggle_consumer_pause)
-        .requires(HostCapability::Cluster)
-        .present_only()
-        .hint(6, "p", pause_hint),
-    key("R", "reset offsets", update::prompt_reset_offsets).requires(HostCapability::Change).present_only().hint(
-        4,
-        "R",
-        |model| hint_outside_pane(model, Members, "reset offsets"),
-    ),
-    key("D", "delete the group", update::prompt_delete_group).requires(HostCapability::Change).present_only().hint(
-        5,
-        "D",
-        |model| hint_in_pane(model, List, "delete"),
-    ),
-    key("s", "sort by lag", update::toggle_sort)
-        .hint(8, "s", |model| hint_in_pane(model, List, if model.groups.by_lag { "by name" } else { "by lag" })),
-    key("/", "filter", update::open_filter).hint(7, "/", |model| hint_in_pane(model, List, "filter")),
-    key("x", "all actions", update::open_actions).requires(HostCapability::Cluster).present_only().hint(
-        9,
-        "x",
-        |model| hint_in_pane(model, Members, "actions"),
-    ),
+    key_binding("p", "pause, resume a consumer", update::toggle_consumer_pause)
+        .with_requirement(HostCapability::Cluster)
+        .live_only()
+        .with_hint(6, "p", pause_hint),
+    key_binding("R", "reset offsets", update::prompt_reset_offsets)
+        .with_requirement(HostCapability::Change)
+        .live_only()
+        .with_hint(4, "R", |model| hint_outside_pane(model, Members, "reset offsets")),
+    key_binding("D", "delete the group", update::prompt_delete_group)
+        .with_requirement(HostCapability::Change)
+        .live_only()
+        .with_hint(5, "D", |model| hint_in_pane(model, List, "delete")),
+    key_binding("s", "sort by lag", update::toggle_sort)
+        .with_hint(8, "s", |model| hint_in_pane(model, List, if model.groups.by_lag { "by name" } else { "by lag" })),
+    key_binding("/", "filter", update::open_filter).with_hint(7, "/", |model| hint_in_pane(model, List, "filter")),
+    key_binding("x", "all actions", update::open_actions)
+        .with_requirement(HostCapability::Cluster)
+        .live_only()
+        .with_hint(9, "x", |model| hint_in_pane(model, Members, "actions")),
     CONSUME,
     NEW_TOPIC,
     pause_hint_at(10),
-    key("Esc", "", update::go_back).hint(11, "Esc", |model| match model.groups.pane {
+    key_binding("Esc", "", update::go_back).with_hint(11, "Esc", |model| match model.groups.pane {
         List => "",
         Members => "back",
         Partitions => "groups",

@@ -64,7 +64,7 @@ impl GroupsLayout {
         // The records of a share group need more room than its rebalances, which rarely move partitions.
         let rebalance_rows = if left >= if group.is_share() { 26 } else { 18 } { 7 } else { 0 };
         let lag_rows = partitions
-            .saturating_add(3 + detail_row_count(group))
+            .saturating_add(3 + share_records_height(group))
             .min(left.saturating_sub(member_rows + rebalance_rows));
         let state = Rect { height: state_rows, ..area };
         let members_area = Rect { y: state.bottom(), height: member_rows, ..area };
@@ -93,7 +93,8 @@ impl GroupsLayout {
         group: &GroupDetail,
         frame: ScreenLayout,
     ) -> GroupsLayout {
-        let rows = (list_rows(frame) + 1).min(u16::try_from(groups.total).unwrap_or(u16::MAX).saturating_add(1));
+        let rows =
+            (narrow_list_height(frame) + 1).min(u16::try_from(groups.total).unwrap_or(u16::MAX).saturating_add(1));
         let list = Rect { x: frame.body.x + 1, width: frame.body.width.saturating_sub(2), height: rows, ..frame.body };
         let state_rows = if frame.height == HeightBreakpoint::Short { 1 } else { 2 };
         // The rule with the group's name is between them.
@@ -184,7 +185,7 @@ impl AssignmentGrid {
     }
 
     /// The first visible member of this many rows, so that the selected one is among them.
-    pub(super) fn first_visible(rows: usize, selected: usize) -> usize {
+    pub(super) fn first_visible_member(rows: usize, selected: usize) -> usize {
         (selected + 1).saturating_sub(rows.saturating_sub(1).max(1))
     }
 }
@@ -197,14 +198,14 @@ pub(super) fn partitions_by_lag(group: &GroupDetail) -> Vec<&GroupPartitionView>
 }
 
 /// The index of the selected partition in the lag table.
-pub(super) fn partition_index(screen: &GroupsScreen, rows: &[&GroupPartitionView]) -> usize {
+pub(super) fn selected_partition_index(screen: &GroupsScreen, rows: &[&GroupPartitionView]) -> usize {
     screen.partitions.selected_index_in(rows.iter().map(|one| &one.name))
 }
 
 /// The selected partition, or the one with the largest lag.
 pub(super) fn selected_partition(screen: &GroupsScreen, group: &GroupDetail) -> Option<PartitionName> {
     let rows = partitions_by_lag(group);
-    rows.get(partition_index(screen, &rows)).map(|one| one.name.clone())
+    rows.get(selected_partition_index(screen, &rows)).map(|one| one.name.clone())
 }
 
 /// The target of a click.
@@ -246,7 +247,7 @@ pub(super) fn hit_test(
         let inside = GroupsLayout::inner_area(frame, areas.members);
         let head = AssignmentGrid::new(group, inside).header_rows();
         let rows = usize::from(inside.height.saturating_sub(head));
-        let first = AssignmentGrid::first_visible(rows, screen.member_index(group));
+        let first = AssignmentGrid::first_visible_member(rows, screen.selected_member_index(group));
         let row = y.checked_sub(inside.y + head).map(usize::from);
         let member = row.and_then(|row| group.members.get(first + row));
         return member.map_or(GroupsClickTarget::Pane(GroupsPane::Members), |member| {
@@ -257,7 +258,7 @@ pub(super) fn hit_test(
         let inside = GroupsLayout::inner_area(frame, areas.lags);
         let all = partitions_by_lag(group);
         let rows = usize::from(inside.height.saturating_sub(1));
-        let first = AssignmentGrid::first_visible(rows, partition_index(screen, &all));
+        let first = AssignmentGrid::first_visible_member(rows, selected_partition_index(screen, &all));
         let row = y.checked_sub(inside.y + 1).map(usize::from);
         let partition = row.and_then(|row| all.get(first + row));
         return partition.map_or(GroupsClickTarget::Pane(GroupsPane::Partitions), |one| {
@@ -272,7 +273,7 @@ pub(super) fn has_side_list(frame: ScreenLayout) -> bool {
 }
 
 /// If there is no room beside the details, the list is above them.
-pub(super) fn list_rows(frame: ScreenLayout) -> u16 {
+pub(super) fn narrow_list_height(frame: ScreenLayout) -> u16 {
     if frame.body.height >= 18 { 4 } else { 2 }
 }
 
@@ -282,7 +283,7 @@ pub(super) fn visible_groups(groups: &GroupsView, available: usize) -> VisibleRa
 }
 
 /// The rows that are needed below the partitions.
-fn detail_row_count(group: &GroupDetail) -> u16 {
+fn share_records_height(group: &GroupDetail) -> u16 {
     let most = group.shared.iter().map(|share| in_flight_ranges(share).len()).max().unwrap_or(0);
     let rows = u16::try_from(most).unwrap_or(u16::MAX).min(RECORD_ROWS_MAX);
     if rows > 0 { rows + 2 + 3_u16.saturating_sub(u16::try_from(group.partitions.len()).unwrap_or(3)) } else { 0 }

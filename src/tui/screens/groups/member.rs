@@ -29,9 +29,9 @@ pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail, m
         if y >= area.bottom() {
             continue;
         }
-        pen.text(x, y, LABEL_CELLS, word, pen.theme.fg(ColorRole::Faint));
+        pen.draw_text(x, y, LABEL_CELLS, word, pen.theme.fg(ColorRole::Faint));
         let available = cells.saturating_sub(LABEL_CELLS + 2);
-        pen.text(x + LABEL_CELLS, y, available, &truncate_middle(text, available), pen.theme.fg(*role));
+        pen.draw_text(x + LABEL_CELLS, y, available, &truncate_middle(text, available), pen.theme.fg(*role));
     }
     let y = area.y + rows;
     if y + 1 < area.bottom() {
@@ -108,20 +108,20 @@ fn draw_partitions(pen: &mut Pen<'_>, group: &GroupDetail, member: &GroupMember,
     let head = ["COMMITTED", "END", "LAG", "BEHIND BY"];
     let available = usize::from(area.height.saturating_sub(2));
     let y = area.y + 1;
-    pen.text(area.x, y, names, "PARTITION", theme.fg(ColorRole::Faint));
+    pen.draw_text(area.x, y, names, "PARTITION", theme.fg(ColorRole::Faint));
     let end = |column: u16| area.x + names + (column + 1) * 12;
     for (column, word) in (0..).zip(head) {
-        pen.text_right(end(column) - 11, end(column), y, word, theme.fg(ColorRole::Faint));
+        pen.draw_text_right(end(column) - 11, end(column), y, word, theme.fg(ColorRole::Faint));
     }
     for (at, one) in (0..).zip(rows.iter().take(available)) {
         let y = y + 1 + at;
         if rows.len() > available && usize::from(at) + 1 == available {
             let more = format!("and {}", pluralize((rows.len() - usize::from(at)) as u64, "more partition"));
-            pen.text(area.x, y, area.width, &more, theme.fg(ColorRole::Dim));
+            pen.draw_text(area.x, y, area.width, &more, theme.fg(ColorRole::Dim));
             break;
         }
         let name = one.name.to_string();
-        pen.text(area.x, y, names, &truncate_partition_name(&name, names), theme.fg(ColorRole::Text));
+        pen.draw_text(area.x, y, names, &truncate_partition_name(&name, names), theme.fg(ColorRole::Text));
         let unknown = || UNKNOWN.to_owned();
         let values = [
             one.committed.map_or_else(unknown, format_offset),
@@ -130,7 +130,7 @@ fn draw_partitions(pen: &mut Pen<'_>, group: &GroupDetail, member: &GroupMember,
             format_time_lag(one),
         ];
         for (column, text) in (0..).zip(values) {
-            pen.text_right(end(column) - 11, end(column), y, &text, theme.fg(ColorRole::Text));
+            pen.draw_text_right(end(column) - 11, end(column), y, &text, theme.fg(ColorRole::Text));
         }
         let (word, role) = if member.revoking.contains(&one.name) {
             ("gives it back".to_owned(), ColorRole::Lag)
@@ -141,7 +141,7 @@ fn draw_partitions(pen: &mut Pen<'_>, group: &GroupDetail, member: &GroupMember,
         } else {
             (String::new(), ColorRole::Dim)
         };
-        pen.text(end(3) + 2, y, area.right().saturating_sub(end(3) + 2), &word, theme.fg(role));
+        pen.draw_text(end(3) + 2, y, area.right().saturating_sub(end(3) + 2), &word, theme.fg(role));
     }
 }
 
@@ -156,24 +156,30 @@ pub(super) fn draw_rows(
     draw_marks: impl Fn(&mut Pen<'_>, &GroupMember, u16),
 ) {
     let (theme, rows) = (pen.theme, usize::from(area.height));
-    let selected = model.groups.member_index(group);
-    let first = AssignmentGrid::first_visible(rows, selected);
+    let selected = model.groups.selected_member_index(group);
+    let first = AssignmentGrid::first_visible_member(rows, selected);
     for (y, (at, member)) in (area.y..).zip(group.members.iter().enumerate().skip(first).take(rows)) {
         if at + 1 - first == rows && at + 1 < group.members.len() {
             let more = format!("and {}", pluralize((group.members.len() - at) as u64, "more member"));
-            pen.text(area.x, y, area.width, &more, theme.fg(ColorRole::Dim));
+            pen.draw_text(area.x, y, area.width, &more, theme.fg(ColorRole::Dim));
             break;
         }
         if at == selected && model.groups.pane == GroupsPane::Members {
             pen.draw_selection(area, area.x.saturating_sub(1), y, BackgroundRole::Raised);
         }
         let label = member.label();
-        pen.text(area.x, y, grid.name_cells, &truncate_middle(&label, grid.name_cells), theme.bold(ColorRole::Client));
+        pen.draw_text(
+            area.x,
+            y,
+            grid.name_cells,
+            &truncate_middle(&label, grid.name_cells),
+            theme.bold(ColorRole::Client),
+        );
         if let Some(activity_x) = grid.activity_x {
             let (glyph, role, word) = member_activity(view, group, member);
-            let at = pen.text(activity_x, y, 2, &format!("{glyph} "), theme.fg(role));
+            let at = pen.draw_text(activity_x, y, 2, &format!("{glyph} "), theme.fg(role));
             let role = if role == ColorRole::Sync { ColorRole::Dim } else { role };
-            pen.text(at, y, ACTIVITY_CELLS - 3, &word, theme.fg(role));
+            pen.draw_text(at, y, ACTIVITY_CELLS - 3, &word, theme.fg(role));
         }
         draw_marks(pen, member, y);
     }

@@ -16,13 +16,13 @@ mod view;
 pub use state::{GroupsPane, GroupsScreen};
 
 use super::{Screen, ScreenSpec};
-use crate::keymap::{ScreenKeymap, key};
+use crate::keymap::{ScreenKeymap, key_binding};
 use kafkarium_observer::view::GroupsViewRequest;
 
 /// The name, keys and handlers of the Groups screen.
 pub const SPEC: ScreenSpec = ScreenSpec {
     name: "Groups",
-    tab: key("4", "consumer groups", |model| super::show(model, Screen::Groups)),
+    tab: key_binding("4", "consumer groups", |model| super::show(model, Screen::Groups)),
     keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
     request: |model, want| {
@@ -38,8 +38,8 @@ pub const SPEC: ScreenSpec = ScreenSpec {
     },
     on_view: update::on_view,
     on_cluster_change: |model| model.groups = GroupsScreen::default(),
-    on_key: |model, key| model.groups.list.on_key(key).then(Vec::new),
-    on_paste: |model, text| model.groups.list.on_paste(text),
+    on_key: |model, key| model.groups.list.on_filter_key(key).then(Vec::new),
+    on_paste: |model, text| model.groups.list.on_filter_paste(text),
     filter_prompt: view::filter_prompt,
     on_move: update::on_move,
     on_click: update::on_click,

@@ -48,11 +48,11 @@ impl<'a> GroupPartitionTable<'a> {
     ) -> GroupPartitionTable<'a> {
         let table = GroupPartitionTable { group, area, name_width: name_width(group), columns };
         let head = pen.theme.fg(ColorRole::Faint);
-        pen.text(area.x, area.y, table.name_width, "PARTITION", head);
+        pen.draw_text(area.x, area.y, table.name_width, "PARTITION", head);
         let mut end = area.x + table.name_width;
         for (title, cells) in columns {
             end += cells;
-            pen.text_right(end - cells, end, area.y, title, head);
+            pen.draw_text_right(end - cells, end, area.y, title, head);
         }
         table
     }
@@ -73,20 +73,20 @@ impl<'a> GroupPartitionTable<'a> {
         let (theme, area) = (pen.theme, self.area);
         let rows = layout::partitions_by_lag(self.group);
         let available = usize::from(area.height - 1);
-        let selected = layout::partition_index(&model.groups, &rows);
-        let first = AssignmentGrid::first_visible(available, selected);
+        let selected = layout::selected_partition_index(&model.groups, &rows);
+        let first = AssignmentGrid::first_visible_member(available, selected);
         for (at, one) in rows.iter().enumerate().skip(first).take(available) {
             let y = area.y + 1 + (at - first) as u16;
             if at == selected && model.groups.pane == GroupsPane::Partitions {
                 pen.draw_selection(area, area.x.saturating_sub(1), y, BackgroundRole::Raised);
             }
             if available > 1 && at + 1 - first == available && at + 1 < rows.len() {
-                pen.text(area.x, y, area.width, &rest((rows.len() - at) as u64), theme.fg(ColorRole::Dim));
+                pen.draw_text(area.x, y, area.width, &rest((rows.len() - at) as u64), theme.fg(ColorRole::Dim));
                 break;
             }
             let name = one.name.to_string();
             let name = truncate_partition_name(&name, self.name_width);
-            pen.text(area.x, y, self.name_width, &name, theme.fg(ColorRole::Text));
+            pen.draw_text(area.x, y, self.name_width, &name, theme.fg(ColorRole::Text));
             row(pen, one, y);
         }
     }
@@ -120,16 +120,16 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, group: &GroupDetail, area: 
     let behind_at = history_at + SPARK_CELLS;
     let reader_at = if has_history { behind_at + BEHIND_CELLS + 2 } else { history_at };
     if has_history {
-        pen.text(history_at, area.y, SPARK_CELLS, "LAST 60 S", head);
-        pen.text_right(behind_at, behind_at + BEHIND_CELLS, area.y, "BEHIND BY", head);
+        pen.draw_text(history_at, area.y, SPARK_CELLS, "LAST 60 S", head);
+        pen.draw_text_right(behind_at, behind_at + BEHIND_CELLS, area.y, "BEHIND BY", head);
     }
-    pen.text(reader_at, area.y, 12, "READ BY", head);
+    pen.draw_text(reader_at, area.y, 12, "READ BY", head);
     // If one member reads from a follower, the column shows the replica of every member.
     let has_followers = group.partitions.iter().any(|one| one.follower.is_some());
     let replica_at = reader_at + 20;
     let bar_at = replica_at + if has_followers { REPLICA_CELLS } else { 0 };
     if has_followers {
-        pen.text(replica_at, area.y, area.right().saturating_sub(replica_at), "REPLICA", head);
+        pen.draw_text(replica_at, area.y, area.right().saturating_sub(replica_at), "REPLICA", head);
     }
     let most = group.partitions.iter().filter_map(GroupPartitionView::lag).max().unwrap_or(0).max(1);
     let rest = |count| format!("and {} with less lag", pluralize(count, "partition"));
@@ -143,19 +143,31 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, group: &GroupDetail, area: 
             (behind.map_or_else(unknown, format_count), theme.bold(role)),
         ];
         for ((begin, end), (text, style)) in table.column_spans().zip(values) {
-            pen.text_right(begin, end, y, &text, style);
+            pen.draw_text_right(begin, end, y, &text, style);
         }
         if has_history {
             sparkline::draw(pen, history_at, y, SPARK_CELLS, &one.lag_history, theme.fg(role.dimmed()));
-            pen.text_right(behind_at, behind_at + BEHIND_CELLS, y, &format_time_lag(one), theme.fg(ColorRole::Text));
+            pen.draw_text_right(
+                behind_at,
+                behind_at + BEHIND_CELLS,
+                y,
+                &format_time_lag(one),
+                theme.fg(ColorRole::Text),
+            );
         }
         let reader = owner_label(group, one);
         let style = theme.fg(if one.owner.is_some() { ColorRole::Client } else { ColorRole::Dim });
-        pen.text(reader_at, y, 18.min(area.right().saturating_sub(reader_at)), &truncate_middle(&reader, 18), style);
+        pen.draw_text(
+            reader_at,
+            y,
+            18.min(area.right().saturating_sub(reader_at)),
+            &truncate_middle(&reader, 18),
+            style,
+        );
         if has_followers && one.owner.is_some() {
             let replica = one.follower.map_or("leader".to_owned(), |follower| format!("broker {follower}"));
             let role = if one.follower.is_some() { ColorRole::Text } else { ColorRole::Dim };
-            pen.text(replica_at, y, area.right().saturating_sub(replica_at), &replica, theme.fg(role));
+            pen.draw_text(replica_at, y, area.right().saturating_sub(replica_at), &replica, theme.fg(role));
         }
         if let (Some(behind), available @ 8..) = (behind, area.right().saturating_sub(bar_at)) {
             let cells =

@@ -74,7 +74,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: 
         return;
     }
     let rows = layout::partitions_by_lag(group);
-    let selected = layout::partition_index(&model.groups, &rows);
+    let selected = layout::selected_partition_index(&model.groups, &rows);
     let share = rows.get(selected).and_then(|one| group.shared.iter().find(|share| share.name == one.name));
     let selection = share.map(|share| (share, in_flight_ranges(share))).filter(|(_, ranges)| !ranges.is_empty());
     // The partitions come first.
@@ -111,13 +111,13 @@ fn draw_table(pen: &mut Pen<'_>, model: &Model, group: &GroupDetail, area: Rect)
     let x = table.right_edge() + 2;
     let strip = Rect { x, width: area.right().saturating_sub(x).min(STRIP_MAX), ..area };
     if strip.width >= STRIP_MIN {
-        pen.text(strip.x, area.y, strip.width, "RECORDS", theme.fg(ColorRole::Faint));
+        pen.draw_text(strip.x, area.y, strip.width, "RECORDS", theme.fg(ColorRole::Faint));
     }
     let rest = |count| format!("and {}", pluralize(count, "more partition"));
     table.draw_rows(pen, model, rest, |pen, one, y| {
         let share = group.shared.iter().find(|share| share.name == one.name);
         for ((begin, end), value) in table.column_spans().zip(column_values(share, is_wide)) {
-            pen.text_right(begin, end, y, &value, theme.fg(ColorRole::Text));
+            pen.draw_text_right(begin, end, y, &value, theme.fg(ColorRole::Text));
         }
         if let Some(share) = share.filter(|_| strip.width >= STRIP_MIN) {
             for (at, (state, deliveries)) in (0..).zip(state_strip_cells(share, strip.width)) {
@@ -125,7 +125,7 @@ fn draw_table(pen: &mut Pen<'_>, model: &Model, group: &GroupDetail, area: Rect)
                 let is_again = deliveries > 1 && state != ShareRecordState::Acknowledged;
                 let role = if is_again && state == ShareRecordState::Available { ColorRole::Lag } else { role };
                 let again = if deliveries > 9 { "+".to_owned() } else { deliveries.to_string() };
-                pen.text(strip.x + at, y, 1, if is_again { &again } else { glyph }, theme.fg(role));
+                pen.draw_text(strip.x + at, y, 1, if is_again { &again } else { glyph }, theme.fg(role));
             }
         }
     });
@@ -162,14 +162,14 @@ fn draw_records(
     pen.draw_heading(area, area.y, title, &[]);
     let at = [0, 22, 35, 44, 67].map(|x| area.x + x);
     for (x, heading) in at.into_iter().zip(["OFFSETS", "STATE", "TRIES", "MEMBER", "LOCK"]) {
-        pen.text(x, area.y + 1, area.right().saturating_sub(x), heading, theme.fg(ColorRole::Faint));
+        pen.draw_text(x, area.y + 1, area.right().saturating_sub(x), heading, theme.fg(ColorRole::Faint));
     }
     let available = usize::from(area.height - 2);
     for (row, range) in ranges.iter().enumerate().take(available) {
         let y = area.y + 2 + row as u16;
         if row + 1 == available && ranges.len() > available {
             let more = format!("and {} more", format_count((ranges.len() - row) as u64));
-            pen.text(area.x, y, area.width, &more, theme.fg(ColorRole::Dim));
+            pen.draw_text(area.x, y, area.width, &more, theme.fg(ColorRole::Dim));
             break;
         }
         let offsets = match range.first == range.last {
@@ -190,7 +190,7 @@ fn draw_records(
             (left.unwrap_or_default(), ColorRole::Text),
         ];
         for (x, (text, role)) in at.into_iter().zip(cells) {
-            pen.text(x, y, area.right().saturating_sub(x), &text, theme.fg(role));
+            pen.draw_text(x, y, area.right().saturating_sub(x), &text, theme.fg(role));
         }
     }
 }

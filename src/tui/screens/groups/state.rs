@@ -37,7 +37,7 @@ pub struct GroupsScreen {
 
 impl GroupsScreen {
     /// The place of the selected member.
-    pub fn member_index(&self, detail: &GroupDetail) -> usize {
+    pub fn selected_member_index(&self, detail: &GroupDetail) -> usize {
         self.members.selected_index_in(detail.members.iter().map(|member| &member.id))
     }
 }

@@ -82,12 +82,12 @@ pub(super) fn draw(
     let head = area.y + head_rows - 1;
     if is_named {
         for (at, task) in (0..).zip(&tasks) {
-            pen.text(grid.x + at * step, head, cells, task, theme.fg(ColorRole::Faint));
+            pen.draw_text(grid.x + at * step, head, cells, task, theme.fg(ColorRole::Faint));
         }
     }
     let count = pluralize(tasks.len() as u64, "task");
     let heading = if shown < tasks.len() { format!("{shown} of {count}") } else { count };
-    pen.text(area.x, head, grid.name_cells + 2, &heading, theme.fg(ColorRole::Faint));
+    pen.draw_text(area.x, head, grid.name_cells + 2, &heading, theme.fg(ColorRole::Faint));
     let rows = Rect { y: head + 1, height: area.height.saturating_sub(head_rows), ..area };
     member::draw_rows(pen, model, view, group, grid, rows, |pen, member, y| {
         for (at, task) in (0..).zip(tasks.iter().take(shown)) {

@@ -39,11 +39,11 @@ fn draw_row(pen: &mut Pen<'_>, row: &TransactionRow, area: Rect) {
         Some(open) if open.for_ms < 1_000 => (glyphs::ALIVE, ColorRole::Sync, "open".to_owned()),
         Some(open) => (glyphs::ALIVE, transaction_color(open), format!("open {}", format_duration(open.for_ms))),
     };
-    pen.text(area.x, area.y, 1, glyph, theme.fg(role));
+    pen.draw_text(area.x, area.y, 1, glyph, theme.fg(role));
     let status = format!("{} {}  {status}", glyphs::LEADER, row.coordinator);
-    let from = pen.text_right(area.x, area.right(), area.y, &status, theme.fg(role));
+    let from = pen.draw_text_right(area.x, area.right(), area.y, &status, theme.fg(role));
     let cells = from.saturating_sub(area.x + 3);
-    pen.text(area.x + 2, area.y, cells, &truncate_middle(&row.id, cells), theme.fg(ColorRole::Text));
+    pen.draw_text(area.x + 2, area.y, cells, &truncate_middle(&row.id, cells), theme.fg(ColorRole::Text));
 }
 
 /// A transaction that is open for half of its timeout delays consumers with read_committed.

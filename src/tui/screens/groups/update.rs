@@ -3,7 +3,7 @@
 //! Invariants: the selection is a name. A change is a line of the command language, shown before it runs.
 
 use super::layout::{GroupsClickTarget, hit_test, partitions_by_lag, selected_partition};
-use super::view::rows_in_view;
+use super::view::list_capacity;
 use super::{GroupsPane, GroupsScreen};
 use crate::layout::ScreenLayout;
 use crate::list::{SelectionMove, scroll_offset_for};
@@ -30,27 +30,27 @@ fn move_selection(model: &mut Model, pane: GroupsPane, to: SelectionMove) {
     let detail = groups.detail.as_deref();
     match pane {
         GroupsPane::List => {
-            let index = to.apply(groups.selected_index, groups.total, visible_rows(model));
+            let index = to.apply(groups.selected_index, groups.total, visible_row_count(model));
             select_group(model, groups, index);
         }
         GroupsPane::Members => {
             let ids = detail.iter().flat_map(|group| &group.members).map(|member| Arc::clone(&member.id));
-            model.groups.members.move_within(to, ids.collect(), 10);
+            model.groups.members.move_among_items(to, ids.collect(), 10);
         }
         GroupsPane::Partitions => {
             let names = detail.into_iter().flat_map(partitions_by_lag).map(|one| one.name.clone());
-            model.groups.partitions.move_within(to, names.collect(), 10);
+            model.groups.partitions.move_among_items(to, names.collect(), 10);
         }
     }
 }
 
 /// The number of visible groups.
-fn visible_rows(model: &Model) -> usize {
-    model.layout().map_or(10, |frame| usize::from(rows_in_view(frame))).max(1)
+fn visible_row_count(model: &Model) -> usize {
+    model.layout().map_or(10, |frame| usize::from(list_capacity(frame))).max(1)
 }
 
 fn select_group(model: &mut Model, groups: &GroupsView, index: usize) {
-    let (capacity, name) = (visible_rows(model), group_name_at(groups, index));
+    let (capacity, name) = (visible_row_count(model), group_name_at(groups, index));
     let GroupsScreen { list, is_member_open, .. } = &mut model.groups;
     list.select(index, name);
     list.scroll_to_selection(groups.total, capacity, |_| true);
@@ -64,12 +64,12 @@ fn group_name_at(groups: &GroupsView, index: usize) -> Option<Arc<str>> {
 
 /// Opens the prompt with a command that resets the group's offsets.
 pub(super) fn prompt_reset_offsets(model: &mut Model) -> Vec<Cmd> {
-    command_prefix(model, "group reset").map_or_else(Vec::new, |line| open_palette(model, &line))
+    format_group_command(model, "group reset").map_or_else(Vec::new, |line| open_palette(model, &line))
 }
 
 /// Opens the prompt with a command that deletes the group.
 pub(super) fn prompt_delete_group(model: &mut Model) -> Vec<Cmd> {
-    command_prefix(model, "group delete").map_or_else(Vec::new, |line| open_palette(model, line.trim_end()))
+    format_group_command(model, "group delete").map_or_else(Vec::new, |line| open_palette(model, line.trim_end()))
 }
 
 /// Opens the actions on the selected member, or describes the group.
@@ -90,12 +90,13 @@ pub(super) fn toggle_sort(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// The beginning of a command, with the name of the visible group.
-fn command_prefix(model: &Model, verb: &str) -> Option<String> {
+fn format_group_command(model: &Model, verb: &str) -> Option<String> {
     Some(format!("{verb} {} ", group_detail(model)?.name))
 }
 
 fn describe_group(model: &Model) -> Vec<Cmd> {
-    command_prefix(model, "group describe").map_or_else(Vec::new, |line| vec![Cmd::Submit(line.trim_end().to_owned())])
+    format_group_command(model, "group describe")
+        .map_or_else(Vec::new, |line| vec![Cmd::Submit(line.trim_end().to_owned())])
 }
 
 fn group_detail(model: &Model) -> Option<&GroupDetail> {
@@ -104,7 +105,7 @@ fn group_detail(model: &Model) -> Option<&GroupDetail> {
 
 fn selected_member(model: &Model) -> Option<&GroupMember> {
     let detail = group_detail(model)?;
-    detail.members.get(model.groups.member_index(detail))
+    detail.members.get(model.groups.selected_member_index(detail))
 }
 
 /// Selects the next pane that is not empty. The details of a member replace the partitions.
@@ -235,7 +236,7 @@ pub(super) fn on_wheel(model: &mut Model, frame: ScreenLayout, wheel: MouseWheel
 pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
     let view = Arc::clone(&model.view);
     let Some(groups) = &view.groups else { return Vec::new() };
-    let capacity = visible_rows(model);
+    let capacity = visible_row_count(model);
     let GroupsScreen { list, pane, is_member_open, .. } = &mut model.groups;
     if list.is_item_pending {
         list.select(list.index, group_name_at(groups, list.index));

@@ -11,7 +11,7 @@
 //! ```
 //! Invariants: only visible groups and the selected one are drawn. Members and partitions that do not fit are counted.
 
-use super::layout::{AssignmentGrid, GroupsLayout, LIST_CELLS, has_side_list, list_rows, visible_groups};
+use super::layout::{AssignmentGrid, GroupsLayout, LIST_CELLS, has_side_list, narrow_list_height, visible_groups};
 use super::partitions::LAG_WARNING;
 use super::{GroupsPane, keys, member, partitions, share_group, tasks, transactions};
 use crate::glyphs;
@@ -75,8 +75,8 @@ fn state_sequence(group: &GroupDetail) -> &'static [(GroupState, &'static str, &
 }
 
 /// The number of groups in the list.
-pub(super) fn rows_in_view(frame: ScreenLayout) -> u16 {
-    if has_side_list(frame) { frame.body.height.saturating_sub(3) } else { list_rows(frame) }
+pub(super) fn list_capacity(frame: ScreenLayout) -> u16 {
+    if has_side_list(frame) { frame.body.height.saturating_sub(3) } else { narrow_list_height(frame) }
 }
 
 /// Draws the screen into the frame's body.
@@ -140,7 +140,7 @@ fn draw_empty_state(pen: &mut Pen<'_>, view: &ClusterView, groups: &GroupsView, 
     if groups.known > 0 {
         let text = format!("None of {} matches: Esc shows all.", pluralize(groups.known as u64, "group"));
         let x = body.x + body.width.saturating_sub(width(&text)) / 2;
-        pen.text(x, body.y + body.height / 2, body.width, &text, theme.bold(ColorRole::Text));
+        pen.draw_text(x, body.y + body.height / 2, body.width, &text, theme.bold(ColorRole::Text));
         return;
     }
     let reader = example_consume_command(view);
@@ -149,7 +149,7 @@ fn draw_empty_state(pen: &mut Pen<'_>, view: &ClusterView, groups: &GroupsView, 
         ("A group appears as soon as a client joins it or commits an offset:", theme.fg(ColorRole::Dim)),
         (reader.as_str(), theme.fg(ColorRole::Client)),
     ];
-    pen.centred_lines(body, lines);
+    pen.draw_centered_lines(body, lines);
 }
 
 fn draw_list(pen: &mut Pen<'_>, model: &Model, groups: &GroupsView, area: Rect) {
@@ -160,10 +160,10 @@ fn draw_list(pen: &mut Pen<'_>, model: &Model, groups: &GroupsView, area: Rect) 
         total @ 2.. if available < 2 => format!("GROUP {} of {total}", groups.selected_index + 1),
         _ => "GROUP".to_owned(),
     };
-    pen.text(area.x + 2, area.y, 20, &heading, theme.fg(ColorRole::Faint));
-    pen.text(state_at, area.y, 10, "STATE", theme.fg(ColorRole::Faint));
+    pen.draw_text(area.x + 2, area.y, 20, &heading, theme.fg(ColorRole::Faint));
+    pen.draw_text(state_at, area.y, 10, "STATE", theme.fg(ColorRole::Faint));
     let order = if model.groups.by_lag { "▼ LAG" } else { "LAG" };
-    pen.text_right(area.x, area.right(), area.y, order, theme.fg(ColorRole::Faint));
+    pen.draw_text_right(area.x, area.right(), area.y, order, theme.fg(ColorRole::Faint));
     let shown = visible_groups(groups, available);
     let rows = groups.rows.iter().zip(groups.first_row..).skip_while(|(_, at)| *at < shown.first).take(shown.count);
     for (y, (row, at)) in (area.y + 1..).zip(rows) {
@@ -189,7 +189,7 @@ fn draw_lag_histories(pen: &mut Pen<'_>, groups: &GroupsView, skip: usize, area:
             return;
         }
         let cells = area.width / 2;
-        pen.text(
+        pen.draw_text(
             area.x,
             y,
             cells.saturating_sub(1),
@@ -208,17 +208,17 @@ fn draw_list_row(pen: &mut Pen<'_>, row: &GroupRow, is_selected: bool, area: Rec
         pen.draw_selection(area, area.x, y, BackgroundRole::Raised);
     }
     let (glyph, role, word) = if row.is_stuck { STUCK } else { state_glyph(row.state) };
-    pen.text(area.x + 1, y, 1, glyph, theme.bold(role));
+    pen.draw_text(area.x + 1, y, 1, glyph, theme.bold(role));
     let cells = state_at.saturating_sub(area.x + 4);
     let style = if is_selected { theme.bold(ColorRole::Text) } else { theme.fg(ColorRole::Text) };
-    pen.text(area.x + 3, y, cells, &truncate_middle(&row.name, cells), style);
+    pen.draw_text(area.x + 3, y, cells, &truncate_middle(&row.name, cells), style);
     let end = area.right();
     let unknown = if row.is_lag_awaited { LOADING } else { UNKNOWN };
     let lag_text = row.lag.map_or(unknown.to_owned(), format_lag);
     let style =
         theme.bold(if row.lag.is_some_and(|lag| lag >= LAG_WARNING) { ColorRole::Lag } else { ColorRole::Text });
-    let from = pen.text_right(state_at, end, y, &lag_text, style);
-    pen.text(state_at, y, from.saturating_sub(state_at + 1), word, theme.fg(role));
+    let from = pen.draw_text_right(state_at, end, y, &lag_text, style);
+    pen.draw_text(state_at, y, from.saturating_sub(state_at + 1), word, theme.fg(role));
 }
 
 /// The detail with borders: state, members, lag, rebalances, or the selected member.
@@ -251,7 +251,9 @@ fn draw_panels(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: &Gro
             pen.draw_pane(areas.rebalances, "Rebalances", &[styled("newest first", theme.fg(ColorRole::Dim))], false);
         draw_rebalances(pen, view, group, inside);
     }
-    if let Some(member) = group.members.get(model.groups.member_index(group)).filter(|_| areas.member.height > 2) {
+    if let Some(member) =
+        group.members.get(model.groups.selected_member_index(group)).filter(|_| areas.member.height > 2)
+    {
         let inside =
             pen.draw_pane(areas.member, &member.label(), &[styled("Esc closes", theme.fg(ColorRole::Dim))], false);
         member::draw(pen, view, group, member, inside);
@@ -261,7 +263,7 @@ fn draw_panels(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: &Gro
 /// The detail without borders, for a narrow terminal.
 fn draw_narrow_detail(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: &GroupDetail, areas: GroupsLayout) {
     let details = group_summary(pen, group, false);
-    let opened = group.members.get(model.groups.member_index(group)).filter(|_| areas.member.height > 0);
+    let opened = group.members.get(model.groups.selected_member_index(group)).filter(|_| areas.member.height > 0);
     let name = opened.map_or_else(|| group.name.to_string(), |member| format!("{}: {}", group.name, member.label()));
     let title = [styled(name, pen.theme.bold(ColorRole::Text))];
     pen.draw_rule(areas.list.x, areas.list.right(), areas.list.bottom(), &title, &details);
@@ -312,9 +314,9 @@ fn draw_state_machine(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail
     let theme = pen.theme;
     if let Some(kind) = group.other_kind.as_ref().filter(|_| !group.has_details()) {
         let (_, role, state) = state_glyph(group.state);
-        let x = pen.text(area.x, area.y, area.width, &format!(" {state} "), theme.badge(role)) + 1;
+        let x = pen.draw_text(area.x, area.y, area.width, &format!(" {state} "), theme.badge(role)) + 1;
         let text = format!("no details are known of a {kind} group");
-        pen.text(x, area.y, area.right().saturating_sub(x), &text, theme.fg(ColorRole::Dim));
+        pen.draw_text(x, area.y, area.right().saturating_sub(x), &text, theme.fg(ColorRole::Dim));
         return;
     }
     let states = state_sequence(group);
@@ -329,12 +331,12 @@ fn draw_state_machine(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail
         let note = if is_now && is_stuck { &"a member is stuck" } else { note };
         let name = if width(word) + 2 > cells { truncate_middle(word, cells) } else { (*word).into() };
         let after = if is_now {
-            pen.text(x, area.y, cells, &format!(" {name} "), theme.badge(role))
+            pen.draw_text(x, area.y, cells, &format!(" {name} "), theme.badge(role))
         } else {
-            pen.text(x, area.y, cells, &format!(" {name} "), theme.fg(ColorRole::Dim))
+            pen.draw_text(x, area.y, cells, &format!(" {name} "), theme.fg(ColorRole::Dim))
         };
         if at + 1 < states.len() as u16 && after + 2 <= x + step {
-            pen.text(after + 1, area.y, 1, "→", theme.fg(ColorRole::Faint));
+            pen.draw_text(after + 1, area.y, 1, "→", theme.fg(ColorRole::Faint));
         }
         if !has_notes {
             continue;
@@ -359,20 +361,20 @@ fn draw_state_machine(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail
             }
             _ => (format!(" {note}"), theme.fg(ColorRole::Faint)),
         };
-        pen.text(x, area.y + 1, step.saturating_sub(1), &text, style);
+        pen.draw_text(x, area.y + 1, step.saturating_sub(1), &text, style);
     }
     if group.state == GroupState::NoCoordinator && area.height >= 3 {
         let text = format!(
             "broker {} coordinated it and is gone: members wait until another leads its partition of __consumer_offsets",
             group.coordinator
         );
-        pen.text(area.x, area.y + 2, area.width, &text, theme.fg(ColorRole::Dead));
+        pen.draw_text(area.x, area.y + 2, area.width, &text, theme.fg(ColorRole::Dead));
     } else if group.state == GroupState::Empty && area.height >= 3 {
         let text = match group.is_share() {
             true => "no members: what was accepted stays so, and new records wait",
             false => "no members: committed offsets stay, and lag grows with each write",
         };
-        pen.text(area.x + 1, area.y + 2, area.width, text, theme.fg(ColorRole::Dim));
+        pen.draw_text(area.x + 1, area.y + 2, area.width, text, theme.fg(ColorRole::Dim));
     }
 }
 
@@ -384,7 +386,7 @@ fn draw_assignment(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: 
     }
     if group.members.is_empty() {
         let text = if group.has_details() { "no members" } else { "its members are not known" };
-        pen.text(area.x, area.y, area.width, text, theme.fg(ColorRole::Dim));
+        pen.draw_text(area.x, area.y, area.width, text, theme.fg(ColorRole::Dim));
         return;
     }
     let grid = AssignmentGrid::new(group, area);
@@ -401,13 +403,13 @@ fn draw_assignment(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: 
         let at = grid.x + at * (grid.cells + grid.gap);
         let name = &partition.name;
         let text = if grid.is_named { name.to_string() } else { name.partition.to_string() };
-        pen.text(at, area.y, grid.cells, &text, theme.fg(ColorRole::Faint));
+        pen.draw_text(at, area.y, grid.cells, &text, theme.fg(ColorRole::Faint));
     }
     let count = group.partitions.len();
     if grid.cells == 1 || grid.shown < count {
         let all = pluralize(count as u64, "partition");
         let text = if grid.shown < count { format!("{} of {all}", grid.shown) } else { all };
-        pen.text(area.x, area.y, grid.name_cells + 2, &text, theme.fg(ColorRole::Faint));
+        pen.draw_text(area.x, area.y, grid.name_cells + 2, &text, theme.fg(ColorRole::Faint));
     }
     let is_paused =
         !group.reads_during_rebalance && matches!(group.state, GroupState::Preparing | GroupState::Completing);
@@ -426,7 +428,13 @@ fn draw_topic_names(pen: &mut Pen<'_>, group: &GroupDetail, x: u16, y: u16, step
     let mut at = 0;
     for same in group.partitions[..shown].chunk_by(|left, right| left.name.topic == right.name.topic) {
         let cells = (same.len() as u16 * step).saturating_sub(1);
-        pen.text(x + at * step, y, cells, &truncate_middle(&same[0].name.topic, cells), pen.theme.fg(ColorRole::Faint));
+        pen.draw_text(
+            x + at * step,
+            y,
+            cells,
+            &truncate_middle(&same[0].name.topic, cells),
+            pen.theme.fg(ColorRole::Faint),
+        );
         at += same.len() as u16;
     }
 }
@@ -448,43 +456,43 @@ fn assignment_glyph(member: &GroupMember, name: &PartitionName, is_paused: bool)
 fn draw_rebalances(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail, area: Rect) {
     let theme = pen.theme;
     if group.rebalances.is_empty() {
-        pen.text(area.x, area.y, area.width, "none since this coordinator began", theme.fg(ColorRole::Dim));
+        pen.draw_text(area.x, area.y, area.width, "none since this coordinator began", theme.fg(ColorRole::Dim));
         return;
     }
     let head = theme.fg(ColorRole::Faint);
-    pen.text(area.x + 2, area.y, 12, "WHEN", head);
-    pen.text(area.x + 16, area.y, 6, "GEN", head);
-    pen.text(area.x + 24, area.y, 6, "WHY", head);
+    pen.draw_text(area.x + 2, area.y, 12, "WHEN", head);
+    pen.draw_text(area.x + 16, area.y, 6, "GEN", head);
+    pen.draw_text(area.x + 24, area.y, 6, "WHY", head);
     let has_effect = area.width >= 100;
     let effect_at = area.right().saturating_sub(EFFECT_CELLS);
     if has_effect {
-        pen.text(effect_at, area.y, 10, "MEMBERS", head);
-        pen.text(effect_at + 16, area.y, 10, "EFFECT", head);
+        pen.draw_text(effect_at, area.y, 10, "MEMBERS", head);
+        pen.draw_text(effect_at + 16, area.y, 10, "EFFECT", head);
     }
     for (at, rebalance) in group.rebalances.iter().take(usize::from(area.height.saturating_sub(1))).enumerate() {
         let y = area.y + 1 + at as u16;
         let is_now = at == 0 && !matches!(group.state, GroupState::Stable | GroupState::Empty);
         let (glyph, role) = if is_now { (glyphs::STARTING, ColorRole::Lag) } else { (glyphs::ALIVE, ColorRole::Sync) };
-        pen.text(area.x, y, 1, glyph, theme.fg(role));
+        pen.draw_text(area.x, y, 1, glyph, theme.fg(role));
         let when = if is_now {
             "now".to_owned()
         } else {
             format!("{} ago", format_duration(view.at_ms.saturating_sub(rebalance.at_ms)))
         };
-        pen.text(area.x + 2, y, 13, &when, theme.fg(ColorRole::Text));
+        pen.draw_text(area.x + 2, y, 13, &when, theme.fg(ColorRole::Text));
         let result = generation_after(group, at).map_or(UNKNOWN.to_owned(), |generation| generation.to_string());
-        pen.text(area.x + 16, y, 7, &result, theme.fg(ColorRole::Dim));
+        pen.draw_text(area.x + 16, y, 7, &result, theme.fg(ColorRole::Dim));
         let style = if is_now { theme.fg(ColorRole::Lag) } else { theme.fg(ColorRole::Text) };
         // Ids are long, and present members have a shorter name.
         let cause = group.members.iter().fold(rebalance.cause.clone(), |cause, member| {
             if member.id.is_empty() { cause } else { cause.replace(&*member.id, &member.label()) }
         });
         let available = if has_effect { effect_at.saturating_sub(area.x + 26) } else { area.width.saturating_sub(24) };
-        pen.text(area.x + 24, y, available, &truncate_words(&shorten_member_ids(&cause), available), style);
+        pen.draw_text(area.x + 24, y, available, &truncate_words(&shorten_member_ids(&cause), available), style);
         if has_effect {
             let (members, effect) = describe_rebalance(view, group, rebalance, is_now);
-            pen.text(effect_at, y, 15, &members, theme.fg(if is_now { ColorRole::Lag } else { ColorRole::Text }));
-            pen.text(effect_at + 16, y, EFFECT_CELLS - 16, &effect, theme.fg(ColorRole::Dim));
+            pen.draw_text(effect_at, y, 15, &members, theme.fg(if is_now { ColorRole::Lag } else { ColorRole::Text }));
+            pen.draw_text(effect_at + 16, y, EFFECT_CELLS - 16, &effect, theme.fg(ColorRole::Dim));
         }
     }
 }
@@ -541,5 +549,5 @@ pub(super) fn filter_prompt(model: &Model) -> Option<FilterPrompt<'_>> {
 
 /// The hint row of this screen.
 pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: ScreenLayout) {
-    KeyHintRow::begin(pen, frame).draw_keys(pen, &ScreenKeymap(keys::KEYS).hints(model));
+    KeyHintRow::draw_global_keys(pen, frame).draw_keys(pen, &ScreenKeymap(keys::KEYS).hints(model));
 }

@@ -10,7 +10,7 @@ use crate::theme::ColorRole;
 use crate::widgets::mark;
 use kafkarium_command::timeouts::{format_with_kafka_default, kafka_defaults};
 use kafkarium_observer::view::{
-    BrokerCard, ClusterView, MessageDelivery, MessageEndpoint, MessageRow, short_client_id,
+    BrokerCard, ClusterView, NetworkEndpoint, NetworkMessageRow, NetworkMessageState, short_client_id,
 };
 use ratatui::layout::Rect;
 use std::collections::BTreeMap;
@@ -46,7 +46,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, area: Rect) {
         if y + 1 >= area.bottom() {
             return;
         }
-        pen.text(
+        pen.draw_text(
             area.x,
             y,
             names - 1,
@@ -54,7 +54,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, area: Rect) {
             theme.bold(ColorRole::Client),
         );
         let pieces = progress.to_styled_text(pen);
-        pen.styled_text(area.x + names, y, available.saturating_sub(names), &pieces);
+        pen.draw_styled(area.x + names, y, available.saturating_sub(names), &pieces);
         y += 1;
     }
     // The newest events, in their order.
@@ -62,10 +62,16 @@ pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, area: Rect) {
     let events = &view.timeline.events;
     for event in events.iter().skip(events.len().saturating_sub(rows)) {
         let ago = format_duration(view.at_ms.saturating_sub(event.at_ms));
-        pen.text(area.x, y, names - 1, &format!("{ago} ago"), theme.fg(ColorRole::Dim));
+        pen.draw_text(area.x, y, names - 1, &format!("{ago} ago"), theme.fg(ColorRole::Dim));
         let known = mark::for_event(event.kind);
-        pen.text(area.x + names, y, 1, known.glyph, theme.fg(known.role));
-        pen.text(area.x + names + 2, y, available.saturating_sub(names + 2), &event.text, theme.fg(ColorRole::Text));
+        pen.draw_text(area.x + names, y, 1, known.glyph, theme.fg(known.role));
+        pen.draw_text(
+            area.x + names + 2,
+            y,
+            available.saturating_sub(names + 2),
+            &event.text,
+            theme.fg(ColorRole::Text),
+        );
         y += 1;
     }
 }
@@ -79,12 +85,12 @@ fn pending_fence_ms(view: &ClusterView, card: &BrokerCard) -> Option<u64> {
 fn draw_fence_countdown(pen: &mut Pen<'_>, view: &ClusterView, card: &BrokerCard, area: Rect) {
     let theme = pen.theme;
     let (Some(at_ms), names) = (pending_fence_ms(view, card), name_width(area)) else { return };
-    pen.text(area.x, area.y, names, &format!("{} controller", glyphs::CONTROLLER), theme.bold(ColorRole::Lead));
+    pen.draw_text(area.x, area.y, names, &format!("{} controller", glyphs::CONTROLLER), theme.bold(ColorRole::Lead));
     let x = area.x + names;
     let heartbeat_ms = card.last_heartbeat_ms.unwrap_or(card.since_ms);
     let silent_ms = view.at_ms.saturating_sub(heartbeat_ms);
     let text = format!("broker {} silent for {} ", card.id, format_duration(silent_ms));
-    let at = pen.text(x, area.y, area.width.saturating_sub(names), &text, theme.fg(ColorRole::Text));
+    let at = pen.draw_text(x, area.y, area.width.saturating_sub(names), &text, theme.fg(ColorRole::Text));
     let timeout_ms = at_ms.saturating_sub(heartbeat_ms).max(1);
     let mut after = format!(" fences it in {}", format_duration(at_ms - view.at_ms));
     let in_kafka = format!(" ({})", format_with_kafka_default(timeout_ms, kafka_defaults().broker_session_timeout_ms));
@@ -96,7 +102,7 @@ fn draw_fence_countdown(pen: &mut Pen<'_>, view: &ClusterView, card: &BrokerCard
     let done = u16::try_from(u64::from(cells) * silent_ms.min(timeout_ms) / timeout_ms).unwrap_or(cells);
     let bar = pen.repeat_glyph(at, area.y, done, "━", theme.fg(ColorRole::Lag));
     let bar = pen.repeat_glyph(bar, area.y, cells - done, "─", theme.fg(ColorRole::Line));
-    pen.text(bar, area.y, area.right().saturating_sub(bar), &after, theme.fg(ColorRole::Dim));
+    pen.draw_text(bar, area.y, area.right().saturating_sub(bar), &after, theme.fg(ColorRole::Dim));
 }
 
 /// The progress of a client.
@@ -137,7 +143,7 @@ fn client_statuses(view: &ClusterView) -> Vec<(Arc<str>, LessonClientStatus)> {
     let mut clients: BTreeMap<Arc<str>, LessonClientStatus> = BTreeMap::new();
     for message in view.wire.iter().flat_map(|wire| &wire.messages) {
         let (name, broker) = match (&message.from, &message.to) {
-            (MessageEndpoint::Client(name), broker) | (broker, MessageEndpoint::Client(name))
+            (NetworkEndpoint::Client(name), broker) | (broker, NetworkEndpoint::Client(name))
                 if is_lesson_client(name) =>
             {
                 (name, broker)
@@ -166,9 +172,9 @@ fn client_statuses(view: &ClusterView) -> Vec<(Arc<str>, LessonClientStatus)> {
 }
 
 /// The error of a message.
-fn message_error(message: &MessageRow, broker: &MessageEndpoint) -> Option<String> {
+fn message_error(message: &NetworkMessageRow, broker: &NetworkEndpoint) -> Option<String> {
     match (message.state, message.error) {
-        (MessageDelivery::Dropped(_, reason), _) => Some(format!("{broker}: {reason}")),
+        (NetworkMessageState::Dropped(_, reason), _) => Some(format!("{broker}: {reason}")),
         (_, Some(error)) => Some(format!("{broker} answers {error}")),
         _ => None,
     }

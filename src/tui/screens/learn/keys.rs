@@ -1,9 +1,9 @@
 //! The keys of the Learn screen. Keys for faults act on the lesson's cluster, after `t`.
 
-use super::update::{self, if_lesson_open, if_user_controls};
+use super::update::{self, run_if_free_play, run_if_lesson_open};
 use crate::keymap::{
     CONSUME, CUT, DELETE_TOPIC, HostCapability, KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND,
-    help_only, hint_only, key, pause_key_hint,
+    help_only, hint_only, key_binding, pause_key_hint,
 };
 use crate::model::Model;
 use crate::update::{changes, open_consume_form, open_produce_form, open_topic_form};
@@ -12,40 +12,46 @@ use kafkarium_observer::view::{LessonState, LessonView};
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[
     help_only("j k ↓ ↑", "lesson, answer, text")
-        .hint(1, "j k", |model| if model.view.lesson.is_some() { "" } else { "lesson" }),
-    key("↵", "continue", update::advance).hint(2, "↵", enter_hint),
+        .with_hint(1, "j k", |model| if model.view.lesson.is_some() { "" } else { "lesson" }),
+    key_binding("↵", "continue", update::advance).with_hint(2, "↵", enter_hint),
     help_only("→", "continue"),
     help_only("a b c …", "predict an answer").screen_handled(),
-    help_only("←", "one step back").hint(3, "←", |model| rewind_hint(model, "back")),
-    key("r", "repeat this step", update::replay_step)
-        .overrides_global()
-        .hint(4, "r", |model| rewind_hint(model, "again")),
+    help_only("←", "one step back").with_hint(3, "←", |model| rewind_hint(model, "back")),
+    key_binding("r", "repeat this step", update::replay_step)
+        .overriding_global()
+        .with_hint(4, "r", |model| rewind_hint(model, "again")),
     help_only("g", "start again"),
-    help_only("1 – 8", "other screens; 9 returns").hint(6, "1–8", |model| lesson_hint(model, |_| "look around")),
-    key("t", "try it yourself", update::toggle_free_play).hint(7, "t", try_out_hint),
-    key("/", "", update::search).hint(5, "/", |model| if model.view.lesson.is_some() { "" } else { "search" }),
-    help_only("P", "presenter mode, for a class").hint(8, "P", |model| lesson_hint(model, |_| "presenter")),
+    help_only("1 – 8", "other screens; 9 returns").with_hint(6, "1–8", |model| lesson_hint(model, |_| "look around")),
+    key_binding("t", "try it yourself", update::toggle_free_play).with_hint(7, "t", try_out_hint),
+    key_binding("/", "", update::search).with_hint(
+        5,
+        "/",
+        |model| if model.view.lesson.is_some() { "" } else { "search" },
+    ),
+    help_only("P", "presenter mode, for a class").with_hint(8, "P", |model| lesson_hint(model, |_| "presenter")),
     help_only("#", "count hands").screen_handled(),
     help_only("Ctrl-↑ Ctrl-↓", "text size").screen_handled(),
-    KILL.unlisted(|model| if_lesson_open(model, changes::kill_broker)),
-    RESTART.unlisted(|model| if_lesson_open(model, changes::restart_broker)),
-    SUSPEND.unlisted(|model| if_lesson_open(model, changes::toggle_suspend)),
-    POWER_LOSS.unlisted(|model| if_lesson_open(model, changes::cut_broker_power)),
-    CUT.unlisted(|model| if_lesson_open(model, changes::open_cut_menu)),
+    KILL.with_unlisted_action(|model| run_if_lesson_open(model, changes::kill_broker)),
+    RESTART.with_unlisted_action(|model| run_if_lesson_open(model, changes::restart_broker)),
+    SUSPEND.with_unlisted_action(|model| run_if_lesson_open(model, changes::toggle_suspend)),
+    POWER_LOSS.with_unlisted_action(|model| run_if_lesson_open(model, changes::cut_broker_power)),
+    CUT.with_unlisted_action(|model| run_if_lesson_open(model, changes::open_cut_menu)),
     help_only("x", "all actions")
-        .requires(HostCapability::Cluster)
-        .present_only()
-        .unlisted(|model| if_lesson_open(model, changes::open_actions)),
-    PRODUCE.unlisted(|model| if_user_controls(model, open_produce_form)),
-    CONSUME.unlisted(|model| if_user_controls(model, open_consume_form)),
-    NEW_TOPIC.unlisted(|model| if_user_controls(model, open_topic_form)),
-    DELETE_TOPIC.unlisted(|model| if_lesson_open(model, |model| if_user_controls(model, changes::delete_topic))),
+        .with_requirement(HostCapability::Cluster)
+        .live_only()
+        .with_unlisted_action(|model| run_if_lesson_open(model, changes::open_actions)),
+    PRODUCE.with_unlisted_action(|model| run_if_free_play(model, open_produce_form)),
+    CONSUME.with_unlisted_action(|model| run_if_free_play(model, open_consume_form)),
+    NEW_TOPIC.with_unlisted_action(|model| run_if_free_play(model, open_topic_form)),
+    DELETE_TOPIC.with_unlisted_action(|model| {
+        run_if_lesson_open(model, |model| run_if_free_play(model, changes::delete_topic))
+    }),
     help_only("K R S O X x", "inject faults, after t"),
     hint_only("Space", 5, |model| {
         if model.view.host.world.is_some() { lesson_hint(model, |_| pause_key_hint(&model.view)) } else { "" }
     }),
-    key("Esc", "leave the lesson", update::go_back)
-        .hint(9, "Esc", |model| if model.view.lesson.is_some() { "leave" } else { "back" }),
+    key_binding("Esc", "leave the lesson", update::go_back)
+        .with_hint(9, "Esc", |model| if model.view.lesson.is_some() { "leave" } else { "back" }),
 ];
 
 /// The hint for the open lesson; none in the list of lessons.

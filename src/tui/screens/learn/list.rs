@@ -56,9 +56,9 @@ pub(super) fn draw(pen: &mut Pen<'_>, screen: &LearnScreen, frame: ScreenLayout)
     let lessons = screen.matching_lessons();
     if lessons.is_empty() {
         let text = format!("No lesson is about “{}”.", screen.list.active_filter().trim());
-        let at = pen.text(list.x + 1, list.y, list.width, &text, theme.fg(ColorRole::Text));
+        let at = pen.draw_text(list.x + 1, list.y, list.width, &text, theme.fg(ColorRole::Text));
         let keys = theme.key_hint("  Esc", " shows all");
-        pen.styled_text(at, list.y, list.right().saturating_sub(at), &keys);
+        pen.draw_styled(at, list.y, list.right().saturating_sub(at), &keys);
         return;
     }
     let shown = visible_lessons(screen, lessons.len(), list.height);
@@ -70,14 +70,14 @@ pub(super) fn draw(pen: &mut Pen<'_>, screen: &LearnScreen, frame: ScreenLayout)
         }
         let read = screen.scores.get(lesson.name.as_str());
         let glyph = if read.is_some() { glyphs::DONE } else { " " };
-        pen.text(list.x + 1, y, 1, glyph, theme.fg(ColorRole::Sync));
+        pen.draw_text(list.x + 1, y, 1, glyph, theme.fg(ColorRole::Sync));
         let number = all().iter().position(|other| other.name == lesson.name).unwrap_or(0) + 1;
-        pen.text_right(list.x + 2, list.x + 5, y, &number.to_string(), theme.fg(ColorRole::Dim));
+        pen.draw_text_right(list.x + 2, list.x + 5, y, &number.to_string(), theme.fg(ColorRole::Dim));
         let style = if is_selected { theme.bold(ColorRole::Text) } else { theme.fg(ColorRole::Text) };
-        let at = pen.text(list.x + 7, y, list.width.saturating_sub(16), &lesson.title, style);
+        let at = pen.draw_text(list.x + 7, y, list.width.saturating_sub(16), &lesson.title, style);
         let is_first = index == 0 || lessons[index - 1].level != lesson.level;
         if let Some(level) = lesson.level.filter(|_| is_first) {
-            pen.text(
+            pen.draw_text(
                 at + 2,
                 y,
                 (list.right() - 10).saturating_sub(at + 2),
@@ -86,7 +86,13 @@ pub(super) fn draw(pen: &mut Pen<'_>, screen: &LearnScreen, frame: ScreenLayout)
             );
         }
         if let Some((right, answered)) = read.filter(|(_, answered)| *answered > 0) {
-            pen.text_right(at + 1, list.right() - 1, y, &format!("{right} of {answered}"), theme.fg(ColorRole::Dim));
+            pen.draw_text_right(
+                at + 1,
+                list.right() - 1,
+                y,
+                &format!("{right} of {answered}"),
+                theme.fg(ColorRole::Dim),
+            );
         }
     }
     pen.draw_more_line(list.x + 7, list.bottom().saturating_sub(1), list.width.saturating_sub(7), shown.below);
@@ -100,13 +106,13 @@ fn draw_description(pen: &mut Pen<'_>, lesson: &Lesson, area: Rect, is_short: bo
     let theme = pen.theme;
     let mut y = area.y + u16::from(is_short);
     if !is_short {
-        pen.text(area.x, y, area.width, &lesson.title, theme.bold(ColorRole::Text));
+        pen.draw_text(area.x, y, area.width, &lesson.title, theme.bold(ColorRole::Text));
         y += 2;
     }
     let mut line = |pen: &mut Pen<'_>, text: &str, role: ColorRole| {
         for row in wrap(text, area.width.min(72)) {
             if y < area.bottom() {
-                pen.text(area.x, y, area.width, &row, theme.fg(role));
+                pen.draw_text(area.x, y, area.width, &row, theme.fg(role));
                 y += 1;
             }
         }
@@ -132,6 +138,6 @@ fn draw_description(pen: &mut Pen<'_>, lesson: &Lesson, area: Rect, is_short: bo
     }
     if y < area.bottom() {
         let keys = theme.key_hint(glyphs::ENTER, " reads it");
-        pen.styled_text(area.x, y, area.width, &keys);
+        pen.draw_styled(area.x, y, area.width, &keys);
     }
 }

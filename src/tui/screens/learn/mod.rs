@@ -18,12 +18,12 @@ pub(crate) use update::open;
 pub(crate) use view::draw_headline;
 
 use super::{Screen, ScreenSpec, wire};
-use crate::keymap::{ScreenKeymap, key};
+use crate::keymap::{ScreenKeymap, key_binding};
 
 /// The name, keys and handlers of the Learn screen.
 pub const SPEC: ScreenSpec = ScreenSpec {
     name: "Learn",
-    tab: key("9", "lessons", |model| super::show(model, Screen::Learn)).with_commands(&["learn"]),
+    tab: key_binding("9", "lessons", |model| super::show(model, Screen::Learn)).with_commands(&["learn"]),
     keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
     request: |model, want| {
@@ -36,7 +36,7 @@ pub const SPEC: ScreenSpec = ScreenSpec {
     on_view: update::on_view,
     on_cluster_change: |model| model.learn.reset(),
     on_key: update::on_key,
-    on_paste: |model, text| model.learn.list.on_paste(text),
+    on_paste: |model, text| model.learn.list.on_filter_paste(text),
     filter_prompt: list::filter_prompt,
     on_move: update::on_move,
     on_click: update::on_click,

@@ -59,7 +59,7 @@ impl PresenterText {
             return draw_large_text(pen, area, &self.lines, style);
         }
         for (line, y) in self.lines.iter().zip(area.y..area.bottom()) {
-            pen.text(area.x, y, area.width, line, style);
+            pen.draw_text(area.x, y, area.width, line, style);
         }
     }
 }
@@ -146,7 +146,7 @@ pub(crate) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, lesson:
         }
         PresenterFooter::Failure(lines) => {
             for (row, y) in lines.iter().zip(foot.y..foot.bottom()) {
-                pen.styled_text(foot.x, y, foot.width, row);
+                pen.draw_styled(foot.x, y, foot.width, row);
             }
         }
     }
@@ -171,7 +171,7 @@ impl PresenterChoice {
 }
 
 /// The indentation of a choice: a revealed answer has a mark before its letter.
-fn indent(page: &LessonPage, is_large: bool) -> (u16, u16) {
+fn choice_indent(page: &LessonPage, is_large: bool) -> (u16, u16) {
     let mark = match (page.is_revealed, is_large) {
         (false, _) => 0,
         (true, true) => LARGE_LETTER_CELLS + 1,
@@ -181,7 +181,7 @@ fn indent(page: &LessonPage, is_large: bool) -> (u16, u16) {
 }
 
 fn layout_choices(question: &QuizQuestion, page: &LessonPage, cells: u16, is_large: bool) -> Vec<PresenterChoice> {
-    let cells = cells.saturating_sub(indent(page, is_large).1);
+    let cells = cells.saturating_sub(choice_indent(page, is_large).1);
     let unshortened =
         |text: &str| PresenterChoice { block: PresenterText::new(text, cells, is_large), full_text: String::new() };
     let texts = question.choices.iter().map(|choice| choice.text.as_str());
@@ -210,7 +210,7 @@ fn draw_choices(
     is_large: bool,
 ) {
     let theme = pen.theme;
-    let (mark, indent) = indent(page, is_large);
+    let (mark, indent) = choice_indent(page, is_large);
     let mut y = area.y;
     for (index, PresenterChoice { block, full_text }) in
         layout_choices(question, page, area.width, is_large).iter().enumerate()
@@ -238,7 +238,7 @@ fn draw_choices(
         block.draw(pen, text, theme.bold(role));
         y += block.height() + 1;
         if y <= area.bottom() {
-            pen.text(text.x, y - 1, text.width, full_text, theme.fg(ColorRole::Dim));
+            pen.draw_text(text.x, y - 1, text.width, full_text, theme.fg(ColorRole::Dim));
             votes.draw(pen, lesson, index, Rect { y: y - 1, height: 1, ..text }, role);
         }
     }
@@ -250,11 +250,11 @@ fn draw_answer_mark(pen: &mut Pen<'_>, area: Rect, is_right: bool, is_large: boo
     const WRONG: [&str; 4] = ["▜▖▗▛", " ▜▛ ", "▗▛▜▖", "▀  ▀"];
     if !is_large {
         let glyph = if is_right { glyphs::DONE } else { glyphs::DEAD };
-        pen.text(area.x, area.y, 1, glyph, style);
+        pen.draw_text(area.x, area.y, 1, glyph, style);
         return;
     }
     for (line, y) in if is_right { RIGHT } else { WRONG }.into_iter().zip(area.y..area.bottom()) {
-        pen.text(area.x, y, LARGE_LETTER_CELLS, line, style);
+        pen.draw_text(area.x, y, LARGE_LETTER_CELLS, line, style);
     }
 }
 
@@ -279,14 +279,14 @@ fn draw_keys(pen: &mut Pen<'_>, model: &Model, lesson: &LessonView, area: Rect) 
     ];
     let others = [(glyphs::ENTER, on), ("←", "back"), ("P", "leave presenter"), ("Ctrl-↑ ↓", "bigger, smaller")];
     let shown = match lesson.state {
-        LessonState::Asking if model.learn.votes.counting(lesson).is_some() => &counts[..],
+        LessonState::Asking if model.learn.votes.edited_choice(lesson).is_some() => &counts[..],
         LessonState::Asking => &question_keys[..],
         _ => &others[..],
     };
     for (key, word) in shown {
         row.extend(theme.key_hint(format!("  {key}"), format!(" {word}")));
     }
-    pen.styled_text(area.x, y, area.width, &row);
+    pen.draw_styled(area.x, y, area.width, &row);
     let state = if lesson.is_waiting() {
         format!(" {} CLOCK STOPPED ", glyphs::HALTED)
     } else {
@@ -297,7 +297,7 @@ fn draw_keys(pen: &mut Pen<'_>, model: &Model, lesson: &LessonView, area: Rect) 
         styled(step, theme.fg(ColorRole::Dim)),
         styled(state, theme.badge(if lesson.is_waiting() { ColorRole::Lag } else { ColorRole::Sync })),
     ];
-    pen.styled_text_right(area.x + styled_width(&row), area.right(), y, &right);
+    pen.draw_styled_right(area.x + styled_width(&row), area.right(), y, &right);
 }
 
 #[cfg(test)]

@@ -50,7 +50,7 @@ impl RenderedLesson {
                 ShownLessonPart::Question(question) => text.push_question(question, page, theme, cells),
             }
         }
-        text.push_state(lesson, theme, cells);
+        text.push_lesson_status(lesson, theme, cells);
         text
     }
 
@@ -168,7 +168,7 @@ impl RenderedLesson {
     }
 
     /// The activity of the lesson, if that is not text.
-    fn push_state(&mut self, lesson: &LessonView, theme: &Theme, cells: u16) {
+    fn push_lesson_status(&mut self, lesson: &LessonView, theme: &Theme, cells: u16) {
         match &lesson.state {
             LessonState::Running(line) => {
                 let role = ColorRole::Lag;

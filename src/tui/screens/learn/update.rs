@@ -23,7 +23,7 @@ use std::sync::Arc;
 /// A key of this screen alone: the letter of an answer, or the size of the presenter's letters.
 pub(super) fn on_key(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
     let view = Arc::clone(&model.view);
-    let Some(lesson) = &view.lesson else { return model.learn.list.on_key(key).then(Vec::new) };
+    let Some(lesson) = &view.lesson else { return model.learn.list.on_filter_key(key).then(Vec::new) };
     let is_control = key.modifiers.contains(KeyModifiers::CONTROL);
     if model.is_presenting && !is_control && awaits_answer(lesson) {
         let choices = model.learn.choice_count(lesson);
@@ -79,7 +79,7 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
         SelectionMove::Up | SelectionMove::Down => scroll(model, lesson, to == SelectionMove::Down, 1),
         SelectionMove::PageUp => scroll(model, lesson, false, 8),
         SelectionMove::PageDown if !lesson.is_away => {
-            scroll_page(model, lesson);
+            try_page_down(model, lesson);
         }
         SelectionMove::Last => scroll(model, lesson, true, usize::MAX),
         SelectionMove::PageDown => {}
@@ -102,7 +102,7 @@ pub(super) fn advance(model: &mut Model) -> Vec<Cmd> {
     let Some(lesson) = &view.lesson else {
         return model.learn.selected_lesson().map_or_else(Vec::new, |demo| open(model, demo));
     };
-    if !lesson.is_away && scroll_page(model, lesson) {
+    if !lesson.is_away && try_page_down(model, lesson) {
         return Vec::new();
     }
     if lesson.state == LessonState::Finished && !lesson.is_away {
@@ -118,12 +118,12 @@ pub(super) fn advance(model: &mut Model) -> Vec<Cmd> {
 
 /// Shows this step again.
 pub(super) fn replay_step(model: &mut Model) -> Vec<Cmd> {
-    if_lesson_open(model, |_| vec![Cmd::Lesson(LessonAction::Replay)])
+    run_if_lesson_open(model, |_| vec![Cmd::Lesson(LessonAction::Replay)])
 }
 
 /// Gives the lesson's cluster to the reader, or takes it back.
 pub(super) fn toggle_free_play(model: &mut Model) -> Vec<Cmd> {
-    if_lesson_open(model, |_| vec![Cmd::Lesson(LessonAction::TryOut)])
+    run_if_lesson_open(model, |_| vec![Cmd::Lesson(LessonAction::TryOut)])
 }
 
 /// Leaves the lesson, after a confirmation, or closes the list.
@@ -144,12 +144,12 @@ pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Runs an action if a lesson is open: the list has no cluster.
-pub(super) fn if_lesson_open(model: &mut Model, action: KeyAction) -> Vec<Cmd> {
+pub(super) fn run_if_lesson_open(model: &mut Model, action: KeyAction) -> Vec<Cmd> {
     if model.view.lesson.is_some() { action(model) } else { Vec::new() }
 }
 
 /// Runs an action unless the lesson controls the cluster: a letter that is meant as an answer opens no form.
-pub(super) fn if_user_controls(model: &mut Model, action: KeyAction) -> Vec<Cmd> {
+pub(super) fn run_if_free_play(model: &mut Model, action: KeyAction) -> Vec<Cmd> {
     let is_free = model.view.lesson.as_ref().is_none_or(|lesson| lesson.allows_experiments);
     if is_free { action(model) } else { Vec::new() }
 }
@@ -186,14 +186,14 @@ fn leave_lesson(model: &mut Model, lesson: &LessonView) -> Vec<Cmd> {
 }
 
 /// The text as it is drawn, and the number of visible rows.
-fn lesson_text(model: &Model, lesson: &LessonView) -> Option<(RenderedLesson, usize)> {
+fn render_lesson(model: &Model, lesson: &LessonView) -> Option<(RenderedLesson, usize)> {
     let area = look::layout(model.layout()?, lesson.lesson.scenes.len()).text;
     Some((RenderedLesson::new(lesson, &model.theme, area.width), usize::from(area.height)))
 }
 
 /// Scrolls down. False if the end was visible.
-fn scroll_page(model: &mut Model, lesson: &LessonView) -> bool {
-    let Some((text, height)) = lesson_text(model, lesson).filter(|_| !model.is_presenting) else { return false };
+fn try_page_down(model: &mut Model, lesson: &LessonView) -> bool {
+    let Some((text, height)) = render_lesson(model, lesson).filter(|_| !model.is_presenting) else { return false };
     let last = text.rows.len().saturating_sub(height);
     if model.learn.scroll >= last {
         return false;
@@ -204,7 +204,7 @@ fn scroll_page(model: &mut Model, lesson: &LessonView) -> bool {
 }
 
 fn scroll(model: &mut Model, lesson: &LessonView, is_down: bool, by: usize) {
-    let Some((text, height)) = lesson_text(model, lesson) else { return };
+    let Some((text, height)) = render_lesson(model, lesson) else { return };
     let last = text.rows.len().saturating_sub(height);
     let now = model.learn.scroll;
     model.learn.scroll = if is_down { now.saturating_add(by).min(last) } else { now.saturating_sub(by) };
@@ -249,7 +249,7 @@ fn sync_with_lesson(model: &mut Model, lesson: &LessonView) {
     if !is_later {
         model.learn.first_unread_page = 0;
     }
-    let Some((text, height)) = lesson_text(model, lesson) else { return };
+    let Some((text, height)) = render_lesson(model, lesson) else { return };
     let first_new = text.pages.get(model.learn.first_unread_page).copied().unwrap_or(text.rows.len());
     model.learn.scroll = text.rows.len().saturating_sub(height).min(first_new);
 }
@@ -278,7 +278,7 @@ pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick
     if !awaits_answer(lesson) || !area.contains(click.at.into()) {
         return Some(Vec::new());
     }
-    let (text, _) = lesson_text(model, lesson)?;
+    let (text, _) = render_lesson(model, lesson)?;
     let row = model.learn.scroll + usize::from(click.at.1 - area.y);
     let choice = text.choices.iter().position(|(from, to)| (*from..*to).contains(&row));
     Some(choice.map(|choice| Cmd::Lesson(LessonAction::Choose(choice))).into_iter().collect())

@@ -130,8 +130,8 @@ fn draw_steps(pen: &mut Pen<'_>, lesson: &LessonView, area: Rect) {
         };
         let style = if at == lesson.scene { theme.bold(role) } else { theme.fg(role) };
         let done = if at < lesson.scene { theme.fg(ColorRole::Sync) } else { style };
-        pen.text(area.x, y, 1, glyph, done);
-        pen.text(area.x + 2, y, area.width.saturating_sub(2), &format!("{}  {}", at + 1, scene.title), style);
+        pen.draw_text(area.x, y, 1, glyph, done);
+        pen.draw_text(area.x + 2, y, area.width.saturating_sub(2), &format!("{}  {}", at + 1, scene.title), style);
     }
 }
 
@@ -143,13 +143,13 @@ fn draw_text(pen: &mut Pen<'_>, lesson: &LessonView, scroll: usize, area: Rect) 
         if text.chosen.is_some_and(|chosen| (text.choices[chosen].0..text.choices[chosen].1).contains(&at)) {
             pen.draw_selection(area, area.x.saturating_sub(1), y, BackgroundRole::Selection);
         }
-        pen.styled_text(area.x, y, area.width, row);
+        pen.draw_styled(area.x, y, area.width, row);
     }
     if below > 0 {
         let more = pen.theme.key_hint(glyphs::ENTER, " more ");
         let y = area.bottom().saturating_sub(1);
         pen.clear(Rect { y, height: 1, ..area }, BackgroundRole::Canvas);
-        pen.styled_text(area.x, y, area.width, &more);
+        pen.draw_styled(area.x, y, area.width, &more);
     }
 }
 
@@ -202,7 +202,7 @@ pub(super) fn draw_focused_screen(
             styled(" begins", theme.fg(ColorRole::Dim)),
         ];
         let x = inner.body.x + inner.body.width.saturating_sub(styled_width(&row)) / 2;
-        pen.styled_text(x, inner.body.y + inner.body.height / 2, inner.body.width, &row);
+        pen.draw_styled(x, inner.body.y + inner.body.height / 2, inner.body.width, &row);
         return;
     }
     (screen_for_focus(&lesson.focus).spec().draw)(pen, model, view, inner);
@@ -227,7 +227,7 @@ pub(crate) fn draw_headline(pen: &mut Pen<'_>, lesson: &LessonView, frame: Scree
             pieces.push(styled(format!("   {right} of {answered} predicted"), theme.fg(ColorRole::Dim)));
         }
     }
-    let at = pen.styled_text(x, y, end.saturating_sub(x), &pieces) + 3;
+    let at = pen.draw_styled(x, y, end.saturating_sub(x), &pieces) + 3;
     let (played, beats) = lesson.progress;
     let cells = end.saturating_sub(at).min(40);
     if cells >= 12 && !lesson.is_away {
@@ -243,7 +243,7 @@ pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, f
         let end = frame.area.right().saturating_sub(1);
         return draw_confirm_hint(pen, pending, frame.area.x + 1, end, frame.hints);
     }
-    let row = KeyHintRow::begin(pen, frame);
+    let row = KeyHintRow::draw_global_keys(pen, frame);
     let mut hints: Vec<(&str, &str)> = ScreenKeymap(keys::KEYS).hints(model);
     let asking = view.lesson.as_ref().filter(|lesson| lesson.state == LessonState::Asking && !lesson.is_away);
     let letters = asking.map(|lesson| text::choice_letter(model.learn.choice_count(lesson).saturating_sub(1)));

@@ -15,7 +15,7 @@ pub use state::PartitionScreen;
 pub(crate) use update::{on_view, open, open_at, update_axis};
 
 use super::ScreenSpec;
-use crate::keymap::{ScreenKeymap, key};
+use crate::keymap::{ScreenKeymap, key_binding};
 use crate::layout::TimelineHeight;
 use crate::model::Model;
 use kafkarium_observer::view::PartitionDetailRequest;
@@ -23,7 +23,7 @@ use kafkarium_observer::view::PartitionDetailRequest;
 /// The name, keys and handlers of the Partition screen.
 pub const SPEC: ScreenSpec = ScreenSpec {
     name: "Partition",
-    tab: key("2", "replicas of a partition", open).with_commands(&["xray"]),
+    tab: key_binding("2", "replicas of a partition", open).with_commands(&["xray"]),
     keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
     timeline_height: TimelineHeight::Less,

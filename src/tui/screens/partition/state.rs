@@ -28,7 +28,7 @@ pub struct PartitionScreen {
 
 impl PartitionScreen {
     /// The present step of the replayed truncation, from 1 to 4.
-    pub fn replay_step(&self, now_ms: u64) -> Option<u8> {
+    pub fn current_replay_step(&self, now_ms: u64) -> Option<u8> {
         let step = now_ms.saturating_sub(self.replay_since_ms?) / REPLAY_STEP_MS + 1;
         u8::try_from(step).ok().filter(|step| *step <= 4)
     }

@@ -52,15 +52,15 @@ fn draw_epochs(pen: &mut Pen<'_>, detail: &PartitionDetailView, area: Rect) {
     all.dedup();
     if all.is_empty() {
         let reason = if detail.is_attached { "only brokers exchange them" } else { "no broker has reported yet" };
-        pen.text(area.x, area.y, area.width, reason, theme.fg(ColorRole::Dim));
+        pen.draw_text(area.x, area.y, area.width, reason, theme.fg(ColorRole::Dim));
         return;
     }
     let column = 12.min(area.width.saturating_sub(8) / u16::try_from(detail.replicas.len()).unwrap_or(1).max(1)).max(9);
     let fits = usize::from(area.width.saturating_sub(7) / column);
-    pen.text(area.x, area.y, 6, "EPOCH", theme.fg(ColorRole::Faint));
+    pen.draw_text(area.x, area.y, 6, "EPOCH", theme.fg(ColorRole::Faint));
     for (replica, index) in detail.replicas.iter().take(fits).zip(0_u16..) {
         let end = area.x + 7 + (index + 1) * column;
-        pen.text_right(
+        pen.draw_text_right(
             area.x,
             end.saturating_sub(1),
             area.y,
@@ -72,7 +72,7 @@ fn draw_epochs(pen: &mut Pen<'_>, detail: &PartitionDetailView, area: Rect) {
     let rows = usize::from(area.height.saturating_sub(1 + 2 * u16::from(has_note)));
     let shown = &all[all.len().saturating_sub(rows)..];
     for (epoch, y) in shown.iter().zip(area.y + 1..) {
-        pen.text(area.x, y, 5, &format!("{epoch:^5}"), theme.epoch_style(*epoch));
+        pen.draw_text(area.x, y, 5, &format!("{epoch:^5}"), theme.epoch_style(*epoch));
         let leader_start = epoch_start(&of_leader.epochs, *epoch);
         let mut differs_at = None;
         for (replica, index) in detail.replicas.iter().take(fits).zip(0_u16..) {
@@ -90,19 +90,19 @@ fn draw_epochs(pen: &mut Pen<'_>, detail: &PartitionDetailView, area: Rect) {
             if diverges && own != leader_start {
                 differs_at = Some(end);
             }
-            pen.text_right(area.x + 6, end, y, &text, style);
+            pen.draw_text_right(area.x + 6, end, y, &text, style);
         }
         if differs_at.is_some() {
             let x = area.x + 7 + column * u16::try_from(fits.min(detail.replicas.len())).unwrap_or(1);
             if x + 9 <= area.right() {
-                pen.text(x, y, 9, "◂ differs", theme.fg(ColorRole::Dead));
+                pen.draw_text(x, y, 9, "◂ differs", theme.fg(ColorRole::Dead));
             }
         }
     }
     if has_note {
         let text = "Same epoch and start = same records.";
         let y = area.y + 2 + u16::try_from(shown.len()).unwrap_or(0);
-        pen.text(area.x, y, area.width, text, theme.fg(ColorRole::Dim));
+        pen.draw_text(area.x, y, area.width, text, theme.fg(ColorRole::Dim));
     }
 }
 
@@ -170,11 +170,12 @@ fn draw_replica_sets(pen: &mut Pen<'_>, detail: &PartitionDetailView, area: Rect
     let dropped: Vec<&str> = rows.iter().filter(is_empty).map(|row| row.0).take(spare).collect();
     let kept = rows.iter().filter(|row| !dropped.contains(&row.0));
     for ((label, value, note, role, note_role), y) in kept.zip(area.y..area.bottom()) {
-        pen.text(area.x, y, 10, label, theme.fg(ColorRole::Dim));
+        pen.draw_text(area.x, y, 10, label, theme.fg(ColorRole::Dim));
         let style = if value == UNKNOWN { theme.fg(ColorRole::Faint) } else { theme.bold(*role) };
         let x =
-            pen.text(area.x + 11, y, area.width.saturating_sub(11), value, style).max(area.x + 11 + value_cells) + 2;
-        pen.text(x, y, area.right().saturating_sub(x), note, theme.fg(*note_role));
+            pen.draw_text(area.x + 11, y, area.width.saturating_sub(11), value, style).max(area.x + 11 + value_cells)
+                + 2;
+        pen.draw_text(x, y, area.right().saturating_sub(x), note, theme.fg(*note_role));
     }
 }
 
@@ -192,24 +193,24 @@ fn draw_producers(pen: &mut Pen<'_>, detail: &PartitionDetailView, area: Rect) {
             Some(_) => "none with an id: without idempotence a retry may write twice",
             None => "no leader has reported them",
         };
-        pen.text(area.x, area.y, area.width, text, theme.fg(ColorRole::Dim));
+        pen.draw_text(area.x, area.y, area.width, text, theme.fg(ColorRole::Dim));
         return;
     }
     let heads = [("ID", 0), ("EPOCH", 9), ("LAST SEQ", 16), ("OFFSET", 26), ("TRANSACTION", 37)];
     for (head, at) in heads {
-        pen.text(area.x + at, area.y, area.width.saturating_sub(at), head, theme.fg(ColorRole::Faint));
+        pen.draw_text(area.x + at, area.y, area.width.saturating_sub(at), head, theme.fg(ColorRole::Faint));
     }
     for (producer, y) in detail.producers.iter().zip(area.y + 1..area.bottom()) {
         let known = &producer.state.summary;
-        pen.text(area.x, y, 9, &known.producer_id.to_string(), theme.bold(ColorRole::Text));
-        pen.text(area.x + 9, y, 6, &known.producer_epoch.to_string(), theme.fg(ColorRole::Text));
+        pen.draw_text(area.x, y, 9, &known.producer_id.to_string(), theme.bold(ColorRole::Text));
+        pen.draw_text(area.x + 9, y, 6, &known.producer_epoch.to_string(), theme.fg(ColorRole::Text));
         let sequence = if known.last_sequence < 0 { UNKNOWN.to_owned() } else { known.last_sequence.to_string() };
-        pen.text(area.x + 16, y, 9, &sequence, theme.fg(ColorRole::Text));
+        pen.draw_text(area.x + 16, y, 9, &sequence, theme.fg(ColorRole::Text));
         let at = producer.state.last_offset.map_or(UNKNOWN.to_owned(), format_offset);
-        pen.text(area.x + 26, y, 10, &at, theme.fg(ColorRole::Text));
+        pen.draw_text(area.x + 26, y, 10, &at, theme.fg(ColorRole::Text));
         let cells = area.width.saturating_sub(37);
         let (text, role) = transaction_status(producer, cells);
-        pen.text(area.x + 37, y, cells, &text, theme.fg(role));
+        pen.draw_text(area.x + 37, y, cells, &text, theme.fg(role));
     }
 }
 

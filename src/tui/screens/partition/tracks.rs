@@ -75,7 +75,13 @@ fn draw_compacted(pen: &mut Pen<'_>, replica: &ReplicaLogView, track: &ReplicaRo
             pen.repeat_glyph(columns.start, y, cells, "·", pen.theme.fg(ColorRole::Faint));
         }
         if cells > width(COMPACTED) + 1 {
-            pen.text(columns.start + 1, track.y + track.height / 2, cells, COMPACTED, pen.theme.fg(ColorRole::Dim));
+            pen.draw_text(
+                columns.start + 1,
+                track.y + track.height / 2,
+                cells,
+                COMPACTED,
+                pen.theme.fg(ColorRole::Dim),
+            );
         }
     }
 }
@@ -92,7 +98,7 @@ pub(super) fn draw(
     draw_offset_ruler(pen, axis, layout, frame);
     // Beside a lesson there is no selected replica.
     let selected = selected_replica(model, detail).filter(|_| !frame.is_lesson_view);
-    let frame_shown = model.partition.replay_step(model.now_ms);
+    let frame_shown = model.partition.current_replay_step(model.now_ms);
     for track in &layout.tracks {
         let replica = &detail.replicas[track.index];
         draw_replica_name(pen, view, detail, replica, track, selected == Some(track.index), frame);
@@ -110,13 +116,19 @@ pub(super) fn draw(
     }
     if layout.hidden > 0 {
         let text = format!("+{} more replicas  j k", layout.hidden);
-        pen.text(frame.body.x + 1, layout.watermark_row, layout.x - frame.body.x, &text, pen.theme.fg(ColorRole::Dim));
+        pen.draw_text(
+            frame.body.x + 1,
+            layout.watermark_row,
+            layout.x - frame.body.x,
+            &text,
+            pen.theme.fg(ColorRole::Dim),
+        );
     }
 }
 
 fn draw_offset_ruler(pen: &mut Pen<'_>, axis: &OffsetAxis, layout: &PartitionLayout, frame: ScreenLayout) {
     let theme = pen.theme;
-    pen.text(frame.body.x + 1, layout.ruler, 8, "OFFSET", theme.fg(ColorRole::Faint));
+    pen.draw_text(frame.body.x + 1, layout.ruler, 8, "OFFSET", theme.fg(ColorRole::Faint));
     let every = axis.tick_interval();
     if let Some(y) = layout.marks {
         pen.repeat_glyph(axis.x, y, axis.cells, "─", theme.fg(ColorRole::Line));
@@ -125,11 +137,11 @@ fn draw_offset_ruler(pen: &mut Pen<'_>, axis: &OffsetAxis, layout: &PartitionLay
     while at < axis.end_offset() {
         if let Some(column) = axis.column_of(at) {
             if let Some(y) = layout.marks {
-                pen.text(column, y, 1, "┬", theme.fg(ColorRole::Line));
+                pen.draw_text(column, y, 1, "┬", theme.fg(ColorRole::Line));
             }
             let text = format_offset(at);
             if column + width(&text) <= axis.end_column() {
-                pen.text(column, layout.ruler, 20, &text, theme.fg(ColorRole::Dim));
+                pen.draw_text(column, layout.ruler, 20, &text, theme.fg(ColorRole::Dim));
             }
         }
         at = at.saturating_add(every);
@@ -166,7 +178,7 @@ fn draw_replica_name(
     let word = if width(word) <= cells { word } else { word.split(' ').next().unwrap_or(word) };
     if is_selected {
         for y in track.y..track.y + track.height {
-            pen.text(x, y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
+            pen.draw_text(x, y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
         }
     }
     if frame.is_lesson_view && track.height >= LARGE_LETTER_CELLS && frame.width >= WidthBreakpoint::Full {
@@ -174,14 +186,14 @@ fn draw_replica_name(
         let after = x + 2 + LARGE_LETTER_CELLS * width(&number);
         let area = Rect { x: x + 1, y: track.y, width: after - x, height: LARGE_LETTER_CELLS };
         draw_large_text(pen, area, &[number], theme.bold(mark.role));
-        pen.text(after, track.y + 1, 1, mark.glyph, theme.bold(mark.role));
-        pen.text(after + 2, track.y + 1, cells, word, theme.fg(ColorRole::Dim));
+        pen.draw_text(after, track.y + 1, 1, mark.glyph, theme.bold(mark.role));
+        pen.draw_text(after + 2, track.y + 1, cells, word, theme.fg(ColorRole::Dim));
         return;
     }
-    pen.text(x + 1, track.y, 1, mark.glyph, theme.bold(mark.role));
-    pen.text(x + 3, track.y, cells, &format!("broker {}", replica.broker), theme.bold(mark.role));
+    pen.draw_text(x + 1, track.y, 1, mark.glyph, theme.bold(mark.role));
+    pen.draw_text(x + 3, track.y, cells, &format!("broker {}", replica.broker), theme.bold(mark.role));
     if track.height > 1 {
-        pen.text(x + 3, track.y + 1, cells, word, theme.fg(ColorRole::Dim));
+        pen.draw_text(x + 3, track.y + 1, cells, word, theme.fg(ColorRole::Dim));
     }
     let is_preferred = detail.replicas.first().is_some_and(|first| first.broker == replica.broker);
     let rack = card.and_then(|card| card.rack.as_ref()).map(|rack| format!("rack {rack}"));
@@ -194,7 +206,7 @@ fn draw_replica_name(
     };
     let notes = is_preferred.then(|| "preferred".to_owned()).into_iter().chain(rack).chain(read);
     for (note, y) in notes.zip(track.y + 2..track.y + track.height) {
-        pen.text(x + 3, y, cells, &truncate_middle(&note, cells), theme.fg(ColorRole::Faint));
+        pen.draw_text(x + 3, y, cells, &truncate_middle(&note, cells), theme.fg(ColorRole::Faint));
     }
 }
 
@@ -218,13 +230,13 @@ fn draw_log(pen: &mut Pen<'_>, replica: &ReplicaLogView, track: &ReplicaRowLayou
     let unknown_end = if replica.epochs.is_empty() { end } else { replica.epochs[0].1.min(end) };
     for column in axis.columns_of(replica.log_start, unknown_end) {
         for y in rows.clone() {
-            pen.text(column, y, 1, " ", theme.badge(ColorRole::Faint));
+            pen.draw_text(column, y, 1, " ", theme.badge(ColorRole::Faint));
         }
     }
     if replica.epochs.is_empty() && matches!(replica.role, ReplicaStatus::Dead | ReplicaStatus::LastComplete) {
         let columns = axis.columns_of(replica.log_start, end);
         let available = columns.end.saturating_sub(columns.start + 1);
-        pen.text(columns.start + 1, track.y + track.height / 2, available, dead, theme.badge(ColorRole::Faint));
+        pen.draw_text(columns.start + 1, track.y + track.height / 2, available, dead, theme.badge(ColorRole::Faint));
     }
     for (epoch, from, to) in &known {
         let columns = axis.columns_of(*from, *to);
@@ -249,7 +261,7 @@ fn draw_log(pen: &mut Pen<'_>, replica: &ReplicaLogView, track: &ReplicaRowLayou
         }
         let style = theme.epoch_style(head.leader_epoch);
         for y in rows.clone() {
-            pen.text(column, y, 1, BORDER, style);
+            pen.draw_text(column, y, 1, BORDER, style);
         }
         let available = u16::try_from(cells).unwrap_or(0).saturating_sub(1);
         if available >= 3 {
@@ -257,10 +269,10 @@ fn draw_log(pen: &mut Pen<'_>, replica: &ReplicaLogView, track: &ReplicaRowLayou
                 ..1_000 => head.base_offset.to_string(),
                 offset => format!("{:03}", offset % 1_000),
             };
-            pen.text(column + 1, track.y, available, &digits, style);
+            pen.draw_text(column + 1, track.y, available, &digits, style);
         }
         if head.is_control && track.height > 2 && available >= 1 {
-            pen.text(column + 1, track.y + 2, available, "end", style);
+            pen.draw_text(column + 1, track.y + 2, available, "end", style);
         }
     }
     if track.height > 1 {
@@ -271,7 +283,7 @@ fn draw_log(pen: &mut Pen<'_>, replica: &ReplicaLogView, track: &ReplicaRowLayou
             let text = if available > width(&long) { long } else { format!("e{epoch}") };
             if available >= width(&text) {
                 let style = theme.epoch_style(*epoch).add_modifier(Modifier::BOLD);
-                pen.text(columns.start + 1, track.y + 1, available, &text, style);
+                pen.draw_text(columns.start + 1, track.y + 1, available, &text, style);
             }
         }
     }
@@ -311,10 +323,10 @@ fn draw_annotations(
         Some((text, *epoch, columns.start + 1))
     });
     if let Some((text, epoch, x)) = fitting {
-        pen.text(x, y, width(text), text, theme.epoch_style(epoch));
+        pen.draw_text(x, y, width(text), text, theme.epoch_style(epoch));
     }
     if detail.log_end() == Some(0) && is_leader {
-        pen.text(axis.x + 2, y, axis.cells, "no records yet", theme.fg(ColorRole::Dim));
+        pen.draw_text(axis.x + 2, y, axis.cells, "no records yet", theme.fg(ColorRole::Dim));
         return;
     }
     let is_behind = detail.replicas.iter().any(|other| other.log_end.is_some_and(|other| other > end));
@@ -325,7 +337,7 @@ fn draw_annotations(
         _ => column + 2,
     };
     if x + cells <= axis.end_column() {
-        pen.text(x, y, cells, NOTHING_HERE_LABEL, theme.fg(ColorRole::Dim));
+        pen.draw_text(x, y, cells, NOTHING_HERE_LABEL, theme.fg(ColorRole::Dim));
     }
 }
 
@@ -379,7 +391,7 @@ fn draw_divergent_tail(
         pen.clear(Rect { x: columns.start, y, width: cells, height: 1 }, crate::theme::BackgroundRole::Canvas);
         pen.repeat_glyph(columns.start, y, cells, glyphs::CUT, theme.fg(ColorRole::Dead));
         if word != ONLY_HERE_LABEL {
-            pen.text(columns.start, y, 1, CUT_POINT, theme.bold(ColorRole::Dead));
+            pen.draw_text(columns.start, y, 1, CUT_POINT, theme.bold(ColorRole::Dead));
         }
     }
     let chip = format!(" {} {word} ", format_offset(to - from));
@@ -389,9 +401,9 @@ fn draw_divergent_tail(
     let beside = columns.end + u16::from(!has_regrown);
     let x = if cells >= width(&chip) + 2 { columns.start + 2 } else { beside };
     if x + width(&chip) <= axis.end_column() {
-        pen.text(x, y, width(&chip), &chip, theme.badge(ColorRole::Dead));
+        pen.draw_text(x, y, width(&chip), &chip, theme.badge(ColorRole::Dead));
     } else {
-        pen.text_right(axis.x, columns.start, y, &chip, theme.badge(ColorRole::Dead));
+        pen.draw_text_right(axis.x, columns.start, y, &chip, theme.badge(ColorRole::Dead));
     }
 }
 
@@ -405,7 +417,7 @@ fn draw_watermarks(pen: &mut Pen<'_>, detail: &PartitionDetailView, axis: &Offse
         let column = at.and_then(|at| axis.column_of(at))?;
         for y in top..layout.watermark_row {
             let style = theme.bold(ColorRole::Text);
-            pen.text(column, y, 1, glyph, style);
+            pen.draw_text(column, y, 1, glyph, style);
         }
         Some(column)
     };
@@ -415,14 +427,20 @@ fn draw_watermarks(pen: &mut Pen<'_>, detail: &PartitionDetailView, axis: &Offse
     let mut end = axis.end_column();
     if let (Some(high), Some(column)) = (high_watermark, high_at) {
         let label = format!(" HW {}", format_offset(high));
-        pen.text(column, y, 1, glyphs::BAR, theme.bold(ColorRole::Text));
+        pen.draw_text(column, y, 1, glyphs::BAR, theme.bold(ColorRole::Text));
         let available = pen.buffer.area.right().saturating_sub(column + 1);
         if width(&label) <= available {
-            pen.text(column + 1, y, available, &label, theme.bold(ColorRole::Text));
+            pen.draw_text(column + 1, y, available, &label, theme.bold(ColorRole::Text));
             end = column;
         } else {
             end = pen
-                .text_right(axis.x, column, y, &format!("HW {} ", format_offset(high)), theme.bold(ColorRole::Text))
+                .draw_text_right(
+                    axis.x,
+                    column,
+                    y,
+                    &format!("HW {} ", format_offset(high)),
+                    theme.bold(ColorRole::Text),
+                )
                 .saturating_sub(1);
         }
     }
@@ -446,7 +464,7 @@ fn draw_watermarks(pen: &mut Pen<'_>, detail: &PartitionDetailView, axis: &Offse
         ];
         let cells = styled_width(&pieces);
         if column + 1 >= axis.x + cells && column < end {
-            pen.styled_text(column + 1 - cells, y, cells, &pieces);
+            pen.draw_styled(column + 1 - cells, y, cells, &pieces);
             pen.repeat_glyph(column + 1, y, end.saturating_sub(column + 1), "─", line);
             return;
         }
@@ -475,7 +493,7 @@ fn draw_log_end(
     if styled_width(&first) > cells {
         first.remove(0);
     }
-    pen.styled_text(x, track.y, cells, &first);
+    pen.draw_styled(x, track.y, cells, &first);
     if track.height < 2 {
         return;
     }
@@ -494,9 +512,9 @@ fn draw_log_end(
         ReplicaStatus::InSync => (ColorRole::Sync, format!("lag {}", format_lag(replica.behind))),
         _ => (ColorRole::Lag, format!("lag {}", format_lag(replica.behind))),
     };
-    pen.text(x, track.y + 1, cells, &text, theme.fg(role));
+    pen.draw_text(x, track.y + 1, cells, &text, theme.fg(role));
     if track.height > 2 && replica.log_start > 0 {
-        pen.text(
+        pen.draw_text(
             x,
             track.y + 2,
             cells,

@@ -96,27 +96,27 @@ fn draw_step(
     let old = theme.epoch_style(truncation.epoch.unwrap_or(truncation.leader_epoch - 1));
     let new = theme.epoch_style(truncation.leader_epoch);
     let leader = truncation.leader.or(detail.leader).map_or("–".to_owned(), |leader| leader.to_string());
-    pen.text(inside.x, y, 4, &format!("{} {leader}", glyphs::LEADER), theme.fg(ColorRole::Lead));
+    pen.draw_text(inside.x, y, 4, &format!("{} {leader}", glyphs::LEADER), theme.fg(ColorRole::Lead));
     pen.repeat_glyph(bar.x, y, shared, " ", old);
     pen.repeat_glyph(bar.x + shared, y, bar.width - shared, " ", new);
     let y = y + 1;
     let (glyph, role) = if step == 4 { (glyphs::ALIVE, ColorRole::Sync) } else { (glyphs::STARTING, ColorRole::Lag) };
-    pen.text(inside.x, y, 4, &format!("{glyph} {}", truncation.broker), theme.fg(role));
+    pen.draw_text(inside.x, y, 4, &format!("{glyph} {}", truncation.broker), theme.fg(role));
     pen.repeat_glyph(bar.x, y, shared, " ", old);
     let x = bar.x + shared;
     match step {
         1 => _ = pen.repeat_glyph(x, y, extra, " ", old),
         2 => {
-            pen.text(x, y, 1, glyphs::ATTENTION, old);
+            pen.draw_text(x, y, 1, glyphs::ATTENTION, old);
             pen.repeat_glyph(x + 1, y, extra.saturating_sub(1), "?", old);
         }
         3 => {
-            pen.text(x, y, 1, "⇤", theme.bold(ColorRole::Dead));
+            pen.draw_text(x, y, 1, "⇤", theme.bold(ColorRole::Dead));
             pen.repeat_glyph(x + 1, y, extra.saturating_sub(1), glyphs::CUT, theme.fg(ColorRole::Dead));
         }
         _ => _ = pen.repeat_glyph(x, y, bar.width - shared, " ", new),
     }
     let from = y + 1 + u16::from(is_spacious);
     let style = theme.fg(if is_current { ColorRole::Text } else { ColorRole::Dim });
-    pen.paragraph(inside, from, &step_text(step, truncation), style);
+    pen.draw_paragraph(inside, from, &step_text(step, truncation), style);
 }

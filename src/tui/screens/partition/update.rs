@@ -22,7 +22,7 @@ const SINGLE_CELLS: u16 = 4;
 pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     match to {
         SelectionMove::Left | SelectionMove::Right => select_adjacent_partition(model, to == SelectionMove::Right),
-        SelectionMove::Up | SelectionMove::Down => return select_replica(model, to),
+        SelectionMove::Up | SelectionMove::Down => return move_replica_selection(model, to),
         SelectionMove::PageUp | SelectionMove::PageDown => scroll(model, to == SelectionMove::PageDown, 2),
         SelectionMove::First => {
             let starts = model
@@ -113,7 +113,7 @@ fn select_adjacent_partition(model: &mut Model, is_next: bool) {
     }
 }
 
-fn select_replica(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
+fn move_replica_selection(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     let snapshot = Arc::clone(&model.view);
     let Some(detail) = snapshot.partition_detail.as_deref().filter(|detail| !detail.replicas.is_empty()) else {
         return Vec::new();

@@ -77,16 +77,23 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     let layout = current_layout(model, detail, frame);
     let PartitionScreen { from, per_cell, cells_per_offset, .. } = model.partition;
     let axis = OffsetAxis { x: layout.x, cells: layout.cells, from, per_cell, cells_per_offset };
-    draw_summary(pen, detail, &axis, &layout, frame, is_not_recorded(view, detail));
+    draw_summary(pen, detail, &axis, &layout, frame, is_log_unrecorded(view, detail));
     tracks::draw(pen, model, view, detail, &axis, &layout, frame);
     if let Some(truncation) = detail.truncation.as_ref().filter(|_| layout.truncation.height > 0) {
-        truncation::draw(pen, detail, truncation, model.partition.replay_step(model.now_ms), layout.truncation, frame);
+        truncation::draw(
+            pen,
+            detail,
+            truncation,
+            model.partition.current_replay_step(model.now_ms),
+            layout.truncation,
+            frame,
+        );
     }
     tables::draw(pen, detail, model.partition.pane, layout.tables, frame);
 }
 
 /// Whether the content of the logs is unknown because it was not recorded at the time that is shown.
-fn is_not_recorded(view: &ClusterView, detail: &PartitionDetailView) -> bool {
+fn is_log_unrecorded(view: &ClusterView, detail: &PartitionDetailView) -> bool {
     let has_batches = detail.replicas.iter().any(|replica| replica.batches.is_some());
     !has_batches && view.host.can.recall && matches!(view.clock, ClockMode::Rewound { .. })
 }
@@ -102,7 +109,7 @@ fn draw_empty_state(pen: &mut Pen<'_>, model: &Model, body: Rect) {
         ("This screen shows the replicas of one partition beside each other.", theme.fg(ColorRole::Dim)),
         ("1 and ↵ choose one, :xray orders-0 goes to it", theme.fg(ColorRole::Client)),
     ];
-    pen.centred_lines(body, lines);
+    pen.draw_centered_lines(body, lines);
 }
 
 /// `‹ orders-0 ›  ◆ leader 3  epoch 8 …`, with the legend of the colours at the right if there is room.
@@ -154,14 +161,14 @@ fn draw_summary(
     }
     let x = frame.body.x + 1;
     let end = frame.body.right().saturating_sub(1);
-    let after = pen.styled_text(x, layout.title, end.saturating_sub(x), &pieces);
+    let after = pen.draw_styled(x, layout.title, end.saturating_sub(x), &pieces);
     if is_unknown {
         let role = theme.fg(ColorRole::Lag);
         for text in
             ["batches were not in view at this moment: not recorded", "not in view then: not recorded", "not recorded"]
         {
             if after + 2 + width(text) <= end {
-                pen.text_right(after + 2, end, layout.title, text, role);
+                pen.draw_text_right(after + 2, end, layout.title, text, role);
                 return;
             }
         }
@@ -186,12 +193,12 @@ fn draw_summary(
     while !legend.is_empty() && after + 2 + styled_width(&legend) > end {
         legend.drain(..legend.len().min(2));
     }
-    pen.styled_text_right(after + 2, end, layout.title, &legend);
+    pen.draw_styled_right(after + 2, end, layout.title, &legend);
 }
 
 /// The hint row of this screen.
 pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: ScreenLayout) {
-    let row = KeyHintRow::begin(pen, frame);
+    let row = KeyHintRow::draw_global_keys(pen, frame);
     match &model.pending_confirm {
         Some(armed) => draw_confirm_hint(pen, armed, row.x, row.until, row.y),
         None => row.draw_keys(pen, &ScreenKeymap(keys::KEYS).hints(model)),

@@ -191,12 +191,12 @@ pub(super) fn draw_edges(
     let theme = pen.theme;
     for ((x, y), (directions, is_heavy)) in &wires.cells {
         let style = if *is_heavy { theme.bold(ColorRole::Lag) } else { theme.fg(ColorRole::SyncLow) };
-        pen.text(*x, *y, 1, line_glyph(*directions, *is_heavy), style);
+        pen.draw_text(*x, *y, 1, line_glyph(*directions, *is_heavy), style);
     }
     for one in drawn.iter().filter(|one| plan.slots[one.segment.to].node.is_some()) {
         let waits = edge_of_segment(pipelines, plan, one.segment).is_some_and(|(_, waits)| waits);
         let style = if waits { theme.bold(ColorRole::Lag) } else { theme.fg(ColorRole::SyncLow) };
-        pen.text(one.to.0, one.to.1, 1, "►", style);
+        pen.draw_text(one.to.0, one.to.1, 1, "►", style);
     }
     draw_labels(pen, pipelines, plan, &drawn, &wires);
 }
@@ -263,7 +263,7 @@ fn draw_labels(
         if let Some((x, y)) = places.into_iter().find(is_free) {
             taken.push(Rect { x, y, width: cells, height: 1 });
             let style = if waits { theme.bold(ColorRole::Lag) } else { theme.fg(ColorRole::Sync) };
-            pen.text(x, y, cells, &text, style);
+            pen.draw_text(x, y, cells, &text, style);
         }
     }
 }

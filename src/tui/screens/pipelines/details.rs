@@ -88,9 +88,9 @@ pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, pipelines: &PipelineGr
                 return;
             }
             if at == 0 {
-                pen.text(area.x, y, LABEL_CELLS, label, theme.fg(ColorRole::Dim));
+                pen.draw_text(area.x, y, LABEL_CELLS, label, theme.fg(ColorRole::Dim));
             }
-            pen.text(area.x + LABEL_CELLS, y, cells, line, theme.fg(role));
+            pen.draw_text(area.x + LABEL_CELLS, y, cells, line, theme.fg(role));
             y += 1;
         }
     }
@@ -164,7 +164,7 @@ pub(super) fn draw_traffic(pen: &mut Pen<'_>, pipelines: &PipelineGraph, node: &
     let name_cells = area.width.saturating_sub(numbers + 8);
     let mut x = area.x + 8 + name_cells;
     for (heading, cells) in COLUMNS {
-        pen.text_right(x, x + cells, area.y, heading, theme.fg(ColorRole::Faint));
+        pen.draw_text_right(x, x + cells, area.y, heading, theme.fg(ColorRole::Faint));
         x += cells;
     }
     let of_one =
@@ -186,8 +186,8 @@ pub(super) fn draw_traffic(pen: &mut Pen<'_>, pipelines: &PipelineGraph, node: &
         }
     };
     for ((verb, name, edge), y) in rows.iter().zip(area.y + 1..area.bottom()) {
-        pen.text(area.x, y, 8, verb, theme.fg(ColorRole::Dim));
-        pen.text(area.x + 8, y, name_cells, &truncate_middle(name, name_cells), theme.fg(ColorRole::Text));
+        pen.draw_text(area.x, y, 8, verb, theme.fg(ColorRole::Dim));
+        pen.draw_text(area.x + 8, y, name_cells, &truncate_middle(name, name_cells), theme.fg(ColorRole::Text));
         let or_unknown = |number: Option<u64>, text: fn(u64) -> String| number.map_or_else(|| UNKNOWN.to_owned(), text);
         let values = [
             or_unknown(edge.records_per_s, format_count),
@@ -197,7 +197,7 @@ pub(super) fn draw_traffic(pen: &mut Pen<'_>, pipelines: &PipelineGraph, node: &
         ];
         let mut x = area.x + 8 + name_cells;
         for ((_, cells), value) in COLUMNS.into_iter().zip(values) {
-            pen.text_right(x, x + cells, y, &value, theme.fg(ColorRole::Text));
+            pen.draw_text_right(x, x + cells, y, &value, theme.fg(ColorRole::Text));
             x += cells;
         }
     }

@@ -2,7 +2,7 @@
 //!
 //! Not here: problems of the cluster, which come first.
 
-use crate::headline::sentence::{HeadlineSeverity, StatusHeadline, headline, plain, strong, waiting};
+use crate::headline::sentence::{HeadlineSeverity, StatusHeadline, headline, plain, strong, waiting_span};
 use crate::numbers::{format_count, format_duration, pluralize};
 use kafkarium_observer::view::{ClusterView, ExplainSubject, PipelineBottleneck, PipelineGraph};
 use std::sync::Arc;
@@ -27,21 +27,21 @@ fn bottleneck_headline(bottleneck: &PipelineBottleneck) -> StatusHeadline {
         "SLOW",
         HeadlineSeverity::Notice,
         [
-            vec![waiting(format!("{application} is the bottleneck: {behind} wait."))],
+            vec![waiting_span(format!("{application} is the bottleneck: {behind} wait."))],
             vec![
                 strong(format!("{application} is the bottleneck. ")),
                 plain(format!("It takes {takes} records/s of {offered}; ")),
-                waiting(format!("{behind} wait.")),
+                waiting_span(format!("{behind} wait.")),
             ],
             vec![
                 strong(format!("{application} is the bottleneck. ")),
                 plain(format!("It takes {takes} records/s of {offered} from {topic}; ")),
-                waiting(format!("{behind} wait")),
+                waiting_span(format!("{behind} wait")),
                 plain(format!(", and {delay}.")),
             ],
         ],
     )
-    .subject(ExplainSubject::Application(Arc::clone(application)))
+    .with_subject(ExplainSubject::Application(Arc::clone(application)))
 }
 
 /// The application with the longest throttle time, because it exceeds a quota.
@@ -55,19 +55,19 @@ fn throttled_headline(pipelines: &PipelineGraph) -> Option<StatusHeadline> {
         "QUOTA",
         HeadlineSeverity::Notice,
         [
-            vec![waiting(format!("A quota slows {name}: it waits {wait}."))],
+            vec![waiting_span(format!("A quota slows {name}: it waits {wait}."))],
             vec![
                 strong(format!("A quota slows {name}. ")),
-                waiting(format!("It waits up to {wait} after a request.{others}")),
+                waiting_span(format!("It waits up to {wait} after a request.{others}")),
             ],
             vec![
                 strong(format!("A quota slows {name}. ")),
                 plain("It has used more than it may. "),
-                waiting(format!("Brokers make it wait up to {wait} after a request.{others}")),
+                waiting_span(format!("Brokers make it wait up to {wait} after a request.{others}")),
             ],
         ],
     );
-    Some(text.subject(ExplainSubject::Application(Arc::clone(name))))
+    Some(text.with_subject(ExplainSubject::Application(Arc::clone(name))))
 }
 
 fn healthy_headline(pipelines: &PipelineGraph) -> Option<StatusHeadline> {

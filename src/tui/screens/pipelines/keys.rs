@@ -1,23 +1,22 @@
 //! The keys of the Pipelines screen.
 
 use super::update;
-use crate::keymap::{HostCapability, KeyBinding, help_only, key, pause_hint_at};
+use crate::keymap::{HostCapability, KeyBinding, help_only, key_binding, pause_hint_at};
 use crate::screens::back_to_cluster;
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[
-    help_only("h j k l", "select").hint(1, "hjkl", |_| "step"),
-    key("↵", "open the group or topic", update::open_selected).hint(2, "↵", update::open_hint),
-    key("b", "browse the topic's records", update::browse_topic).requires(HostCapability::Cluster).present_only().hint(
-        3,
-        "b",
-        update::browse_hint,
-    ),
-    key("t", "input and output records", update::toggle_sampling)
-        .requires(HostCapability::Cluster)
-        .present_only()
-        .hint(4, "t", update::sampling_hint),
-    key("/", "search", update::search).overrides_global().hint(5, "/", |_| "find"),
+    help_only("h j k l", "select").with_hint(1, "hjkl", |_| "step"),
+    key_binding("↵", "open the group or topic", update::open_selected).with_hint(2, "↵", update::enter_key_hint),
+    key_binding("b", "browse the topic's records", update::browse_topic)
+        .with_requirement(HostCapability::Cluster)
+        .live_only()
+        .with_hint(3, "b", update::browse_key_hint),
+    key_binding("t", "input and output records", update::toggle_sampling)
+        .with_requirement(HostCapability::Cluster)
+        .live_only()
+        .with_hint(4, "t", update::sampling_hint),
+    key_binding("/", "search", update::open_search).overriding_global().with_hint(5, "/", |_| "find"),
     pause_hint_at(6),
-    key("Esc", "", back_to_cluster).hint(7, "Esc", |_| "cluster"),
+    key_binding("Esc", "", back_to_cluster).with_hint(7, "Esc", |_| "cluster"),
 ];

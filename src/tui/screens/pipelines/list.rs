@@ -136,17 +136,17 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, selecte
         }
         let (glyph, role) = details::node_glyph(pipelines, &row.node);
         let x = area.x + 1 + 2 * row.depth.min(6);
-        pen.text(x, y, 1, glyph, theme.bold(role));
+        pen.draw_text(x, y, 1, glyph, theme.bold(role));
         let style = if is_selected { theme.bold(ColorRole::Text) } else { theme.fg(ColorRole::Text) };
         let cells = (area.x + NAME_CELLS).saturating_sub(x + 2);
-        pen.text(x + 2, y, cells, &truncate_middle(row.node.name(), cells), style);
+        pen.draw_text(x + 2, y, cells, &truncate_middle(row.node.name(), cells), style);
         let (edge, text) = row_summary(pipelines, row);
         let mut at = area.x + NAME_CELLS;
         if let Some(edge) = edge {
             let rate = edge.records_per_s.map_or_else(|| LOADING.to_owned(), |rate| format!("{}/s", format_lag(rate)));
-            pen.text_right(at, at + RATE_CELLS, y, &rate, theme.fg(ColorRole::Sync));
+            pen.draw_text_right(at, at + RATE_CELLS, y, &rate, theme.fg(ColorRole::Sync));
             if let Some(waits) = edge.waits.filter(|waits| *waits > 0) {
-                pen.text(
+                pen.draw_text(
                     at + RATE_CELLS + 2,
                     y,
                     LAG_CELLS,
@@ -156,7 +156,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, selecte
             }
         }
         at += RATE_CELLS + LAG_CELLS;
-        pen.text(at, y, area.right().saturating_sub(at), &text, theme.fg(ColorRole::Dim));
+        pen.draw_text(at, y, area.right().saturating_sub(at), &text, theme.fg(ColorRole::Dim));
         y += 1;
     }
     pen.draw_more_line(area.x + 1, y, area.width, shown.below);

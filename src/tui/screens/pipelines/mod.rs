@@ -17,7 +17,7 @@ pub use state::{PipelineNode, PipelinesScreen, RecordSampling, SampleRequest};
 pub(crate) use update::{on_records, request_records};
 
 use super::{Screen, ScreenSpec};
-use crate::keymap::{ScreenKeymap, key};
+use crate::keymap::{ScreenKeymap, key_binding};
 use crate::layout::TimelineHeight;
 
 /// How many samples the histories have: as many cells as a box shows.
@@ -26,14 +26,14 @@ const SAMPLES: usize = 16;
 /// The name, keys and handlers of the Pipelines screen.
 pub const SPEC: ScreenSpec = ScreenSpec {
     name: "Pipelines",
-    tab: key("8", "pipelines", |model| super::show(model, Screen::Pipelines)),
+    tab: key_binding("8", "pipelines", |model| super::show(model, Screen::Pipelines)),
     keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
     timeline_height: TimelineHeight::Less,
     request: |_, want| want.pipelines = Some(SAMPLES),
     on_cluster_change: |model| model.pipelines = PipelinesScreen::default(),
     on_key: update::on_key,
-    on_paste: |model, text| model.pipelines.search.on_paste(text),
+    on_paste: |model, text| model.pipelines.search.on_filter_paste(text),
     filter_prompt: update::filter_prompt,
     on_move: update::on_move,
     on_click: update::on_click,

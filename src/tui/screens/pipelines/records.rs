@@ -42,7 +42,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, sampling: &RecordSampl
     };
     let mut rows = area;
     if let Some(note) = tap.notes.first().filter(|_| area.height > 2) {
-        pen.text(area.x, area.y, area.width, &truncate_words(note, area.width), theme.fg(ColorRole::Dim));
+        pen.draw_text(area.x, area.y, area.width, &truncate_words(note, area.width), theme.fg(ColorRole::Dim));
         rows = Rect { y: area.y + 1, height: area.height - 1, ..area };
     }
     if tap.passages.is_empty() {
@@ -52,7 +52,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, sampling: &RecordSampl
 }
 
 fn draw_message(pen: &mut Pen<'_>, text: &str, role: ColorRole, area: Rect) {
-    pen.paragraph(area, area.y, text, pen.theme.fg(role));
+    pen.draw_paragraph(area, area.y, text, pen.theme.fg(role));
 }
 
 fn draw_table(pen: &mut Pen<'_>, view: &ClusterView, tap: &InputOutputSample, area: Rect) {
@@ -78,27 +78,27 @@ fn draw_table(pen: &mut Pen<'_>, view: &ClusterView, tap: &InputOutputSample, ar
     for (x, head) in
         heads.into_iter().filter(|(x, head)| is_split || *x != before_at || (*head == "READ") == tap.writes.is_empty())
     {
-        pen.text(x, area.y, area.right().saturating_sub(x), head, theme.fg(ColorRole::Faint));
+        pen.draw_text(x, area.y, area.right().saturating_sub(x), head, theme.fg(ColorRole::Faint));
     }
     for ((passage, (time, key)), y) in tap.passages.iter().zip(&rows).zip(area.y + 1..area.bottom()) {
-        pen.text(area.x, y, time_cells, time, theme.fg(ColorRole::Dim));
-        pen.text(key_at, y, key_cells, &truncate_middle(key, key_cells), theme.fg(ColorRole::Client));
+        pen.draw_text(area.x, y, time_cells, time, theme.fg(ColorRole::Dim));
+        pen.draw_text(key_at, y, key_cells, &truncate_middle(key, key_cells), theme.fg(ColorRole::Client));
         if is_split || tap.writes.is_empty() {
             let before = passage
                 .before
                 .as_ref()
                 .map_or_else(|| NO_RECORD.to_owned(), |record| format_value(record.value.as_deref()));
-            pen.text(before_at, y, cells, &truncate(&before, cells), theme.fg(ColorRole::Text));
+            pen.draw_text(before_at, y, cells, &truncate(&before, cells), theme.fg(ColorRole::Text));
         }
         if is_split {
-            pen.text(after_at - 2, y, 1, "►", theme.fg(ColorRole::Focus));
+            pen.draw_text(after_at - 2, y, 1, "►", theme.fg(ColorRole::Focus));
         }
         if !tap.writes.is_empty() {
             let (text, role) = match (&passage.before, &passage.after) {
                 (_, None) => (NO_RECORD.to_owned(), ColorRole::Dim),
                 (before, Some(after)) => (format_output_record(before.as_ref(), after), ColorRole::Text),
             };
-            pen.text(after_at, y, cells, &truncate(&text, cells), theme.fg(role));
+            pen.draw_text(after_at, y, cells, &truncate(&text, cells), theme.fg(role));
         }
     }
 }

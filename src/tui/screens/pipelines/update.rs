@@ -22,14 +22,16 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     let plan = PipelineGraphLayout::new(pipelines);
     let Some(selected) = model.pipelines.selected_node(pipelines) else { return Vec::new() };
     let is_list = model.layout().is_some_and(view::uses_list_layout);
-    if let Some(next) = if is_list { next_row(&plan, &selected, to) } else { next_node(&plan, &selected, to) } {
+    if let Some(next) =
+        if is_list { row_after_move(&plan, &selected, to) } else { node_after_move(&plan, &selected, to) }
+    {
         model.pipelines.chosen = Some(next);
     }
     Vec::new()
 }
 
 /// The target of a movement in the list, where data flows from top to bottom.
-fn next_row(plan: &PipelineGraphLayout, selected: &PipelineNode, to: SelectionMove) -> Option<PipelineNode> {
+fn row_after_move(plan: &PipelineGraphLayout, selected: &PipelineNode, to: SelectionMove) -> Option<PipelineNode> {
     let rows = list::rows(plan);
     let at = rows.iter().position(|row| row.node == *selected)?;
     match to {
@@ -40,7 +42,7 @@ fn next_row(plan: &PipelineGraphLayout, selected: &PipelineNode, to: SelectionMo
 }
 
 /// The target of a movement.
-fn next_node(plan: &PipelineGraphLayout, selected: &PipelineNode, to: SelectionMove) -> Option<PipelineNode> {
+fn node_after_move(plan: &PipelineGraphLayout, selected: &PipelineNode, to: SelectionMove) -> Option<PipelineNode> {
     let here = plan.slot_of(selected)?;
     let nodes = || plan.slots.iter().filter(|slot| slot.node.is_some());
     let found = match to {
@@ -69,7 +71,7 @@ fn application_group(model: &Model, name: &str) -> Option<Arc<str>> {
 }
 
 /// What `↵` opens, in a word.
-pub(super) fn open_hint(model: &Model) -> &'static str {
+pub(super) fn enter_key_hint(model: &Model) -> &'static str {
     match selected_node(model) {
         Some(PipelineNode::Topic(_)) => "topic",
         Some(PipelineNode::Application(name)) if application_group(model, &name).is_some() => "group",
@@ -78,7 +80,7 @@ pub(super) fn open_hint(model: &Model) -> &'static str {
 }
 
 /// What `b` does, in a word.
-pub(super) fn browse_hint(model: &Model) -> &'static str {
+pub(super) fn browse_key_hint(model: &Model) -> &'static str {
     if matches!(selected_node(model), Some(PipelineNode::Topic(_))) { "records" } else { "" }
 }
 
@@ -172,14 +174,14 @@ pub(crate) fn on_records(model: &mut Model, reply: Reply) -> Vec<Cmd> {
 }
 
 /// Starts the search for an application or a topic.
-pub(super) fn search(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn open_search(model: &mut Model) -> Vec<Cmd> {
     model.pipelines.search.start_filter_input();
     Vec::new()
 }
 
 /// A key while the user types a name: the first match is selected.
 pub(super) fn on_key(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
-    if !model.pipelines.search.on_key(key) {
+    if !model.pipelines.search.on_filter_key(key) {
         return None;
     }
     if let Some(first) = search_matches(model).into_iter().next() {

@@ -27,7 +27,7 @@ pub(super) fn uses_list_layout(frame: ScreenLayout) -> bool {
 }
 
 /// The graph's panel with its border, and the two below it.
-fn panels(frame: ScreenLayout) -> (Rect, Rect, Rect) {
+fn panel_areas(frame: ScreenLayout) -> (Rect, Rect, Rect) {
     let body = Rect { x: frame.body.x + 1, width: frame.body.width.saturating_sub(2), ..frame.body };
     let below = if frame.height == HeightBreakpoint::Tall { 10 } else { 8 };
     let graph = Rect { height: body.height.saturating_sub(below), ..body };
@@ -38,7 +38,7 @@ fn panels(frame: ScreenLayout) -> (Rect, Rect, Rect) {
 
 /// The area of the graph.
 pub(super) fn graph_area(frame: ScreenLayout) -> Rect {
-    let panel = panels(frame).0;
+    let panel = panel_areas(frame).0;
     Rect {
         x: panel.x + 2,
         y: panel.y + 1,
@@ -59,7 +59,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     let theme = pen.theme;
     let plan = PipelineGraphLayout::new(pipelines);
     let grid = GraphNodeGrid::new(&plan, graph_area(frame), Some(&selected));
-    let (panel, left, right) = panels(frame);
+    let (panel, left, right) = panel_areas(frame);
     pen.draw_pane(panel, "Producers and consumers", &hidden_nodes_summary(pen, &plan, &grid), true);
     canvas::draw_edges(pen, pipelines, &plan, &grid);
     for slot in &plan.slots {
@@ -125,13 +125,13 @@ fn draw_node(
     if let Some((_, role)) = health.filter(|_| !is_selected) {
         // Topics store data.
         for y in inside.y..inside.bottom() {
-            pen.text(cells.x, y, 1, "┃", theme.fg(role.dimmed()));
-            pen.text(cells.right() - 1, y, 1, "┃", theme.fg(role.dimmed()));
+            pen.draw_text(cells.x, y, 1, "┃", theme.fg(role.dimmed()));
+            pen.draw_text(cells.right() - 1, y, 1, "┃", theme.fg(role.dimmed()));
         }
     }
     let inside = Rect { x: inside.x + 1, width: inside.width.saturating_sub(2), ..inside };
     let name = truncate_middle(node.name(), inside.width);
-    pen.text(inside.x, inside.y, inside.width, &name, theme.bold(ColorRole::Text));
+    pen.draw_text(inside.x, inside.y, inside.width, &name, theme.bold(ColorRole::Text));
     let text = details::node_summary(pipelines, node);
     let (mark, style) = match health {
         Some((glyph, role)) => (Some((glyph, role)), theme.fg(ColorRole::Text)),
@@ -140,10 +140,10 @@ fn draw_node(
     };
     let mut x = inside.x;
     if let Some((glyph, role)) = mark {
-        x = pen.text(x, inside.y + 1, 1, glyph, theme.fg(role)) + 1;
+        x = pen.draw_text(x, inside.y + 1, 1, glyph, theme.fg(role)) + 1;
     }
     let available = inside.right().saturating_sub(x);
-    pen.text(x, inside.y + 1, available, &truncate_middle(&text, available), style);
+    pen.draw_text(x, inside.y + 1, available, &truncate_middle(&text, available), style);
     if inside.height < 3 {
         return;
     }
@@ -158,7 +158,13 @@ fn draw_node(
         let edge = if line.reads { one.reads.get(line.edge) } else { one.writes.get(line.edge) };
         let verb = if line.reads { "reads" } else { "writes" };
         let text = edge.map_or_else(String::new, |edge| format!("{} {verb} {}", glyphs::SINK, edge.topic));
-        pen.text(inside.x, inside.y + 2, inside.width, &truncate_middle(&text, inside.width), theme.fg(ColorRole::Dim));
+        pen.draw_text(
+            inside.x,
+            inside.y + 2,
+            inside.width,
+            &truncate_middle(&text, inside.width),
+            theme.fg(ColorRole::Dim),
+        );
     } else if let Some(history) = history {
         let style = theme.fg(if is_slow { ColorRole::Lag } else { ColorRole::SyncLow });
         sparkline::draw(pen, inside.x, inside.y + 2, inside.width, history, style);
@@ -179,6 +185,6 @@ fn draw_empty_state(pen: &mut Pen<'_>, view: &ClusterView, body: Rect) {
         (false, false) => ["No client has written or read in the last minute.", ""],
     };
     for (line, y) in lines.into_iter().zip(body.y + body.height / 3..) {
-        pen.text_centered(body, y, &[styled(line, theme.fg(ColorRole::Dim))]);
+        pen.draw_styled_centered(body, y, &[styled(line, theme.fg(ColorRole::Dim))]);
     }
 }

@@ -122,7 +122,7 @@ pub fn suggest(before: &str, topics: &[Arc<str>], fields: &JsonFieldIndex) -> Sq
         let begins = |word: &String| word.trim_start_matches(['"', '\'']).to_lowercase().starts_with(&typed);
         items.filter(begins).take(SUGGESTIONS_MAX).collect()
     };
-    if let Some(quote) = unclosed_quote(before) {
+    if let Some(quote) = find_unclosed_quote(before) {
         // Inside a string: a field, or a time span.
         let (head, typed) = (before[..quote].trim_end(), &before[quote + 1..]);
         let items = if head.ends_with("ago(") {
@@ -168,7 +168,7 @@ pub fn quote_table_name(name: &str) -> String {
 }
 
 /// The start of a string in single quotes that has no end.
-fn unclosed_quote(text: &str) -> Option<usize> {
+fn find_unclosed_quote(text: &str) -> Option<usize> {
     let mut open = None;
     let mut is_name = false;
     for (at, character) in text.char_indices() {

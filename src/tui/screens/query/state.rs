@@ -43,12 +43,12 @@ impl SqlScreen {
     }
 
     /// How many records are still needed to find fields.
-    pub fn samples_needed(&self) -> usize {
+    pub fn remaining_sample_count(&self) -> usize {
         FIELD_SAMPLE_SIZE.saturating_sub(self.sampled)
     }
 
     /// Takes records of the topic.
-    pub fn sample_fields(&mut self, batch: &TailBatch) {
+    pub fn add_sample_batch(&mut self, batch: &TailBatch) {
         self.sampled += batch.records.len();
         batch.records.iter().for_each(|record| self.fields.add_record(record));
     }

@@ -4,7 +4,7 @@
 
 use super::completion::{SqlSuggestions, quote_table_name};
 use super::state::SqlScreen;
-use super::view::rows_in_view;
+use super::view::visible_row_count;
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::layout::ScreenLayout;
 use crate::list::SelectionMove;
@@ -129,7 +129,7 @@ pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
 
 /// A key of movement: along the rows, or the columns.
 pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
-    let page = model.layout().map_or(10, |frame| rows_in_view(model, frame)).max(1);
+    let page = model.layout().map_or(10, |frame| visible_row_count(model, frame)).max(1);
     let Some(query) = &mut model.query else { return Vec::new() };
     let columns = query.result().map_or(0, |result| result.columns.len());
     match to {

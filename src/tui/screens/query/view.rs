@@ -88,7 +88,7 @@ fn result_area(model: &Model, frame: ScreenLayout) -> Rect {
 }
 
 /// The number of visible rows of the result.
-pub(super) fn rows_in_view(model: &Model, frame: ScreenLayout) -> usize {
+pub(super) fn visible_row_count(model: &Model, frame: ScreenLayout) -> usize {
     usize::from(result_area(model, frame).height.saturating_sub(1))
 }
 
@@ -103,7 +103,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: Scr
     if !result.problem.is_empty() {
         for line in crate::pen::wrap(&result.problem, area.width.saturating_sub(2)).iter().take(4) {
             let text = format!("{} {line}", glyphs::ATTENTION);
-            pen.text(area.x, area.y, area.width, &text, pen.theme.fg(ColorRole::Dead));
+            pen.draw_text(area.x, area.y, area.width, &text, pen.theme.fg(ColorRole::Dead));
             area = Rect { y: area.y + 1, height: area.height.saturating_sub(1), ..area };
         }
     }
@@ -124,7 +124,7 @@ fn draw_editor(pen: &mut Pen<'_>, query: &SqlScreen, area: Rect, cells: u16) {
     let capacity = usize::from(inside.height.saturating_sub(1));
     let first = scroll_offset_for(0, cursor.0, capacity);
     for (y, row) in (inside.y..).zip(rows.iter().skip(first).take(capacity)) {
-        pen.text(inside.x + 1, y, cells, row, theme.fg(ColorRole::Text));
+        pen.draw_text(inside.x + 1, y, cells, row, theme.fg(ColorRole::Text));
     }
     if query.is_typing && query.save_name.is_none() {
         let at = Rect { x: inside.x + 1 + cursor.1, y: inside.y + (cursor.0 - first) as u16, width: 1, height: 1 };
@@ -133,7 +133,7 @@ fn draw_editor(pen: &mut Pen<'_>, query: &SqlScreen, area: Rect, cells: u16) {
     }
     let y = inside.bottom().saturating_sub(1);
     if let Some(name) = &query.save_name {
-        let x = pen.text(inside.x + 1, y, cells, "save as ", theme.bold(ColorRole::Focus));
+        let x = pen.draw_text(inside.x + 1, y, cells, "save as ", theme.bold(ColorRole::Focus));
         overlays::draw_input(pen, x, y, 30.min(cells.saturating_sub(8)), name, true);
         return;
     }
@@ -145,7 +145,7 @@ fn draw_editor(pen: &mut Pen<'_>, query: &SqlScreen, area: Rect, cells: u16) {
         let role = if index == 0 { ColorRole::Text } else { ColorRole::Dim };
         pieces.push(styled(format!("{}   ", word.trim_matches('\'')), theme.fg(role)));
     }
-    pen.styled_text(inside.x + 1, y, cells, &pieces);
+    pen.draw_styled(inside.x + 1, y, cells, &pieces);
 }
 
 /// The state of the query.
@@ -217,8 +217,8 @@ fn draw_table(pen: &mut Pen<'_>, query: &SqlScreen, result: &SqlResult, area: Re
         let write = |pen: &mut Pen<'_>, y: u16, text: &str, style| {
             let text = truncate_middle(text, cells);
             match is_number {
-                true => _ = pen.text_right(x, x + cells, y, &text, style),
-                false => _ = pen.text(x, y, cells, &text, style),
+                true => _ = pen.draw_text_right(x, x + cells, y, &text, style),
+                false => _ = pen.draw_text(x, y, cells, &text, style),
             }
         };
         write(pen, area.y, &result.columns[column], theme.fg(ColorRole::Faint));
@@ -232,7 +232,7 @@ fn draw_table(pen: &mut Pen<'_>, query: &SqlScreen, result: &SqlResult, area: Re
         }
     }
     if result.rows.is_empty() && result.problem.is_empty() && capacity > 0 {
-        pen.text(area.x, area.y + 1, area.width, "No row so far.", theme.fg(ColorRole::Dim));
+        pen.draw_text(area.x, area.y + 1, area.width, "No row so far.", theme.fg(ColorRole::Dim));
     }
 }
 
@@ -249,17 +249,17 @@ fn draw_chart(pen: &mut Pen<'_>, result: &SqlResult, area: Rect) {
     let title = result.columns.last().map_or("", String::as_str);
     if points.is_empty() {
         let text = format!("A chart draws the last column, {title}, and there is no number in it. v shows the table.");
-        pen.text(area.x, area.y, area.width, &text, theme.fg(ColorRole::Dim));
+        pen.draw_text(area.x, area.y, area.width, &text, theme.fg(ColorRole::Dim));
         return;
     }
     for (y, line) in (area.y..area.bottom()).zip(render_chart(&points, title, area.width, area.height)) {
-        pen.text(area.x, y, area.width, &line, theme.fg(ColorRole::Sync));
+        pen.draw_text(area.x, y, area.width, &line, theme.fg(ColorRole::Sync));
     }
 }
 
 /// The hint row of this screen.
 pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: ScreenLayout) {
-    let row = KeyHintRow::begin(pen, frame);
+    let row = KeyHintRow::draw_global_keys(pen, frame);
     let Some(query) = &model.query else { return };
     if query.save_name.is_some() {
         return row.draw_keys(pen, &[(glyphs::ENTER, "save"), ("Esc", "leave it")]);

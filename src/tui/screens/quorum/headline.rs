@@ -1,7 +1,7 @@
 //! Headlines about the metadata quorum: a controller that is cut off, a lost quorum, a split vote, an election; on the
 //! Quorum screen also the healthy state.
 
-use crate::headline::sentence::{HeadlineSeverity, StatusHeadline, bad, headline, plain, strong, waiting};
+use crate::headline::sentence::{HeadlineSeverity, StatusHeadline, bad, headline, plain, strong, waiting_span};
 use crate::numbers::{format_duration, pluralize};
 use kafkarium_observer::view::{BrokerId, ClusterView, ElectionStatus, ExplainSubject, QuorumReachability};
 
@@ -102,12 +102,12 @@ fn isolated_leader_headline(
             vec![
                 strong(format!("Controller {leader} is cut off. ")),
                 plain(format!("Broker {broker} is a candidate in epoch {epoch}: ")),
-                waiting(format!("{votes} of {needed} votes.")),
+                waiting_span(format!("{votes} of {needed} votes.")),
             ],
             vec![
                 strong(format!("The controller on broker {leader} is cut off. ")),
                 plain(format!("Broker {broker} is a candidate in epoch {epoch} {own}; ")),
-                waiting(makes),
+                waiting_span(makes),
             ],
         ],
     )
@@ -132,10 +132,10 @@ fn split_vote_headline(view: &ClusterView, election: &ElectionStatus, split: &[(
         HeadlineSeverity::Election,
         [
             vec![strong(format!("Epoch {epoch}: votes split {}, no winner.", score.join(" to ")))],
-            vec![strong(format!("No winner in epoch {epoch}: {tally}, {needed} needed. ")), waiting(next.clone())],
+            vec![strong(format!("No winner in epoch {epoch}: {tally}, {needed} needed. ")), waiting_span(next.clone())],
             vec![
                 strong(format!("The votes for epoch {epoch} are split: {tally}, and {needed} are needed. ")),
-                waiting(next),
+                waiting_span(next),
             ],
         ],
     )
@@ -161,7 +161,7 @@ fn election_headline(election: &ElectionStatus, ago: &str) -> StatusHeadline {
             vec![
                 strong(format!("No controller for {ago}. ")),
                 plain(format!("Broker {broker} {stands} epoch {epoch} {own}; ")),
-                waiting(format!("{makes}. ")),
+                waiting_span(format!("{makes}. ")),
                 plain("Leaders serve."),
             ],
         ],
@@ -222,7 +222,7 @@ pub(crate) fn new_controller_headline(view: &ClusterView) -> Option<StatusHeadli
 }
 
 /// On the Quorum screen: one more voter must not fail.
-pub(crate) fn no_spare_voter(view: &ClusterView) -> Option<StatusHeadline> {
+pub(crate) fn no_spare_voter_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let quorum = view.quorum.as_ref()?;
     let voters = || quorum.replicas.iter().filter(|replica| replica.is_voter);
     let (all, up) =
@@ -237,12 +237,15 @@ pub(crate) fn no_spare_voter(view: &ClusterView) -> Option<StatusHeadline> {
             "NO SPARE VOTER",
             HeadlineSeverity::Notice,
             [
-                vec![waiting(format!("{up} of {all} voters: one more loss stops it."))],
-                vec![strong(format!("{fine}. ")), waiting("One more loss stops every change.")],
-                vec![strong(format!("{fine}. ")), waiting("One more loss, and nothing can be elected or changed.")],
+                vec![waiting_span(format!("{up} of {all} voters: one more loss stops it."))],
+                vec![strong(format!("{fine}. ")), waiting_span("One more loss stops every change.")],
+                vec![
+                    strong(format!("{fine}. ")),
+                    waiting_span("One more loss, and nothing can be elected or changed."),
+                ],
             ],
         )
-        .subject(missing.map_or(ExplainSubject::Quorum, ExplainSubject::Broker)),
+        .with_subject(missing.map_or(ExplainSubject::Quorum, ExplainSubject::Broker)),
     )
 }
 
@@ -272,5 +275,5 @@ pub(crate) fn healthy(view: &ClusterView) -> Option<StatusHeadline> {
             ],
         ],
     );
-    Some(healthy_headline.subject(ExplainSubject::Quorum))
+    Some(healthy_headline.with_subject(ExplainSubject::Quorum))
 }

@@ -3,7 +3,7 @@
 use super::update;
 use crate::keymap::{
     CONSUME, CUT, HostCapability, KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND, help_only,
-    hint_only, key, pause_hint_at,
+    hint_only, key_binding, pause_hint_at,
 };
 use crate::model::Model;
 use crate::screens::back_to_cluster;
@@ -11,26 +11,25 @@ use crate::update::open_help;
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[
-    help_only("h l ← →", "voter").hint(1, "h l", |_| "voter"),
-    key("↵ x", "all actions", update::open_actions).requires(HostCapability::Cluster).present_only().hint(
-        6,
-        "↵",
-        |model| if model.view.host.can.faults { "actions" } else { "" },
-    ),
-    key("v", "votes, newest records", update::toggle_votes).hint(3, "v", toggle_votes_hint),
-    KILL.hint(4, "K", |_| "kill −9"),
-    CUT.hint(5, "X", |_| "cut link"),
+    help_only("h l ← →", "voter").with_hint(1, "h l", |_| "voter"),
+    key_binding("↵ x", "all actions", update::open_actions)
+        .with_requirement(HostCapability::Cluster)
+        .live_only()
+        .with_hint(6, "↵", |model| if model.view.host.can.faults { "actions" } else { "" }),
+    key_binding("v", "votes, newest records", update::toggle_votes).with_hint(3, "v", toggle_votes_hint),
+    KILL.with_hint(4, "K", |_| "kill −9"),
+    CUT.with_hint(5, "X", |_| "cut link"),
     RESTART,
     SUSPEND,
     POWER_LOSS,
-    help_only(".", "next step").requires(HostCapability::Step).hint(2, ".", |_| "next step"),
+    help_only(".", "next step").with_requirement(HostCapability::Step).with_hint(2, ".", |_| "next step"),
     PRODUCE,
     CONSUME,
     NEW_TOPIC,
-    key("/", "search the help", open_help).overrides_global(),
+    key_binding("/", "search the help", open_help).overriding_global(),
     pause_hint_at(7),
-    hint_only("[ ]", 8, |_| "±1 s").requires(HostCapability::Rewind),
-    key("Esc", "", back_to_cluster).hint(9, "Esc", |_| "cluster"),
+    hint_only("[ ]", 8, |_| "±1 s").with_requirement(HostCapability::Rewind),
+    key_binding("Esc", "", back_to_cluster).with_hint(9, "Esc", |_| "cluster"),
 ];
 
 fn toggle_votes_hint(model: &Model) -> &'static str {

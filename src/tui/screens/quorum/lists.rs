@@ -46,7 +46,7 @@ pub(super) fn draw(
     let texts = controller_impact_texts(view, quorum).map(|text| wrap(&text, left.width));
     let fits = texts.iter().find(|lines| lines.len() <= rows).unwrap_or(&texts[2]);
     for line in fits.iter().take(rows) {
-        pen.text(left.x, y, left.width, line, pen.theme.fg(ColorRole::Dim));
+        pen.draw_text(left.x, y, left.width, line, pen.theme.fg(ColorRole::Dim));
         y += 1;
     }
     // Brokers do not report the requests between them to clients.
@@ -58,7 +58,8 @@ pub(super) fn draw(
 
 /// What needs a controller, and what does not, in three lengths, the longest first.
 fn controller_impact_texts(view: &ClusterView, quorum: &QuorumView) -> [String; 3] {
-    let open = quorum.replicas.iter().map(|replica| replica.uncommitted_records(quorum.committed)).max().unwrap_or(0);
+    let open =
+        quorum.replicas.iter().map(|replica| replica.uncommitted_record_count(quorum.committed)).max().unwrap_or(0);
     if view.health.election.is_none() {
         let state = match open {
             0 => "Every record is committed.".to_owned(),
@@ -68,7 +69,7 @@ fn controller_impact_texts(view: &ClusterView, quorum: &QuorumView) -> [String; 
         return [format!("{state} {leader}"), leader.to_owned(), state];
     }
     if view.totals.no_leader > 0 {
-        return leaderless_texts(view);
+        return leaderless_partition_texts(view);
     }
     let mut waiting = Vec::new();
     if open > 0 {
@@ -86,7 +87,7 @@ fn controller_impact_texts(view: &ClusterView, quorum: &QuorumView) -> [String; 
 }
 
 /// Partitions have no leader, and without a controller they do not get one.
-fn leaderless_texts(view: &ClusterView) -> [String; 3] {
+fn leaderless_partition_texts(view: &ClusterView) -> [String; 3] {
     let (gone, all) = (view.totals.no_leader, view.totals.partitions);
     let (partitions, have) = (pluralize(u64::from(gone), "partition"), if gone == 1 { "has" } else { "have" });
     let others =
@@ -132,10 +133,10 @@ fn draw_controller_history(pen: &mut Pen<'_>, view: &ClusterView, quorum: &Quoru
         for y in area.y + 1..area.bottom() {
             pen.repeat_glyph(x, y, available, filler, style);
         }
-        pen.text(x, area.y + 1, available, &text, style);
+        pen.draw_text(x, area.y + 1, available, &text, style);
     }
     if !tail.is_empty() {
-        pen.text_right(area.x, area.right(), area.y + 1, &tail, theme.bold(ColorRole::Lead));
+        pen.draw_text_right(area.x, area.right(), area.y + 1, &tail, theme.bold(ColorRole::Lead));
     }
 }
 
@@ -150,11 +151,11 @@ fn draw_in_flight_requests(pen: &mut Pen<'_>, quorum: &QuorumView, area: Rect) {
             ("Vote" | "PreVote", None) => ColorRole::Lag,
             _ => ColorRole::Text,
         };
-        let x = pen.text(area.x, y, 11, name, theme.bold(role)).max(area.x + 11);
-        let x = pen.text(x, y, 12, &format!("{from} → {to}"), theme.fg(ColorRole::Text)).max(x + 8);
+        let x = pen.draw_text(area.x, y, 11, name, theme.bold(role)).max(area.x + 11);
+        let x = pen.draw_text(x, y, 12, &format!("{from} → {to}"), theme.fg(ColorRole::Text)).max(x + 8);
         let lost = lost.map(|reason| format!(", {reason} {}", glyphs::DEAD)).unwrap_or_default();
         let pieces = [styled(detail.as_str(), theme.fg(ColorRole::Dim)), styled(lost, theme.fg(ColorRole::Dead))];
-        pen.styled_text(x, y, area.right().saturating_sub(x), &pieces);
+        pen.draw_styled(x, y, area.right().saturating_sub(x), &pieces);
     }
 }
 
@@ -185,22 +186,22 @@ fn draw_records(pen: &mut Pen<'_>, view: &ClusterView, records: &[MetadataRecord
     if records.is_empty() {
         let reason =
             if view.host.attached.is_some() { NOT_EXPOSED_LABEL } else { "none is known since these brokers started" };
-        pen.text(area.x, area.y, area.width, reason, theme.fg(ColorRole::Dim));
+        pen.draw_text(area.x, area.y, area.width, reason, theme.fg(ColorRole::Dim));
     }
     let shown = visible_range(0, 0, area.height.into(), records.len());
     pen.draw_more_line(area.x, area.bottom().saturating_sub(1), area.width, shown.below);
     for (y, line) in (area.y..).zip(&records[..shown.count]) {
-        pen.text_right(area.x, area.x + 7, y, &format_offset(line.offset), theme.fg(ColorRole::Text));
+        pen.draw_text_right(area.x, area.x + 7, y, &format_offset(line.offset), theme.fg(ColorRole::Text));
         let epoch = format!(" e{} ", line.epoch);
-        let x = pen.text(area.x + 8, y, width(&epoch), &epoch, theme.epoch_style(line.epoch)) + 1;
+        let x = pen.draw_text(area.x + 8, y, width(&epoch), &epoch, theme.epoch_style(line.epoch)) + 1;
         let mut details: Vec<StyledText<'_>> = Vec::new();
         if !line.is_committed {
             details.push(styled("not committed  ", theme.fg(ColorRole::Lag)));
         }
         details.push(styled(format!("{} ago", format_age(view, line.at_ms)), theme.fg(ColorRole::Dim)));
-        let until = pen.styled_text_right(x, area.right(), y, &details);
+        let until = pen.draw_styled_right(x, area.right(), y, &details);
         let cells = until.saturating_sub(x + 1);
-        pen.text(x, y, cells, &truncate_middle(&line.text, cells), theme.fg(ColorRole::Text));
+        pen.draw_text(x, y, cells, &truncate_middle(&line.text, cells), theme.fg(ColorRole::Text));
     }
 }
 
@@ -209,13 +210,13 @@ fn draw_votes(pen: &mut Pen<'_>, view: &ClusterView, votes: &[VoteHistoryEntry],
     if votes.is_empty() {
         let none = "no voter asked for votes since these brokers started";
         let reason = if view.host.attached.is_some() { NOT_EXPOSED_LABEL } else { none };
-        pen.text(area.x, area.y, area.width, reason, theme.fg(ColorRole::Dim));
+        pen.draw_text(area.x, area.y, area.width, reason, theme.fg(ColorRole::Dim));
     }
     let shown = visible_range(0, 0, area.height.into(), votes.len());
     pen.draw_more_line(area.x, area.bottom().saturating_sub(1), area.width, shown.below);
     for (y, note) in (area.y..).zip(&votes[..shown.count]) {
         let age = format!("{} ago", format_age(view, note.at_ms));
-        let until = pen.text_right(area.x, area.right(), y, &age, theme.fg(ColorRole::Dim));
+        let until = pen.draw_text_right(area.x, area.right(), y, &age, theme.fg(ColorRole::Dim));
         let name = if note.is_pre_vote { "pre-vote" } else { "vote" };
         let (glyph, role, reason) = match &note.rejection {
             None => (glyphs::DONE, ColorRole::Sync, "granted"),
@@ -227,6 +228,6 @@ fn draw_votes(pen: &mut Pen<'_>, view: &ClusterView, votes: &[VoteHistoryEntry],
             styled(format!("for epoch {:<4}", note.epoch), theme.fg(ColorRole::Text)),
             styled(format!("{glyph} {reason}"), theme.fg(role)),
         ];
-        pen.styled_text(area.x, y, until.saturating_sub(area.x + 1), &pieces);
+        pen.draw_styled(area.x, y, until.saturating_sub(area.x + 1), &pieces);
     }
 }

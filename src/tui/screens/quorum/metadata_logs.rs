@@ -145,7 +145,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, quorum: &QuorumView, area: Rect, shape: Lo
         y += rows + gap;
     }
     for row in top..y {
-        pen.text(axis.watermark_column(), row, 1, glyphs::BAR, theme.bold(ColorRole::Text));
+        pen.draw_text(axis.watermark_column(), row, 1, glyphs::BAR, theme.bold(ColorRole::Text));
     }
     if bordered {
         draw_committed_label(pen, quorum, axis, Rect { y, height: 1, ..area }, shape);
@@ -163,16 +163,16 @@ fn draw_committed_label(
     let theme = pen.theme;
     let text = format!("committed up to {}", format_offset(quorum.committed));
     let x = (axis.watermark_column() + 2).min(area.right().saturating_sub(width(&text)));
-    pen.text(axis.watermark_column(), area.y, 1, glyphs::BAR, theme.bold(ColorRole::Text));
+    pen.draw_text(axis.watermark_column(), area.y, 1, glyphs::BAR, theme.bold(ColorRole::Text));
     // At the end of the axis there is more room at the left of the line.
     let x = if x <= axis.watermark_column() { axis.watermark_column().saturating_sub(width(&text) + 1) } else { x };
-    pen.text(x, area.y, area.right().saturating_sub(x), &text, theme.bold(ColorRole::Text));
+    pen.draw_text(x, area.y, area.right().saturating_sub(x), &text, theme.bold(ColorRole::Text));
     let hidden: Vec<&QuorumMemberView> = quorum.replicas.iter().skip(shape.lanes).collect();
     if !hidden.is_empty() {
         let behind = hidden.iter().filter_map(|replica| replica.behind).max().unwrap_or(0);
         let observers = pluralize(hidden.len() as u64, "observer");
         let text = format!("and {observers}, with a lag of at most {}", pluralize(behind, "record"));
-        pen.text(area.x, area.y, x.saturating_sub(area.x + 2), &text, theme.fg(ColorRole::Dim));
+        pen.draw_text(area.x, area.y, x.saturating_sub(area.x + 2), &text, theme.fg(ColorRole::Dim));
     }
 }
 
@@ -188,7 +188,7 @@ fn draw_ruler(pen: &mut Pen<'_>, axis: MetadataLogAxis, y: u16) {
         let cells = (axis.x + axis.cells + 1).saturating_sub(x);
         let text = format_offset(at);
         if width(&text) <= cells {
-            pen.text(x, y, cells, &text, style);
+            pen.draw_text(x, y, cells, &text, style);
         }
         at += step;
     }
@@ -214,7 +214,7 @@ fn draw_replica_log(
     let (glyph, role, _) = replica_glyph(replica);
     let name_role = if replica.is_voter { role } else { ColorRole::Dim };
     let name = format!("{glyph} broker {}", replica.broker);
-    pen.text(lane.x, lane.y, NAME_CELLS - 1, &name, theme.bold(name_role));
+    pen.draw_text(lane.x, lane.y, NAME_CELLS - 1, &name, theme.bold(name_role));
     if replica.state != QuorumState::Unknown {
         draw_records(pen, replica, axis, lane);
     }
@@ -222,7 +222,7 @@ fn draw_replica_log(
     let x = lane.right().saturating_sub(note_cells);
     let rows = usize::from(lane.height);
     for (y, (text, role)) in (lane.y..).zip(notes.into_iter().take(rows)) {
-        pen.text(x, y, note_cells, &text, theme.fg(role));
+        pen.draw_text(x, y, note_cells, &text, theme.fg(role));
     }
 }
 
@@ -252,7 +252,7 @@ fn draw_records(pen: &mut Pen<'_>, replica: &QuorumMemberView, axis: MetadataLog
         // Uncommitted and missing records are at the bottom of a tall lane.
         let is_low = matches!(cell, MetadataLogCell::Uncommitted(_) | MetadataLogCell::Missing);
         for row in lane.rows().skip(if is_low { usize::from(lane.height) - 1 } else { 0 }) {
-            pen.text(x, row.y, 1, symbol, style);
+            pen.draw_text(x, row.y, 1, symbol, style);
         }
         before = Some((at, cell));
     }
@@ -279,17 +279,17 @@ fn draw_labels(pen: &mut Pen<'_>, replica: &QuorumMemberView, axis: MetadataLogA
                 Some(_) => theme.epoch_style(*epoch),
                 None => theme.bold(ColorRole::Text),
             };
-            pen.text(axis.column(from) + 1, lane.y, cells, &text, style);
+            pen.draw_text(axis.column(from) + 1, lane.y, cells, &text, style);
         }
     }
     if replica.log_end <= axis.first {
         let text = format!(" its log ends at {} ", format_offset(replica.log_end));
-        pen.text(axis.x, lane.y, axis.cells, &text, theme.fg(ColorRole::Dim));
+        pen.draw_text(axis.x, lane.y, axis.cells, &text, theme.fg(ColorRole::Dim));
     } else if replica.log_start > axis.first {
         let cells = axis.column(replica.log_start.min(end)).saturating_sub(axis.x);
         let text = "in a snapshot";
         if width(text) < cells {
-            pen.text(axis.x, lane.y, cells, text, theme.fg(ColorRole::Dim));
+            pen.draw_text(axis.x, lane.y, cells, text, theme.fg(ColorRole::Dim));
         }
     }
 }
@@ -318,7 +318,7 @@ fn replica_notes(replica: &QuorumMemberView, quorum: &QuorumView, role: ColorRol
         let records = u64::try_from(replica.log_end - at).unwrap_or(0);
         notes.push((format!("{records} to cut"), ColorRole::Dead));
     }
-    let open = replica.uncommitted_records(quorum.committed);
+    let open = replica.uncommitted_record_count(quorum.committed);
     if open > 0 && replica.cut_at.is_none() {
         notes.push((format!("{open} not committed"), if role == ColorRole::Sync { ColorRole::Dim } else { role }));
     }

@@ -12,12 +12,12 @@ mod view;
 pub use state::QuorumScreen;
 
 use super::ScreenSpec;
-use crate::keymap::{ScreenKeymap, key};
+use crate::keymap::{ScreenKeymap, key_binding};
 
 /// The name, keys and handlers of the Quorum screen.
 pub const SPEC: ScreenSpec = ScreenSpec {
     name: "Quorum",
-    tab: key("6", "the metadata quorum", update::open),
+    tab: key_binding("6", "the metadata quorum", update::open),
     keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
     request: |_, want| want.quorum = true,

@@ -110,7 +110,7 @@ fn draw_empty_state(pen: &mut Pen<'_>, body: Rect) {
     let text = "No voter has been heard of yet: each reads its log, then they elect a controller.";
     let y = body.y + body.height / 2;
     let cells = width(text).min(body.width);
-    pen.text(body.x + (body.width - cells) / 2, y, cells, text, pen.theme.fg(ColorRole::Dim));
+    pen.draw_text(body.x + (body.width - cells) / 2, y, cells, text, pen.theme.fg(ColorRole::Dim));
 }
 
 /// Its activity, in a sentence without a full stop.
@@ -212,7 +212,7 @@ fn draw_small_card(
     let (glyph, role, word) = replica_glyph(replica);
     if is_selected {
         pen.set_background(Rect { height: 1, ..card }, BackgroundRole::Raised);
-        pen.text(card.x, card.y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
+        pen.draw_text(card.x, card.y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
     }
     let inside = Rect { x: card.x + 1, width: card.width.saturating_sub(1), ..card };
     let name = |before: &str| {
@@ -223,7 +223,7 @@ fn draw_small_card(
     };
     let long = name("broker ");
     let name = if styled_width(&long) > inside.width { name("") } else { long };
-    pen.styled_text(inside.x, inside.y, inside.width, &name);
+    pen.draw_styled(inside.x, inside.y, inside.width, &name);
     let text = replica_status(view, replica, quorum);
     let text = if width(&text) > inside.width {
         format!("epoch {}, vote {}", replica.epoch, format_vote(replica))
@@ -231,14 +231,14 @@ fn draw_small_card(
         text
     };
     let style = theme.fg(if role == ColorRole::Sync { ColorRole::Dim } else { role });
-    pen.text(inside.x, inside.y + 1, inside.width, &text, style);
+    pen.draw_text(inside.x, inside.y + 1, inside.width, &text, style);
     let ends = [
         styled("end ", theme.fg(ColorRole::Dim)),
         styled(format_offset(replica.log_end), theme.bold(ColorRole::Text)),
         styled("  hw ", theme.fg(ColorRole::Dim)),
         styled(format_offset(replica.high_watermark), theme.fg(ColorRole::Text)),
     ];
-    pen.styled_text(inside.x, inside.y + 2, inside.width, &ends);
+    pen.draw_styled(inside.x, inside.y + 2, inside.width, &ends);
 }
 
 fn draw_big_card(
@@ -265,18 +265,18 @@ fn draw_big_card(
     let inside = Rect { x: inside.x + 1, width: inside.width.saturating_sub(2), ..inside };
     let style = if role == ColorRole::Sync { theme.fg(ColorRole::Dim) } else { theme.bold(role) };
     let text = replica_status(view, replica, quorum);
-    pen.text(inside.x, inside.y, inside.width, &truncate_middle(&text, inside.width), style);
+    pen.draw_text(inside.x, inside.y, inside.width, &truncate_middle(&text, inside.width), style);
     let is_tall = inside.height >= 6;
     let mut y = inside.y + if is_tall { 2 } else { 1 };
     let mut row = |pen: &mut Pen<'_>, name: &str, value: &[StyledText<'_>]| {
         if y < inside.bottom() {
-            let x = pen.text(inside.x, y, 11, name, theme.fg(ColorRole::Dim)).max(inside.x + 11);
-            pen.styled_text(x, y, inside.right().saturating_sub(x), value);
+            let x = pen.draw_text(inside.x, y, 11, name, theme.fg(ColorRole::Dim)).max(inside.x + 11);
+            pen.draw_styled(x, y, inside.right().saturating_sub(x), value);
         }
         y += 1;
     };
     let (value, number) = (theme.fg(ColorRole::Text), theme.bold(ColorRole::Text));
-    let open = replica.uncommitted_records(quorum.committed);
+    let open = replica.uncommitted_record_count(quorum.committed);
     let beyond =
         if open > 0 && inside.width >= 34 && !is_tall { format!("  {open} not committed") } else { String::new() };
     if is_tall {
@@ -317,7 +317,7 @@ fn draw_vote_badge(pen: &mut Pen<'_>, quorum: &QuorumView, voter: BrokerId, insi
     let area = Rect { x: inside.right() - cells, y: inside.y + 2, width: cells, height: 3 };
     let is_silent = matches!(vote, Some(VoteState::Silent(_)));
     let inside = pen.draw_border(area, theme.fg(role), is_silent, &[], &[]);
-    pen.text(inside.x + 1, inside.y, inside.width, &text, theme.bold(role));
+    pen.draw_text(inside.x + 1, inside.y, inside.width, &text, theme.bold(role));
 }
 
 fn draw_votes(pen: &mut Pen<'_>, view: &ClusterView, quorum: &QuorumView, layout: &QuorumLayout, bordered: bool) {
@@ -334,7 +334,7 @@ fn draw_votes(pen: &mut Pen<'_>, view: &ClusterView, quorum: &QuorumView, layout
     if quorum.ballots.is_empty() {
         let is_outside = view.host.attached.is_some();
         let reason = if is_outside { lists::NOT_EXPOSED_LABEL } else { "no vote of this epoch is known any more" };
-        pen.text(area.x, area.y + 1, area.width, reason, theme.fg(ColorRole::Dim));
+        pen.draw_text(area.x, area.y + 1, area.width, reason, theme.fg(ColorRole::Dim));
         return;
     }
     let bar_at = area.x + TALLY_CELLS;
@@ -355,12 +355,12 @@ fn draw_votes(pen: &mut Pen<'_>, view: &ClusterView, quorum: &QuorumView, layout
         y += layout.ballot_rows;
     }
     for row in area.y + 1..y {
-        pen.text(mark_at, row, 1, glyphs::BAR, theme.bold(ColorRole::Text));
+        pen.draw_text(mark_at, row, 1, glyphs::BAR, theme.bold(ColorRole::Text));
     }
     if bordered {
         let text = "majority";
         let x = mark_at.saturating_sub(width(text) / 2).min(area.right().saturating_sub(width(text)));
-        pen.text(x, y, width(text), text, theme.bold(ColorRole::Text));
+        pen.draw_text(x, y, width(text), text, theme.bold(ColorRole::Text));
     }
 }
 
@@ -396,7 +396,7 @@ fn draw_ballot_bar(
         }
         false => vec![has, of, styled(" needed", theme.fg(ColorRole::Dim))],
     };
-    pen.styled_text(area.x, area.y, TALLY_CELLS - 1, &tally);
+    pen.draw_styled(area.x, area.y, TALLY_CELLS - 1, &tally);
     let mut votes: Vec<&(BrokerId, VoteState)> = ballot.votes.iter().collect();
     votes.sort_by_key(|(voter, vote)| (vote_sort_key(vote), *voter != ballot.candidate, *voter));
     for (at, (voter, vote)) in (0u16..).zip(votes) {
@@ -425,13 +425,13 @@ fn draw_ballot_bar(
         };
         if *vote == VoteState::Granted {
             for row in area.rows() {
-                pen.text(x, row.y, cells, &" ".repeat(usize::from(cells)), style);
+                pen.draw_text(x, row.y, cells, &" ".repeat(usize::from(cells)), style);
             }
         } else if area.height > 1 {
             pen.repeat_glyph(x, area.bottom() - 1, cells, "▁", theme.fg(line));
         }
         let text = truncate_middle(&text, cells);
-        pen.text(x + cells.saturating_sub(width(&text)) / 2, area.y, cells, &text, style);
+        pen.draw_text(x + cells.saturating_sub(width(&text)) / 2, area.y, cells, &text, style);
     }
 }
 
@@ -448,6 +448,6 @@ pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, fram
         Some(armed) => {
             draw_confirm_hint(pen, armed, frame.area.x + 1, frame.area.right().saturating_sub(1), frame.hints)
         }
-        None => KeyHintRow::begin(pen, frame).draw_keys(pen, &ScreenKeymap(keys::KEYS).hints(model)),
+        None => KeyHintRow::draw_global_keys(pen, frame).draw_keys(pen, &ScreenKeymap(keys::KEYS).hints(model)),
     }
 }

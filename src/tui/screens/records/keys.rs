@@ -1,30 +1,34 @@
 //! The keys of a topic's records.
 
 use super::update;
-use crate::keymap::{CONSUME, HostCapability, KeyBinding, NEW_TOPIC, PRODUCE, help_only, key, pause_hint_at};
+use crate::keymap::{CONSUME, HostCapability, KeyBinding, NEW_TOPIC, PRODUCE, help_only, key_binding, pause_hint_at};
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[
-    help_only("j k ↓ ↑", "record").hint(1, "j k", |_| "record"),
-    key("/", "filter", update::prompt_condition).hint(2, "/", |_| "where"),
-    key("o", "go to an offset", update::prompt_offset).hint(3, "o", |_| "offset"),
-    key("t", "go to a time", update::prompt_time).hint(4, "t", |_| "time"),
-    key("S", "query the topic with SQL", update::open_sql_editor).requires(HostCapability::Sql).present_only(),
-    key("f", "follow the newest", update::follow_newest).hint(5, "f", |_| "follow"),
-    key("v", "show as text, JSON, bytes", update::toggle_raw).hint(8, "v", |_| "view as"),
-    PRODUCE.hint(6, "p", |_| "produce"),
-    key("r", "edit and send a copy", update::open_resend_form)
-        .requires(HostCapability::Change)
-        .overrides_global()
-        .present_only()
-        .hint(7, "r", |_| "send again"),
-    key("b", "resend a dead letter", update::resend_dead_letter).requires(HostCapability::Change).present_only(),
-    key("y", "copy it", update::copy_value).overrides_global().hint(9, "y", |_| "copy"),
-    key("Tab", "next pane", update::toggle_pane).hint(10, "Tab", |_| "pane"),
-    key("⇧Tab ↵", "", update::toggle_pane),
-    key("End", "the newest", update::go_to_newest).overrides_global(),
+    help_only("j k ↓ ↑", "record").with_hint(1, "j k", |_| "record"),
+    key_binding("/", "filter", update::prompt_condition).with_hint(2, "/", |_| "where"),
+    key_binding("o", "go to an offset", update::prompt_offset).with_hint(3, "o", |_| "offset"),
+    key_binding("t", "go to a time", update::prompt_time).with_hint(4, "t", |_| "time"),
+    key_binding("S", "query the topic with SQL", update::open_sql_editor)
+        .with_requirement(HostCapability::Sql)
+        .live_only(),
+    key_binding("f", "follow the newest", update::follow_newest).with_hint(5, "f", |_| "follow"),
+    key_binding("v", "show as text, JSON, bytes", update::toggle_raw).with_hint(8, "v", |_| "view as"),
+    PRODUCE.with_hint(6, "p", |_| "produce"),
+    key_binding("r", "edit and send a copy", update::open_resend_form)
+        .with_requirement(HostCapability::Change)
+        .overriding_global()
+        .live_only()
+        .with_hint(7, "r", |_| "send again"),
+    key_binding("b", "resend a dead letter", update::open_dead_letter_form)
+        .with_requirement(HostCapability::Change)
+        .live_only(),
+    key_binding("y", "copy it", update::copy_value).overriding_global().with_hint(9, "y", |_| "copy"),
+    key_binding("Tab", "next pane", update::toggle_pane).with_hint(10, "Tab", |_| "pane"),
+    key_binding("⇧Tab ↵", "", update::toggle_pane),
+    key_binding("End", "the newest", update::go_to_newest).overriding_global(),
     CONSUME,
     NEW_TOPIC,
-    key("Esc", "", update::go_back).hint(11, "Esc", |_| "topics"),
+    key_binding("Esc", "", update::go_back).with_hint(11, "Esc", |_| "topics"),
     pause_hint_at(12),
 ];

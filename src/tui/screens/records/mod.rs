@@ -21,7 +21,7 @@ pub const SPEC: ScreenSpec = ScreenSpec {
     tab: super::Screen::Topics.spec().tab,
     keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
-    request: |model, want| want.partition = model.records.as_ref().and_then(RecordsScreen::current_partition),
+    request: |model, want| want.partition = model.records.as_ref().and_then(RecordsScreen::selected_partition),
     on_view,
     on_cluster_change: |model| model.records = None,
     on_key: update::on_key,

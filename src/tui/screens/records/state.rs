@@ -204,13 +204,13 @@ impl RecordsScreen {
     }
 
     /// The selected record, if it is shown.
-    fn selected_key(&self) -> Option<RecordSortKey> {
+    fn selected_sort_key(&self) -> Option<RecordSortKey> {
         self.list.selected.filter(|(timestamp_ms, ..)| self.until_ms.is_none_or(|until_ms| *timestamp_ms <= until_ms))
     }
 
     /// The index of the selected record in the list.
     pub fn selected_index(&self) -> usize {
-        match self.selected_key() {
+        match self.selected_sort_key() {
             None => 0,
             Some(position) if self.is_following() => {
                 self.visible_records().rev().take_while(|(shown, _)| **shown > position).count()
@@ -228,21 +228,21 @@ impl RecordsScreen {
     }
 
     /// The shown record, and its position.
-    pub fn current_entry(&self) -> Option<(&RecordSortKey, &DisplayRecord)> {
-        match self.selected_key() {
+    pub fn selected_entry(&self) -> Option<(&RecordSortKey, &DisplayRecord)> {
+        match self.selected_sort_key() {
             Some(position) => self.records.get_key_value(&position),
             None => self.iter_in_list_order().next(),
         }
     }
 
     /// The record in detail.
-    pub fn current_record(&self) -> Option<&DisplayRecord> {
-        self.current_entry().map(|(_, record)| record)
+    pub fn selected_record(&self) -> Option<&DisplayRecord> {
+        self.selected_entry().map(|(_, record)| record)
     }
 
     /// The partition of the record in detail.
-    pub fn current_partition(&self) -> Option<PartitionName> {
-        self.current_record()
+    pub fn selected_partition(&self) -> Option<PartitionName> {
+        self.selected_record()
             .map(|record| PartitionName { topic: Arc::clone(&self.topic), partition: record.partition })
     }
 
@@ -353,16 +353,16 @@ mod tests {
     fn the_selection_stays_while_records_are_added_and_evicted() {
         let mut screen = RecordsScreen::new("orders");
         screen.add_batch(batch(0..10));
-        assert_eq!(screen.current_record().map(|record| record.offset), Some(9), "the newest is followed");
+        assert_eq!(screen.selected_record().map(|record| record.offset), Some(9), "the newest is followed");
         screen.select(3);
-        assert_eq!((screen.current_record().map(|record| record.offset), screen.selected_index()), (Some(6), 3));
+        assert_eq!((screen.selected_record().map(|record| record.offset), screen.selected_index()), (Some(6), 3));
         screen.add_batch(batch(10..14));
-        assert_eq!((screen.current_record().map(|record| record.offset), screen.selected_index()), (Some(6), 7));
+        assert_eq!((screen.selected_record().map(|record| record.offset), screen.selected_index()), (Some(6), 7));
         screen.add_batch(batch(5..12));
         assert_eq!(screen.records.len(), 14, "none is held twice");
         screen.add_batch(batch(14..14 + MAX_RECORDS as i64));
         assert_eq!(screen.records.len(), MAX_RECORDS);
-        assert_eq!(screen.current_record().map(|record| record.offset), Some(14), "the oldest kept took its place");
+        assert_eq!(screen.selected_record().map(|record| record.offset), Some(14), "the oldest kept took its place");
         screen.select(0);
         assert_eq!(screen.list.selected, None);
     }
@@ -372,7 +372,7 @@ mod tests {
         let mut screen = RecordsScreen::new("orders");
         screen.request.from = TailStart::Start;
         screen.add_batch(batch(0..1_900));
-        assert_eq!((screen.current_record().map(|record| record.offset), screen.remaining_capacity()), (Some(0), 100));
+        assert_eq!((screen.selected_record().map(|record| record.offset), screen.remaining_capacity()), (Some(0), 100));
         screen.add_batch(batch(1_900..MAX_RECORDS as i64));
         assert_eq!(screen.remaining_capacity(), 0);
         screen.select(5);

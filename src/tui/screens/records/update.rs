@@ -4,7 +4,7 @@
 //! `↵`, and `Esc` discards it.
 
 use super::state::{RecordFilterField, RecordFilterPrompt, RecordsScreen};
-use super::view::{self, max_scroll, row_at, rows_in_view};
+use super::view::{self, max_scroll, row_at, visible_row_count};
 use crate::headline::sentence::HeadlineSeverity;
 use crate::input::{KeyCode, KeyEvent};
 use crate::layout::ScreenLayout;
@@ -39,7 +39,7 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
         let last = frame.map_or(0, |frame| max_scroll(screen, &view, frame));
         screen.detail_line = to.apply(screen.detail_line.min(last), last + 1, 10);
     } else {
-        let page = frame.map_or(10, rows_in_view).max(1);
+        let page = frame.map_or(10, visible_row_count).max(1);
         screen.select(to.apply(screen.selected_index(), screen.visible_count(), page));
     }
     Vec::new()
@@ -104,12 +104,12 @@ pub(super) fn follow_newest(model: &mut Model) -> Vec<Cmd> {
 
 /// Returns to the present; in the present to the newest records.
 pub(super) fn go_to_newest(model: &mut Model) -> Vec<Cmd> {
-    if model.past.is_some() || model.view.is_past() { time::go_to_present(model) } else { follow_newest(model) }
+    if model.past.is_some() || model.view.is_past() { time::go_to_present_or_end(model) } else { follow_newest(model) }
 }
 
 /// Copies the record's value.
 pub(super) fn copy_value(model: &mut Model) -> Vec<Cmd> {
-    let value = model.records.as_ref().and_then(|screen| screen.current_record()?.value.clone());
+    let value = model.records.as_ref().and_then(|screen| screen.selected_record()?.value.clone());
     value.map(Cmd::Copy).into_iter().collect()
 }
 
@@ -137,14 +137,14 @@ pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
 /// Opens the form with the selected record.
 pub(super) fn open_resend_form(model: &mut Model) -> Vec<Cmd> {
     let Some(screen) = &model.records else { return Vec::new() };
-    let Some(record) = screen.current_record().cloned() else { return Vec::new() };
+    let Some(record) = screen.selected_record().cloned() else { return Vec::new() };
     let topic = screen.topic.to_string();
     open_form(model, &topic, &record)
 }
 
 /// Opens the form that sends a record of a dead letter topic back to its first topic, without the error headers.
-pub(super) fn resend_dead_letter(model: &mut Model) -> Vec<Cmd> {
-    let Some(record) = model.records.as_ref().and_then(RecordsScreen::current_record) else { return Vec::new() };
+pub(super) fn open_dead_letter_form(model: &mut Model) -> Vec<Cmd> {
+    let Some(record) = model.records.as_ref().and_then(RecordsScreen::selected_record) else { return Vec::new() };
     let headers = record.headers.iter().map(|(name, value)| (name.as_str(), value.as_bytes()));
     let Some(origin) = DeadLetterOrigin::from_headers(headers) else {
         let text = "This record does not say where it came from: its headers name no topic.".to_owned();
@@ -160,7 +160,7 @@ fn open_form(model: &mut Model, topic: &str, record: &DisplayRecord) -> Vec<Cmd>
     if record.is_binary {
         return refuse(model, "This record holds bytes that are no text: it cannot be sent from here.");
     }
-    let form = form::TopicForm::resend(topic, record, &model.view);
+    let form = form::TopicForm::for_resend(topic, record, &model.view);
     model.overlays.push(Dialog::Form(Box::new(form)));
     vec![Cmd::RequestTopics(String::new())]
 }

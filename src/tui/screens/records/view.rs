@@ -48,13 +48,13 @@ fn areas(frame: ScreenLayout) -> (Rect, Rect) {
 }
 
 /// The number of records in the list.
-pub(super) fn rows_in_view(frame: ScreenLayout) -> usize {
+pub(super) fn visible_row_count(frame: ScreenLayout) -> usize {
     usize::from(areas(frame).0.height.saturating_sub(if has_borders(frame) { 3 } else { 2 }))
 }
 
 /// The index of the record in a row of the terminal; `None` outside the list.
 pub(super) fn row_at(screen: &RecordsScreen, frame: ScreenLayout, (x, y): (u16, u16)) -> Option<usize> {
-    let (list, capacity) = (areas(frame).0, rows_in_view(frame));
+    let (list, capacity) = (areas(frame).0, visible_row_count(frame));
     let row = usize::from(y.checked_sub(list.y + 2).filter(|_| x < list.right())?);
     index_at_row(row, first_row(screen, capacity), capacity, screen.records.len())
 }
@@ -85,7 +85,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     let details = [styled(order, theme.fg(ColorRole::Dim)), styled(format!("{glyph} {word}"), theme.fg(role))];
     let inside = draw_panel(pen, list, &screen.topic, &details, !screen.is_detail_focused, frame);
     draw_list(pen, screen, view, inside);
-    if let Some(record) = screen.current_record() {
+    if let Some(record) = screen.selected_record() {
         draw_record_panel(pen, screen, record, view, detail, frame);
     }
     if let Some((text, role)) = validation {
@@ -102,7 +102,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
 fn draw_validation(pen: &mut Pen<'_>, text: &str, role: ColorRole, area: Rect) {
     for (line, y) in wrap(text, area.width.saturating_sub(2)).iter().zip(area.y..area.bottom()) {
         pen.clear(Rect { y, height: 1, ..area }, BackgroundRole::Raised);
-        pen.text(area.x + 1, y, area.width.saturating_sub(2), line, pen.theme.fg(role));
+        pen.draw_text(area.x + 1, y, area.width.saturating_sub(2), line, pen.theme.fg(role));
     }
 }
 
@@ -147,7 +147,7 @@ fn draw_query_bar(
             RecordFilterField::Time if view.host.world.is_some() => ("time ", "10s ago, or T 4.2s"),
             RecordFilterField::Time => ("time ", "10m ago, or 12:04:31"),
         };
-        x = pen.text(x, y, end.saturating_sub(x), label, theme.bold(ColorRole::Focus));
+        x = pen.draw_text(x, y, end.saturating_sub(x), label, theme.bold(ColorRole::Focus));
         let cells = (area.width / 2).min(end.saturating_sub(x));
         x = overlays::draw_input(pen, x, y, cells, &prompt.input, true) + 1;
         let (text, role) = match screen.parse_prompt(prompt, view) {
@@ -158,12 +158,12 @@ fn draw_query_bar(
         if x + width(&text) > end {
             return Some((text, role));
         }
-        pen.text(x, y, end.saturating_sub(x), &text, theme.fg(role));
+        pen.draw_text(x, y, end.saturating_sub(x), &text, theme.fg(role));
         return None;
     }
     let (role, status) = format_progress(screen);
     let status = [styled(status, theme.fg(role))];
-    let until = pen.styled_text_right(x, end, y, &status).saturating_sub(2);
+    let until = pen.draw_styled_right(x, end, y, &status).saturating_sub(2);
     let partitions = match &screen.request.partitions[..] {
         [] => "all".to_owned(),
         some => some.iter().map(i32::to_string).collect::<Vec<_>>().join(","),
@@ -176,8 +176,8 @@ fn draw_query_bar(
         if x + width(label) + 3 > until {
             break;
         }
-        x = pen.text(x, y, until - x, label, theme.fg(ColorRole::Focus));
-        x = pen.text(
+        x = pen.draw_text(x, y, until - x, label, theme.fg(ColorRole::Focus));
+        x = pen.draw_text(
             x,
             y,
             until.saturating_sub(x),
@@ -218,12 +218,12 @@ fn draw_list(pen: &mut Pen<'_>, screen: &RecordsScreen, view: &ClusterView, area
     let key_cells = (area.width / 6).clamp(8, 20);
     let heads = [(2, 4, "PART"), (6, 12, "OFFSET")];
     for (at, cells, head) in heads {
-        pen.text_right(area.x + at, area.x + at + cells, area.y, head, theme.fg(ColorRole::Faint));
+        pen.draw_text_right(area.x + at, area.x + at + cells, area.y, head, theme.fg(ColorRole::Faint));
     }
     let (time_at, key_at) = (area.x + 20, area.x + 34);
     let value_at = key_at + key_cells + 2;
     for (x, head) in [(time_at, "TIME"), (key_at, "KEY"), (value_at, "VALUE")] {
-        pen.text(x, area.y, area.right().saturating_sub(x), head, theme.fg(ColorRole::Faint));
+        pen.draw_text(x, area.y, area.right().saturating_sub(x), head, theme.fg(ColorRole::Faint));
     }
     if screen.is_empty() {
         let text = if screen.until_ms.is_some() {
@@ -235,7 +235,7 @@ fn draw_list(pen: &mut Pen<'_>, screen: &RecordsScreen, view: &ClusterView, area
         } else {
             "No record yet. Records appear when they are committed. p sends one."
         };
-        pen.text(area.x, area.y + 1, area.width, text, theme.fg(ColorRole::Dim));
+        pen.draw_text(area.x, area.y + 1, area.width, text, theme.fg(ColorRole::Dim));
         return;
     }
     let rows = usize::from(area.height - 1);
@@ -251,15 +251,15 @@ fn draw_list(pen: &mut Pen<'_>, screen: &RecordsScreen, view: &ClusterView, area
             Some(_) => (glyphs::ALIVE, ColorRole::SyncLow),
             None => (TOMBSTONE, ColorRole::Dim),
         };
-        pen.text(area.x, y, 1, glyph, theme.fg(role));
-        pen.text_right(area.x + 2, area.x + 6, y, &record.partition.to_string(), theme.fg(ColorRole::Dim));
-        pen.text_right(area.x + 6, area.x + 18, y, &format_offset(record.offset), theme.bold(ColorRole::Text));
-        pen.text(time_at, y, 12, &format_timestamp(view, record.timestamp_ms), theme.fg(ColorRole::Dim));
+        pen.draw_text(area.x, y, 1, glyph, theme.fg(role));
+        pen.draw_text_right(area.x + 2, area.x + 6, y, &record.partition.to_string(), theme.fg(ColorRole::Dim));
+        pen.draw_text_right(area.x + 6, area.x + 18, y, &format_offset(record.offset), theme.bold(ColorRole::Text));
+        pen.draw_text(time_at, y, 12, &format_timestamp(view, record.timestamp_ms), theme.fg(ColorRole::Dim));
         let key = record.key.as_deref().map_or("–".to_owned(), to_single_line);
-        pen.text(key_at, y, key_cells, &truncate_middle(&key, key_cells), theme.fg(ColorRole::Client));
+        pen.draw_text(key_at, y, key_cells, &truncate_middle(&key, key_cells), theme.fg(ColorRole::Client));
         let value = record.value.as_deref().map_or("– tombstone".to_owned(), to_single_line);
         let style = theme.fg(if record.value.is_some() { ColorRole::Text } else { ColorRole::Dim });
-        pen.text(value_at, y, area.right().saturating_sub(value_at), &value, style);
+        pen.draw_text(value_at, y, area.right().saturating_sub(value_at), &value, style);
     }
 }
 
@@ -277,7 +277,7 @@ pub(in crate::screens) fn format_timestamp(view: &ClusterView, timestamp_ms: i64
 
 /// The first line of the record when its last one is visible.
 pub(super) fn max_scroll(screen: &RecordsScreen, view: &ClusterView, frame: ScreenLayout) -> usize {
-    let Some(record) = screen.current_record() else { return 0 };
+    let Some(record) = screen.selected_record() else { return 0 };
     let rows = usize::from(areas(frame).1.height.saturating_sub(if has_borders(frame) { 2 } else { 1 }));
     detail_line_count(screen, record, view, rows).saturating_sub(rows)
 }
@@ -285,13 +285,13 @@ pub(super) fn max_scroll(screen: &RecordsScreen, view: &ClusterView, frame: Scre
 /// The number of lines of the record, if this many rows show it.
 fn detail_line_count(screen: &RecordsScreen, record: &DisplayRecord, view: &ClusterView, rows: usize) -> usize {
     let gap = usize::from(rows >= GAP_ROWS);
-    let replica_rows = if record_partition(screen, view).is_some() { gap + 2 } else { 0 };
+    let replica_rows = if selected_partition_view(screen, view).is_some() { gap + 2 } else { 0 };
     2 + usize::from(!record.headers.is_empty()) + gap + screen.formatted.lines.len() + replica_rows
 }
 
 /// The replicas of the record's partition, if the view has them.
-fn record_partition<'view>(screen: &RecordsScreen, view: &'view ClusterView) -> Option<&'view PartitionView> {
-    view.partition.as_ref().filter(|partition| screen.current_partition().as_ref() == Some(&partition.row.name))
+fn selected_partition_view<'view>(screen: &RecordsScreen, view: &'view ClusterView) -> Option<&'view PartitionView> {
+    view.partition.as_ref().filter(|partition| screen.selected_partition().as_ref() == Some(&partition.row.name))
 }
 
 fn draw_detail(pen: &mut Pen<'_>, screen: &RecordsScreen, record: &DisplayRecord, view: &ClusterView, area: Rect) {
@@ -323,10 +323,10 @@ fn draw_detail(pen: &mut Pen<'_>, screen: &RecordsScreen, record: &DisplayRecord
     lines.extend(gap.then(Vec::new));
     // Only the visible lines of the value are converted: it may have thousands.
     let (before, value) = (lines.len(), &screen.formatted.lines);
-    if let Some(partition) = record_partition(screen, view) {
+    if let Some(partition) = selected_partition_view(screen, view) {
         lines.extend(gap.then(Vec::new));
         lines.push(replicas_text(pen, partition, record.offset));
-        lines.push(groups_text(pen, partition, record.offset));
+        lines.push(read_by_text(pen, partition, record.offset));
     }
     let all = lines.len() + value.len();
     debug_assert_eq!(all, detail_line_count(screen, record, view, usize::from(area.height)));
@@ -335,10 +335,10 @@ fn draw_detail(pen: &mut Pen<'_>, screen: &RecordsScreen, record: &DisplayRecord
         match partition.checked_sub(before).and_then(|partition| value.get(partition)) {
             Some(line) => {
                 let pieces = line.iter().map(|(role, text)| styled(to_single_line(text), theme.fg(*role)));
-                pen.styled_text(area.x, y, area.width, &pieces.collect::<Vec<_>>())
+                pen.draw_styled(area.x, y, area.width, &pieces.collect::<Vec<_>>())
             }
-            None if partition < before => pen.styled_text(area.x, y, area.width, &lines[partition]),
-            None => pen.styled_text(area.x, y, area.width, &lines[partition - value.len()]),
+            None if partition < before => pen.draw_styled(area.x, y, area.width, &lines[partition]),
+            None => pen.draw_styled(area.x, y, area.width, &lines[partition - value.len()]),
         };
     }
     let left = all - skip;
@@ -346,14 +346,14 @@ fn draw_detail(pen: &mut Pen<'_>, screen: &RecordsScreen, record: &DisplayRecord
         let text = format!(" … {} more lines ", left - usize::from(area.height) + 1);
         let y = area.bottom() - 1;
         pen.repeat_glyph(area.x, y, area.width, " ", theme.fg(ColorRole::Dim));
-        pen.text(area.x, y, area.width, &text, theme.fg(ColorRole::Dim));
+        pen.draw_text(area.x, y, area.width, &text, theme.fg(ColorRole::Dim));
     }
 }
 
 /// Breaks the shown value into lines again, if it or its width has changed.
 pub(super) fn rewrap_value(screen: &mut RecordsScreen, frame: ScreenLayout) {
     let cells = areas(frame).1.width.saturating_sub(if has_borders(frame) { 4 } else { 2 });
-    let Some((position, record)) = screen.current_entry() else { return };
+    let Some((position, record)) = screen.selected_entry() else { return };
     let cache_key = Some((*position, cells, screen.is_raw));
     if screen.formatted.cache_key != cache_key {
         screen.formatted = ValueLinesCache { cache_key, lines: format_value(record, screen.is_raw, cells) };
@@ -396,7 +396,7 @@ fn replicas_text(pen: &Pen<'_>, partition: &PartitionView, record: i64) -> Vec<S
 }
 
 /// The groups that have read the record.
-fn groups_text(pen: &Pen<'_>, partition: &PartitionView, record: i64) -> Vec<StyledText<'static>> {
+fn read_by_text(pen: &Pen<'_>, partition: &PartitionView, record: i64) -> Vec<StyledText<'static>> {
     let theme = pen.theme;
     let mut pieces = vec![styled("read by  ", theme.fg(ColorRole::Dim))];
     if partition.groups.is_empty() {
@@ -415,7 +415,7 @@ fn groups_text(pen: &Pen<'_>, partition: &PartitionView, record: i64) -> Vec<Sty
 
 /// The hint row of this screen.
 pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, frame: ScreenLayout) {
-    let row = KeyHintRow::begin(pen, frame);
+    let row = KeyHintRow::draw_global_keys(pen, frame);
     if model.records.as_ref().is_some_and(|screen| screen.prompt.is_some()) {
         return row.draw_keys(pen, &[(glyphs::ENTER, "read"), ("Esc", "leave it")]);
     }

@@ -1,49 +1,49 @@
 //! The keys of the Topics screen.
 
 use super::update;
-use crate::keymap::{HostCapability, KeyBinding, NEW_TOPIC, PRODUCE, help_only, key, pause_hint_at};
+use crate::keymap::{HostCapability, KeyBinding, NEW_TOPIC, PRODUCE, help_only, key_binding, pause_hint_at};
 use crate::model::Model;
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[
-    help_only("j k ↓ ↑", "topic, setting").hint(1, "j k", |model| hint_by_pane(model, "topic", "setting")),
-    key("Tab", "topics, settings", update::toggle_pane)
-        .hint(8, "Tab", |model| hint_by_pane(model, "settings", "topics")),
-    key("↵", "open its partitions", update::open_selected)
-        .hint(6, "↵", |model| hint_by_pane(model, "partitions", "")),
-    key("b", "browse its records", update::browse_records).requires(HostCapability::Cluster).present_only().hint(
-        3,
-        "b",
-        |model| hint_by_pane(model, "browse", ""),
-    ),
-    key("S", "query it with SQL", update::open_sql_editor).requires(HostCapability::Sql).present_only().hint(
-        4,
-        "S",
-        |model| hint_by_pane(model, "SQL", ""),
-    ),
-    key("c", "", update::browse_records).requires(HostCapability::Cluster).present_only(),
-    key("e", "edit the topic or setting", update::edit_topic)
-        .requires(HostCapability::Change)
+    help_only("j k ↓ ↑", "topic, setting").with_hint(1, "j k", |model| hint_by_pane(model, "topic", "setting")),
+    key_binding("Tab", "topics, settings", update::toggle_pane)
+        .with_hint(8, "Tab", |model| hint_by_pane(model, "settings", "topics")),
+    key_binding("↵", "open its partitions", update::open_selected)
+        .with_hint(6, "↵", |model| hint_by_pane(model, "partitions", "")),
+    key_binding("b", "browse its records", update::browse_records)
+        .with_requirement(HostCapability::Cluster)
+        .live_only()
+        .with_hint(3, "b", |model| hint_by_pane(model, "browse", "")),
+    key_binding("S", "query it with SQL", update::open_sql_editor)
+        .with_requirement(HostCapability::Sql)
+        .live_only()
+        .with_hint(4, "S", |model| hint_by_pane(model, "SQL", "")),
+    key_binding("c", "", update::browse_records).with_requirement(HostCapability::Cluster).live_only(),
+    key_binding("e", "edit the topic or setting", update::edit_topic)
+        .with_requirement(HostCapability::Change)
         .with_commands(&["topic alter"])
-        .present_only()
-        .hint(2, "e", |model| hint_by_pane(model, "edit", "edit it")),
-    NEW_TOPIC.hint(4, "n", |model| hint_by_pane(model, "new", "")),
-    PRODUCE.hint(5, "p", |model| hint_by_pane(model, "produce", "")),
-    key("D", "delete it", update::delete_topic).requires(HostCapability::Change).present_only().hint(
+        .live_only()
+        .with_hint(2, "e", |model| hint_by_pane(model, "edit", "edit it")),
+    NEW_TOPIC.with_hint(4, "n", |model| hint_by_pane(model, "new", "")),
+    PRODUCE.with_hint(5, "p", |model| hint_by_pane(model, "produce", "")),
+    key_binding("D", "delete it", update::delete_topic).with_requirement(HostCapability::Change).live_only().with_hint(
         10,
         "D",
         |model| hint_by_pane(model, "delete", ""),
     ),
-    key("s", "sort: worst, size, name", update::cycle_sort).hint(9, "s", |model| hint_by_pane(model, "sort", "")),
-    key("i", "show internal topics", update::toggle_internal),
-    key("/", "filter", update::open_filter).hint(9, "/", |model| hint_by_pane(model, "filter", "")),
-    key("x", "", update::open_actions)
-        .requires(HostCapability::Cluster)
-        .present_only()
-        .hint(7, "x", |model| hint_by_pane(model, "", "actions")),
-    key("⇧Tab", "", update::toggle_pane),
+    key_binding("s", "sort: worst, size, name", update::cycle_sort)
+        .with_hint(9, "s", |model| hint_by_pane(model, "sort", "")),
+    key_binding("i", "show internal topics", update::toggle_internal),
+    key_binding("/", "filter", update::open_filter).with_hint(9, "/", |model| hint_by_pane(model, "filter", "")),
+    key_binding("x", "", update::open_actions).with_requirement(HostCapability::Cluster).live_only().with_hint(
+        7,
+        "x",
+        |model| hint_by_pane(model, "", "actions"),
+    ),
+    key_binding("⇧Tab", "", update::toggle_pane),
     pause_hint_at(11),
-    key("Esc", "", update::go_back).hint(12, "Esc", |model| hint_by_pane(model, "", "topics")),
+    key_binding("Esc", "", update::go_back).with_hint(12, "Esc", |model| hint_by_pane(model, "", "topics")),
 ];
 
 /// The word of a key in the list, and in the settings.

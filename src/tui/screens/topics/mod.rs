@@ -9,13 +9,13 @@ mod view;
 pub use state::TopicsScreen;
 
 use super::{Screen, ScreenSpec};
-use crate::keymap::{ScreenKeymap, key};
+use crate::keymap::{ScreenKeymap, key_binding};
 use kafkarium_observer::view::TopicsViewRequest;
 
 /// The name, keys and handlers of the Topics screen.
 pub const SPEC: ScreenSpec = ScreenSpec {
     name: "Topics",
-    tab: key("5", "topics and their settings", |model| super::show(model, Screen::Topics)),
+    tab: key_binding("5", "topics and their settings", |model| super::show(model, Screen::Topics)),
     keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
     request: |model, want| {
@@ -32,8 +32,8 @@ pub const SPEC: ScreenSpec = ScreenSpec {
     },
     on_view: update::on_view,
     on_cluster_change: |model| (model.topics, model.records, model.query) = (TopicsScreen::default(), None, None),
-    on_key: |model, key| model.topics.list.on_key(key).then(Vec::new),
-    on_paste: |model, text| model.topics.list.on_paste(text),
+    on_key: |model, key| model.topics.list.on_filter_key(key).then(Vec::new),
+    on_paste: |model, text| model.topics.list.on_filter_paste(text),
     filter_prompt: view::filter_prompt,
     on_move: update::on_move,
     on_click: update::on_click,

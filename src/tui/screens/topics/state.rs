@@ -22,7 +22,7 @@ pub struct TopicsScreen {
 
 impl TopicsScreen {
     /// The index of the selected setting.
-    pub fn setting_index(&self, detail: &TopicDetail) -> usize {
+    pub fn selected_setting_index(&self, detail: &TopicDetail) -> usize {
         self.settings.selected_index_in(detail.settings.iter().map(|setting| &setting.name))
     }
 }

@@ -3,7 +3,7 @@
 //! Invariants: the selected topic and setting are names. A change is a line of the command language, shown before it
 //! runs.
 
-use super::view::{row_at, rows_in_view};
+use super::view::{list_capacity, row_at};
 use crate::layout::ScreenLayout;
 use crate::list::SelectionMove;
 use crate::model::Model;
@@ -23,21 +23,21 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     };
     if model.topics.is_settings_focused {
         let settings = topics.detail.iter().flat_map(|detail| &detail.settings);
-        model.topics.settings.move_within(to, settings.map(|setting| setting.name).collect(), 10);
+        model.topics.settings.move_among_items(to, settings.map(|setting| setting.name).collect(), 10);
     } else {
-        let index = to.apply(model.topics.list.index, topics.total, visible_rows(model, topics));
+        let index = to.apply(model.topics.list.index, topics.total, visible_row_count(model, topics));
         select_topic(model, topics, index);
     }
     Vec::new()
 }
 
 /// The number of visible topics.
-fn visible_rows(model: &Model, topics: &TopicsView) -> usize {
-    model.layout().map_or(10, |frame| rows_in_view(topics, frame)).max(1)
+fn visible_row_count(model: &Model, topics: &TopicsView) -> usize {
+    model.layout().map_or(10, |frame| list_capacity(topics, frame)).max(1)
 }
 
 fn select_topic(model: &mut Model, topics: &TopicsView, index: usize) {
-    let capacity = visible_rows(model, topics);
+    let capacity = visible_row_count(model, topics);
     model.topics.list.select(index, topic_name_at(topics, index));
     model.topics.list.scroll_to_selection(topics.total, capacity, |_| true);
 }
@@ -140,7 +140,8 @@ pub(super) fn edit_topic(model: &mut Model) -> Vec<Cmd> {
         model.topics.is_edit_pending = true;
         return Vec::new();
     };
-    let setting = detail.settings.get(model.topics.setting_index(detail)).filter(|_| model.topics.is_settings_focused);
+    let setting =
+        detail.settings.get(model.topics.selected_setting_index(detail)).filter(|_| model.topics.is_settings_focused);
     let line = setting.map(|setting| format!("{}={}", setting.name, setting.value.as_deref().unwrap_or_default()));
     let form = form::TopicForm::for_alter(detail, line.as_deref(), &view);
     model.overlays.push(Dialog::Form(Box::new(form)));
@@ -160,7 +161,7 @@ pub(super) fn open_actions(model: &mut Model) -> Vec<Cmd> {
             format!("config describe topic {name} --all"),
         ),
     ];
-    let setting = &detail.settings.get(model.topics.setting_index(detail));
+    let setting = &detail.settings.get(model.topics.selected_setting_index(detail));
     if let Some(setting) = setting.filter(|setting| setting.set_by == SettingSource::Topic) {
         let line = format!("config alter topic {name} --delete {}", setting.name);
         items.push(changes::menu_item('b', format!("{} back", setting.name), "as the cluster has it", line));

@@ -81,14 +81,14 @@ fn areas(topics: &TopicsView, frame: ScreenLayout) -> (Rect, Rect) {
 }
 
 /// The number of topics in the list.
-pub(super) fn rows_in_view(topics: &TopicsView, frame: ScreenLayout) -> usize {
+pub(super) fn list_capacity(topics: &TopicsView, frame: ScreenLayout) -> usize {
     usize::from(areas(topics, frame).0.height.saturating_sub(if has_borders(frame) { 3 } else { 2 }))
 }
 
 /// The index of the topic in a row of the terminal.
 pub(super) fn row_at(model: &Model, topics: &TopicsView, frame: ScreenLayout, y: u16) -> Option<usize> {
     let list = areas(topics, frame).0;
-    let capacity = rows_in_view(topics, frame);
+    let capacity = list_capacity(topics, frame);
     let shown = visible_topics(model, topics, capacity);
     index_at_row(usize::from(y.checked_sub(list.y + 2)?), shown.first, shown.count, topics.total)
 }
@@ -117,7 +117,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         styled("e", pen.theme.bold(ColorRole::Focus)),
         styled(" edit", pen.theme.fg(ColorRole::Dim)),
     ];
-    let details = if view.host.may_change() { &details[..] } else { &details[..1] };
+    let details = if view.host.may_change_cluster() { &details[..] } else { &details[..1] };
     let inside = draw_panel(pen, below, &title, details, on_settings, frame);
     draw_settings(pen, model, detail, inside);
 }
@@ -162,7 +162,7 @@ fn draw_empty_state(pen: &mut Pen<'_>, model: &Model, topics: &TopicsView, area:
     } else {
         "No topic matches: Esc shows all."
     };
-    pen.text(area.x, area.y, area.width, text, theme.fg(ColorRole::Dim));
+    pen.draw_text(area.x, area.y, area.width, text, theme.fg(ColorRole::Dim));
 }
 
 /// The symbol, role and text of a topic's state.
@@ -185,22 +185,28 @@ fn draw_list(pen: &mut Pen<'_>, model: &Model, topics: &TopicsView, area: Rect) 
     let (columns, name_cells) = fitting_columns(area.width);
     let mut at = area.x + name_cells;
     let (by_name, by_size) = (model.topics.sort == TopicSort::Name, model.topics.sort == TopicSort::Size);
-    pen.text(area.x + 2, area.y, name_cells, if by_name { "TOPIC ↓" } else { "TOPIC" }, theme.fg(ColorRole::Faint));
+    pen.draw_text(
+        area.x + 2,
+        area.y,
+        name_cells,
+        if by_name { "TOPIC ↓" } else { "TOPIC" },
+        theme.fg(ColorRole::Faint),
+    );
     for (content, head, cells) in &columns {
         match content {
             TopicColumn::Cleanup => {
-                pen.text(at + 2, area.y, cells - 2, head, theme.fg(ColorRole::Faint));
+                pen.draw_text(at + 2, area.y, cells - 2, head, theme.fg(ColorRole::Faint));
             }
             TopicColumn::Size if by_size => {
-                pen.text_right(at, at + cells, area.y, "SIZE ↓", theme.fg(ColorRole::Faint));
+                pen.draw_text_right(at, at + cells, area.y, "SIZE ↓", theme.fg(ColorRole::Faint));
             }
             _ => {
-                pen.text_right(at, at + cells, area.y, head, theme.fg(ColorRole::Faint));
+                pen.draw_text_right(at, at + cells, area.y, head, theme.fg(ColorRole::Faint));
             }
         }
         at += cells;
     }
-    pen.text(at + 2, area.y, HEALTH_CELLS, "HEALTH", theme.fg(ColorRole::Faint));
+    pen.draw_text(at + 2, area.y, HEALTH_CELLS, "HEALTH", theme.fg(ColorRole::Faint));
     let shown = visible_topics(model, topics, usize::from(area.height.saturating_sub(1)));
     let rows = topics.rows.iter().zip(topics.first_row..);
     let rows = rows.skip_while(|(_, index)| *index < shown.first).take(shown.count);
@@ -225,14 +231,14 @@ fn draw_topic_row(
         pen.draw_selection(area, area.x.saturating_sub(1), y, BackgroundRole::Selection);
     }
     let (glyph, role, health_text) = topic_health(row);
-    pen.text(area.x, y, 1, glyph, theme.bold(role));
+    pen.draw_text(area.x, y, 1, glyph, theme.bold(role));
     let style = match (is_selected, row.internal) {
         (true, _) => theme.bold(ColorRole::Text),
         (false, true) => theme.fg(ColorRole::Dim),
         (false, false) => theme.fg(ColorRole::Text),
     };
     let cells = name_cells.saturating_sub(3);
-    pen.text(area.x + 2, y, cells, &truncate_middle(&row.name, cells), style);
+    pen.draw_text(area.x + 2, y, cells, &truncate_middle(&row.name, cells), style);
     let mut at = area.x + name_cells;
     for (content, _, cells) in columns {
         let (text, style) = match content {
@@ -263,15 +269,15 @@ fn draw_topic_row(
             }
             TopicColumn::Cleanup => {
                 let cleanup = if row.has_settings { &row.cleanup } else { UNKNOWN };
-                pen.text(at + 2, y, cells - 2, cleanup, theme.fg(ColorRole::Text));
+                pen.draw_text(at + 2, y, cells - 2, cleanup, theme.fg(ColorRole::Text));
                 at += cells;
                 continue;
             }
         };
-        pen.text_right(at, at + cells, y, &text, style);
+        pen.draw_text_right(at, at + cells, y, &text, style);
         at += cells;
     }
-    pen.text(at + 2, y, area.right().saturating_sub(at + 2), &health_text, theme.fg(role));
+    pen.draw_text(at + 2, y, area.right().saturating_sub(at + 2), &health_text, theme.fg(role));
 }
 
 /// The origin of a value, in a word.
@@ -310,12 +316,12 @@ fn draw_settings(pen: &mut Pen<'_>, model: &Model, detail: &TopicDetail, area: R
         [area.x, area.x + name_cells, area.x + name_cells + value_cells, area.x + name_cells + value_cells + by_cells];
     let meaning_at = starts[3] + if has_meaning { default_cells } else { 0 };
     for (x, word) in starts.into_iter().zip(["SETTING", "VALUE", "SET BY", "DEFAULT"]) {
-        pen.text(x, area.y, area.right().saturating_sub(x), word, theme.fg(ColorRole::Faint));
+        pen.draw_text(x, area.y, area.right().saturating_sub(x), word, theme.fg(ColorRole::Faint));
     }
     if has_meaning {
-        pen.text(meaning_at, area.y, 12, "MEANING", theme.fg(ColorRole::Faint));
+        pen.draw_text(meaning_at, area.y, 12, "MEANING", theme.fg(ColorRole::Faint));
     }
-    let chosen = model.topics.setting_index(detail);
+    let chosen = model.topics.selected_setting_index(detail);
     let meant = |setting: &TopicSetting| wrap(setting.doc, area.width).len();
     let longest = detail.settings.iter().map(meant).max().unwrap_or(0);
     // The same number of rows for every selection, so that the list does not move.
@@ -334,12 +340,12 @@ fn draw_settings(pen: &mut Pen<'_>, model: &Model, detail: &TopicDetail, area: R
             SettingSource::Brokers | SettingSource::Start => (theme.fg(ColorRole::Text), theme.fg(ColorRole::Text)),
             SettingSource::Default => (theme.fg(ColorRole::Dim), theme.fg(ColorRole::Dim)),
         };
-        pen.text(starts[0], y, name_cells - 1, &truncate_middle(setting.name, name_cells - 1), name_style);
+        pen.draw_text(starts[0], y, name_cells - 1, &truncate_middle(setting.name, name_cells - 1), name_style);
         let value = format_setting(setting.name, setting.value.as_deref());
-        pen.text(starts[1], y, value_cells - 1, &truncate_middle(&value, value_cells - 1), value_style);
-        pen.text(starts[2], y, by_cells - 1, config_source_label(setting), theme.fg(ColorRole::Dim));
+        pen.draw_text(starts[1], y, value_cells - 1, &truncate_middle(&value, value_cells - 1), value_style);
+        pen.draw_text(starts[2], y, by_cells - 1, config_source_label(setting), theme.fg(ColorRole::Dim));
         let default = if is_changed { format_setting(setting.name, setting.default) } else { String::new() };
-        pen.text(
+        pen.draw_text(
             starts[3],
             y,
             default_cells - 1,
@@ -348,7 +354,7 @@ fn draw_settings(pen: &mut Pen<'_>, model: &Model, detail: &TopicDetail, area: R
         );
         if has_meaning {
             let cells = area.right().saturating_sub(meaning_at);
-            pen.text(meaning_at, y, cells, &truncate_words(setting.doc, cells), theme.fg(ColorRole::Dim));
+            pen.draw_text(meaning_at, y, cells, &truncate_words(setting.doc, cells), theme.fg(ColorRole::Dim));
         }
     }
     if below > 0
@@ -356,7 +362,7 @@ fn draw_settings(pen: &mut Pen<'_>, model: &Model, detail: &TopicDetail, area: R
     {
         let y = area.bottom() - below;
         pen.draw_heading(area, y, setting.name, &[]);
-        pen.paragraph(area, y + 1, setting.doc, theme.fg(ColorRole::Text));
+        pen.draw_paragraph(area, y + 1, setting.doc, theme.fg(ColorRole::Text));
     }
 }
 

@@ -9,7 +9,9 @@ use crate::model::Model;
 use crate::numbers::format_count;
 use crate::pen::{Pen, truncate_middle, width, wrap};
 use crate::theme::{BackgroundRole, ColorRole};
-use kafkarium_observer::view::{MessageDelivery, MessageDetail, MessageField, MessageRow, MessagesView};
+use kafkarium_observer::view::{
+    NetworkMessageDetail, NetworkMessageField, NetworkMessageRow, NetworkMessageState, NetworkMessagesView,
+};
 use ratatui::layout::Rect;
 use std::ops::Range;
 
@@ -17,13 +19,13 @@ use std::ops::Range;
 const BYTES_PER_ROW: usize = 8;
 
 /// The title of the panel, and its details.
-pub fn panel_titles(wire: &MessagesView) -> (String, String) {
+pub fn panel_titles(wire: &NetworkMessagesView) -> (String, String) {
     let Some(message) = decoded_message(wire) else { return ("Message".to_owned(), String::new()) };
     let version = message.version.map_or_else(String::new, |version| format!(" v{version}"));
     (format!("{}{version}", message.api), format!("{} bytes", format_count(message.size)))
 }
 
-fn decoded_message(wire: &MessagesView) -> Option<&MessageRow> {
+fn decoded_message(wire: &NetworkMessagesView) -> Option<&NetworkMessageRow> {
     let detail = wire.detail.as_ref()?;
     wire.messages.iter().find(|message| message.id == detail.id)
 }
@@ -36,7 +38,7 @@ struct MessageDetailLayout {
 }
 
 impl MessageDetailLayout {
-    fn new(detail: &MessageDetail, area: Rect) -> MessageDetailLayout {
+    fn new(detail: &NetworkMessageDetail, area: Rect) -> MessageDetailLayout {
         let mut meaning = wrap(detail.meaning, area.width);
         meaning.truncate(3);
         let rows = area.height.saturating_sub(3 + u16::try_from(meaning.len()).unwrap_or(3));
@@ -50,27 +52,27 @@ impl MessageDetailLayout {
 }
 
 /// The first visible field in a list of this many rows.
-fn first_visible_field(model: &Model, detail: &MessageDetail, rows: u16) -> usize {
+fn first_visible_field(model: &Model, detail: &NetworkMessageDetail, rows: u16) -> usize {
     let at = model.wire.fields.index.min(detail.fields.len().saturating_sub(1));
     let room = usize::from(rows);
     at.saturating_sub(room / 2).min(detail.fields.len().saturating_sub(room))
 }
 
 /// The first visible row of bytes, without the heading.
-fn first_hex_row(model: &Model, detail: &MessageDetail, height: u16) -> usize {
+fn first_hex_row(model: &Model, detail: &NetworkMessageDetail, height: u16) -> usize {
     let rows = usize::from(height.saturating_sub(1));
     let wanted = selected_bytes(model, detail).map_or(0, |range| range.start / BYTES_PER_ROW);
     wanted.saturating_sub(rows / 2).min(detail.bytes.len().div_ceil(BYTES_PER_ROW).saturating_sub(rows))
 }
 
 /// The bytes of the selected field.
-fn selected_bytes(model: &Model, detail: &MessageDetail) -> Option<Range<usize>> {
+fn selected_bytes(model: &Model, detail: &NetworkMessageDetail) -> Option<Range<usize>> {
     let at = model.wire.fields.index.min(detail.fields.len().saturating_sub(1));
     detail.fields.get(at).filter(|_| model.wire.is_detail_focused)?.range.clone()
 }
 
 /// The field at a cell: that of the row, or the innermost one with the byte.
-pub fn field_at(model: &Model, wire: &MessagesView, area: Rect, x: u16, y: u16) -> Option<usize> {
+pub fn field_at(model: &Model, wire: &NetworkMessagesView, area: Rect, x: u16, y: u16) -> Option<usize> {
     let detail = wire.detail.as_ref()?;
     let layout = MessageDetailLayout::new(detail, area);
     if layout.list.contains((x, y).into()) {
@@ -81,47 +83,47 @@ pub fn field_at(model: &Model, wire: &MessagesView, area: Rect, x: u16, y: u16) 
     let column = usize::from(x.checked_sub(layout.dump.x + 5)?) / 3;
     let row = first_hex_row(model, detail, layout.dump.height) + usize::from(row);
     let byte = row * BYTES_PER_ROW + column.min(BYTES_PER_ROW - 1);
-    let has = |field: &MessageField| field.range.as_ref().is_some_and(|range| range.contains(&byte));
+    let has = |field: &NetworkMessageField| field.range.as_ref().is_some_and(|range| range.contains(&byte));
     detail.fields.iter().rposition(has)
 }
 
-pub fn draw(pen: &mut Pen<'_>, model: &Model, wire: &MessagesView, area: Rect) {
+pub fn draw(pen: &mut Pen<'_>, model: &Model, wire: &NetworkMessagesView, area: Rect) {
     let theme = pen.theme;
     let (Some(detail), Some(message)) = (&wire.detail, selected_message(model, wire)) else { return };
     let kind = if message.is_response { "answer" } else { "request" };
     let ends = format!("{} → {}   {kind}", message.from, message.to);
     let text = format!("{ends} {}", message.correlation_id);
     let text = if width(&text) <= area.width { text } else { ends };
-    pen.text(area.x, area.y, area.width, &truncate_middle(&text, area.width), theme.bold(ColorRole::Client));
+    pen.draw_text(area.x, area.y, area.width, &truncate_middle(&text, area.width), theme.bold(ColorRole::Client));
     let (text, role) = delivery_status(message);
-    pen.text(area.x, area.y + 1, area.width, &text, theme.fg(role));
+    pen.draw_text(area.x, area.y + 1, area.width, &text, theme.fg(role));
     let MessageDetailLayout { list, dump: bytes, meaning } = MessageDetailLayout::new(detail, area);
     draw_fields(pen, model, detail, list);
     draw_hex_dump(pen, model, detail, bytes);
     let y = area.bottom().saturating_sub(u16::try_from(meaning.len()).unwrap_or(0));
     for (y, line) in (y..area.bottom()).zip(&meaning) {
-        pen.text(area.x, y, area.width, line, theme.fg(ColorRole::Dim));
+        pen.draw_text(area.x, y, area.width, line, theme.fg(ColorRole::Dim));
     }
 }
 
-fn delivery_status(message: &MessageRow) -> (String, ColorRole) {
+fn delivery_status(message: &NetworkMessageRow) -> (String, ColorRole) {
     let took = |at_us: u64| {
         let us = at_us.saturating_sub(message.sent_us);
         format!("{}.{} ms", us / 1_000, us / 100 % 10)
     };
     match (message.state, message.error) {
-        (MessageDelivery::Dropped(_, reason), _) => (format!("never arrives: {reason}"), ColorRole::Dead),
+        (NetworkMessageState::Dropped(_, reason), _) => (format!("never arrives: {reason}"), ColorRole::Dead),
         (_, Some(error)) => (error.to_owned(), ColorRole::Dead),
-        (MessageDelivery::Delivered(at_us), None) => (format!("arrived after {}", took(at_us)), ColorRole::Sync),
-        (MessageDelivery::InFlight(Some(at_us)), None) => {
+        (NetworkMessageState::Delivered(at_us), None) => (format!("arrived after {}", took(at_us)), ColorRole::Sync),
+        (NetworkMessageState::InFlight(Some(at_us)), None) => {
             (format!("in flight, arrives after {}", took(at_us)), ColorRole::Lag)
         }
-        (MessageDelivery::InFlight(None), None) => ("in flight".to_owned(), ColorRole::Lag),
-        (MessageDelivery::Held, None) => ("held by the link until it is released".to_owned(), ColorRole::Lag),
+        (NetworkMessageState::InFlight(None), None) => ("in flight".to_owned(), ColorRole::Lag),
+        (NetworkMessageState::Held, None) => ("held by the link until it is released".to_owned(), ColorRole::Lag),
     }
 }
 
-fn draw_fields(pen: &mut Pen<'_>, model: &Model, detail: &MessageDetail, area: Rect) {
+fn draw_fields(pen: &mut Pen<'_>, model: &Model, detail: &NetworkMessageDetail, area: Rect) {
     let theme = pen.theme;
     let at = model.wire.fields.index.min(detail.fields.len().saturating_sub(1));
     let first = first_visible_field(model, detail, area.height);
@@ -134,46 +136,46 @@ fn draw_fields(pen: &mut Pen<'_>, model: &Model, detail: &MessageDetail, area: R
         let indent = u16::try_from(field.depth * step).unwrap_or(0).min(names.saturating_sub(9));
         let name_cells = if field.value.is_empty() { area.width - indent } else { names - indent - 1 };
         let name = truncate_middle(&field.name, name_cells).into_owned();
-        let x = pen.text(area.x + indent, y, name_cells, &name, theme.fg(ColorRole::Dim)).max(area.x + names);
+        let x = pen.draw_text(area.x + indent, y, name_cells, &name, theme.fg(ColorRole::Dim)).max(area.x + names);
         let byte_range =
             field.range.as_ref().map_or_else(String::new, |range| format!("{}–{}", range.start, range.end));
         let has_range = model.wire.is_detail_focused && index == at && !byte_range.is_empty();
         let cells = area.right().saturating_sub(x + if has_range { width(&byte_range) + 1 } else { 0 });
-        let after = pen.text(x, y, cells, &truncate_middle(&field.value, cells), theme.bold(ColorRole::Text));
+        let after = pen.draw_text(x, y, cells, &truncate_middle(&field.value, cells), theme.bold(ColorRole::Text));
         let left = (x + cells).saturating_sub(after + 1);
         if !field.note.is_empty() && width(&field.note) <= left {
-            pen.text(after + 1, y, left, &field.note, theme.fg(ColorRole::Dim));
+            pen.draw_text(after + 1, y, left, &field.note, theme.fg(ColorRole::Dim));
         }
         if has_range {
-            pen.text_right(x, area.right(), y, &byte_range, theme.fg(ColorRole::Focus));
+            pen.draw_text_right(x, area.right(), y, &byte_range, theme.fg(ColorRole::Focus));
         }
     }
     if detail.fields.is_empty() {
-        pen.text(area.x, area.y, area.width, "It cannot be written as bytes.", theme.fg(ColorRole::Dim));
+        pen.draw_text(area.x, area.y, area.width, "It cannot be written as bytes.", theme.fg(ColorRole::Dim));
     }
 }
 
-fn draw_hex_dump(pen: &mut Pen<'_>, model: &Model, detail: &MessageDetail, area: Rect) {
+fn draw_hex_dump(pen: &mut Pen<'_>, model: &Model, detail: &NetworkMessageDetail, area: Rect) {
     if area.height < 2 {
         return;
     }
     let theme = pen.theme;
     let marked = selected_bytes(model, detail);
-    pen.text(area.x, area.y, area.width, "BYTES", theme.fg(ColorRole::Faint));
+    pen.draw_text(area.x, area.y, area.width, "BYTES", theme.fg(ColorRole::Faint));
     let all = detail.bytes.len().div_ceil(BYTES_PER_ROW);
     let first = first_hex_row(model, detail, area.height);
     for (row, y) in (first..all).zip(area.y + 1..area.bottom()) {
         let from = row * BYTES_PER_ROW;
         let bytes = &detail.bytes[from..(from + BYTES_PER_ROW).min(detail.bytes.len())];
-        let mut x = pen.text(area.x, y, 5, &format!("{from:04x} "), theme.fg(ColorRole::Faint));
+        let mut x = pen.draw_text(area.x, y, 5, &format!("{from:04x} "), theme.fg(ColorRole::Faint));
         for (index, byte) in bytes.iter().enumerate() {
             let is_marked = marked.as_ref().is_some_and(|range| range.contains(&(from + index)));
             let style = if is_marked { theme.bold(ColorRole::Focus) } else { theme.fg(ColorRole::Text) };
-            x = pen.text(x, y, 2, &format!("{byte:02x}"), style) + 1;
+            x = pen.draw_text(x, y, 2, &format!("{byte:02x}"), style) + 1;
         }
         let text: String =
             bytes.iter().map(|byte| if byte.is_ascii_graphic() { char::from(*byte) } else { '.' }).collect();
         let x = area.x + 6 + 3 * u16::try_from(BYTES_PER_ROW).unwrap_or(8);
-        pen.text(x, y, area.right().saturating_sub(x), &text, theme.fg(ColorRole::Dim));
+        pen.draw_text(x, y, area.right().saturating_sub(x), &text, theme.fg(ColorRole::Dim));
     }
 }

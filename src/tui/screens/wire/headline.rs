@@ -3,12 +3,12 @@
 //! Not here: problems of the cluster, which come first unless the user steps through messages.
 
 use super::view::in_flight;
-use crate::headline::sentence::{HeadlineSeverity, StatusHeadline, headline, keys, plain, strong};
+use crate::headline::sentence::{HeadlineSeverity, StatusHeadline, headline, key_hint_span, plain, strong};
 use crate::numbers::{format_duration, pluralize};
-use kafkarium_observer::view::{ClockMode, ClusterView, MessageDelivery, MessagesView};
+use kafkarium_observer::view::{ClockMode, ClusterView, NetworkMessageState, NetworkMessagesView};
 
 /// Time is paused, and the user steps through messages.
-pub(crate) fn paused(view: &ClusterView) -> Option<StatusHeadline> {
+pub(crate) fn paused_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let wire = view.wire.as_ref().filter(|_| view.host.can.step)?;
     if matches!(view.clock, ClockMode::Live { .. }) {
         return None;
@@ -21,24 +21,24 @@ pub(crate) fn paused(view: &ClusterView) -> Option<StatusHeadline> {
             "STEP",
             HeadlineSeverity::Notice,
             [
-                vec![strong("Paused, nothing in flight. "), keys(". steps.")],
-                vec![strong("Time is paused, nothing is in flight. "), keys(". steps to the next message.")],
-                vec![strong(long), keys(". steps to the arrival of the next message, Space runs.")],
+                vec![strong("Paused, nothing in flight. "), key_hint_span(". steps.")],
+                vec![strong("Time is paused, nothing is in flight. "), key_hint_span(". steps to the next message.")],
+                vec![strong(long), key_hint_span(". steps to the arrival of the next message, Space runs.")],
             ],
         ));
     };
     let what = if next.is_response { format!("{} answer", next.api) } else { next.api.to_owned() };
-    if next.state == MessageDelivery::Held {
+    if next.state == NetworkMessageState::Held {
         return Some(headline(
             "STEP",
             HeadlineSeverity::Notice,
             [
-                vec![strong(format!("Links hold {many}. ")), keys("x releases.")],
-                vec![strong(format!("Time is paused, and links hold {many}. ")), keys("x releases them.")],
+                vec![strong(format!("Links hold {many}. ")), key_hint_span("x releases.")],
+                vec![strong(format!("Time is paused, and links hold {many}. ")), key_hint_span("x releases them.")],
                 vec![
                     strong(format!("Time is paused, and links hold {many}. ")),
                     plain(format!("The first: {what} to {}. ", next.to)),
-                    keys("x releases it, H heals all."),
+                    key_hint_span("x releases it, H heals all."),
                 ],
             ],
         ));
@@ -47,15 +47,15 @@ pub(crate) fn paused(view: &ClusterView) -> Option<StatusHeadline> {
         "STEP",
         HeadlineSeverity::Notice,
         [
-            vec![strong(format!("{many} in flight. ")), keys(format!(". delivers {what}."))],
+            vec![strong(format!("{many} in flight. ")), key_hint_span(format!(". delivers {what}."))],
             vec![
                 strong(format!("Time is paused with {many} in flight. ")),
-                keys(". delivers the next: "),
+                key_hint_span(". delivers the next: "),
                 plain(format!("{what} to {}.", next.to)),
             ],
             vec![
                 strong(format!("Time is paused with {many} in flight. ")),
-                keys(". delivers the next one: "),
+                key_hint_span(". delivers the next one: "),
                 plain(format!("{} reaches {}.", next.summary, next.to)),
             ],
         ],
@@ -63,7 +63,7 @@ pub(crate) fn paused(view: &ClusterView) -> Option<StatusHeadline> {
 }
 
 /// Time runs, and nothing is wrong.
-pub(crate) fn healthy(view: &ClusterView) -> Option<StatusHeadline> {
+pub(crate) fn healthy_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let wire = view.wire.as_ref().filter(|_| view.faults.is_empty())?;
     let (first, last) = (wire.messages.first()?, wire.messages.last()?);
     let many = pluralize(wire.messages.len() as u64, "message");
@@ -75,17 +75,17 @@ pub(crate) fn healthy(view: &ClusterView) -> Option<StatusHeadline> {
         HeadlineSeverity::Good,
         [
             vec![strong(format!("{many} in {span}, {losses}."))],
-            vec![strong(format!("{many} in the last {span}, {losses}. ")), keys("Space stops them.")],
+            vec![strong(format!("{many} in the last {span}, {losses}. ")), key_hint_span("Space stops them.")],
             vec![
                 strong(format!("{many} in the last {span}, {losses}. ")),
-                keys(format!("Space stops time, {stops}/ filters.")),
+                key_hint_span(format!("Space stops time, {stops}/ filters.")),
             ],
         ],
     ))
 }
 
-fn format_losses(wire: &MessagesView) -> String {
-    let lost = wire.messages.iter().filter(|message| matches!(message.state, MessageDelivery::Dropped(..))).count();
+fn format_losses(wire: &NetworkMessagesView) -> String {
+    let lost = wire.messages.iter().filter(|message| matches!(message.state, NetworkMessageState::Dropped(..))).count();
     let failed = wire.messages.iter().filter(|message| message.error.is_some()).count();
     match (lost, failed) {
         (0, 0) => "none lost, no error".to_owned(),

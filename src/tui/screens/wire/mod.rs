@@ -12,30 +12,30 @@ mod view;
 pub use state::WireScreen;
 
 use super::{Screen, ScreenSpec};
-use crate::keymap::{ScreenKeymap, key};
-use kafkarium_observer::view::MessagesViewRequest;
+use crate::keymap::{ScreenKeymap, key_binding};
+use kafkarium_observer::view::NetworkMessagesRequest;
 
 /// The name, keys and handlers of the Wire screen.
 pub const SPEC: ScreenSpec = ScreenSpec {
     name: "Wire",
-    tab: key("3", "messages between brokers", |model| super::show(model, Screen::Wire)),
+    tab: key_binding("3", "messages between brokers", |model| super::show(model, Screen::Wire)),
     keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
     request: |model, want| {
         let WireScreen { list, shows_routine, .. } = &model.wire;
-        want.wire = Some(MessagesViewRequest {
+        want.wire = Some(NetworkMessagesRequest {
             selected: list.selected,
             routine: *shows_routine,
             filter: list.active_filter().to_owned(),
         });
     },
     on_cluster_change: |model| model.wire = WireScreen::default(),
-    on_key: |model, key| model.wire.list.on_key(key).then(Vec::new),
-    on_paste: |model, text| model.wire.list.on_paste(text),
+    on_key: |model, key| model.wire.list.on_filter_key(key).then(Vec::new),
+    on_paste: |model, text| model.wire.list.on_filter_paste(text),
     filter_prompt: view::filter_prompt,
     on_move: update::on_move,
     on_click: update::on_click,
-    headline: headline::healthy,
+    headline: headline::healthy_headline,
     draw: view::draw,
     ..super::DEFAULTS
 };

@@ -15,8 +15,8 @@ use crate::theme::{BackgroundRole, ColorRole};
 use crate::widgets::mark;
 use kafkarium_observer::messages::CAPACITY;
 use kafkarium_observer::view::{
-    BrokerId, ClusterView, MessageDelivery, MessageEndpoint, MessageRow, MessagesView, QuorumRoleView, TimelineEvent,
-    short_client_id,
+    BrokerId, ClusterView, NetworkEndpoint, NetworkMessageRow, NetworkMessageState, NetworkMessagesView,
+    QuorumRoleView, TimelineEvent, short_client_id,
 };
 use ratatui::layout::Rect;
 
@@ -33,7 +33,7 @@ const OTHERS: &str = "others";
 
 /// A row of the diagram.
 enum SequenceDiagramRow<'a> {
-    Message(&'a MessageRow),
+    Message(&'a NetworkMessageRow),
     /// Microseconds without a visible message, and the number of hidden ones.
     Gap(u64, u32),
     Event(&'a TimelineEvent),
@@ -41,7 +41,7 @@ enum SequenceDiagramRow<'a> {
 
 /// The lifelines, left to right.
 struct SequenceLifelines {
-    ends: Vec<MessageEndpoint>,
+    ends: Vec<NetworkEndpoint>,
     first_x: u16,
     step: u16,
     /// The difference between the host's time and wall time, in microseconds; 0 in a simulated cluster.
@@ -49,35 +49,35 @@ struct SequenceLifelines {
 }
 
 impl SequenceLifelines {
-    fn new(view: &ClusterView, messages: &[MessageRow], area: Rect) -> SequenceLifelines {
+    fn new(view: &ClusterView, messages: &[NetworkMessageRow], area: Rect) -> SequenceLifelines {
         let available = area.width.saturating_sub(TIME_CELLS + 2);
         let most = usize::from(available / LANE_CELLS).clamp(2, LANES_MAX);
         // Clients that were silent for long have no lifeline.
         let newest = messages.last().map_or(0, |message| message.id);
         let talk = messages.partition_point(|message| message.id + CAPACITY as u64 <= newest);
         let messages = &messages[talk..];
-        let uses = |end: &MessageEndpoint| {
+        let uses = |end: &NetworkEndpoint| {
             messages.iter().filter(|message| message.from == *end || message.to == *end).count()
         };
-        let mut clients: Vec<MessageEndpoint> = Vec::new();
+        let mut clients: Vec<NetworkEndpoint> = Vec::new();
         for end in messages.iter().flat_map(|message| [&message.from, &message.to]) {
-            if matches!(end, MessageEndpoint::Client(_)) && !clients.contains(end) {
+            if matches!(end, NetworkEndpoint::Client(_)) && !clients.contains(end) {
                 clients.push(end.clone());
             }
         }
         clients.sort_by_key(|end| (usize::MAX - uses(end), end.clone()));
-        let mut brokers: Vec<MessageEndpoint> =
-            view.brokers.iter().map(|card| MessageEndpoint::Broker(card.id)).collect();
+        let mut brokers: Vec<NetworkEndpoint> =
+            view.brokers.iter().map(|card| NetworkEndpoint::Broker(card.id)).collect();
         brokers.sort_by_key(|end| (usize::MAX - uses(end), end.clone()));
         brokers.truncate(most - usize::from(!clients.is_empty()));
         let client_lanes = most - brokers.len();
         if clients.len() > client_lanes {
             clients.truncate(client_lanes.saturating_sub(1));
-            clients.push(MessageEndpoint::Client(OTHERS.into()));
+            clients.push(NetworkEndpoint::Client(OTHERS.into()));
         }
         clients.sort();
         brokers.sort();
-        let ends: Vec<MessageEndpoint> = clients.into_iter().chain(brokers).collect();
+        let ends: Vec<NetworkEndpoint> = clients.into_iter().chain(brokers).collect();
         let step = available / u16::try_from(ends.len().max(1)).unwrap_or(1);
         let shift_us = match view.host.world {
             Some(_) => 0,
@@ -93,9 +93,9 @@ impl SequenceLifelines {
     }
 
     /// The column of an end's lifeline, if it has one.
-    fn column(&self, end: &MessageEndpoint) -> Option<u16> {
-        let others = MessageEndpoint::Client(OTHERS.into());
-        let is_client = matches!(end, MessageEndpoint::Client(_));
+    fn column(&self, end: &NetworkEndpoint) -> Option<u16> {
+        let others = NetworkEndpoint::Client(OTHERS.into());
+        let is_client = matches!(end, NetworkEndpoint::Client(_));
         let index = self.ends.iter().position(|lane| lane == end);
         let index = index.or_else(|| self.ends.iter().position(|lane| is_client && *lane == others))?;
         Some(self.first_x + self.step * u16::try_from(index).unwrap_or(0))
@@ -114,7 +114,7 @@ struct SequenceLayout<'a> {
 }
 
 impl<'a> SequenceLayout<'a> {
-    fn new(model: &Model, view: &'a ClusterView, wire: &'a MessagesView, area: Rect) -> SequenceLayout<'a> {
+    fn new(model: &Model, view: &'a ClusterView, wire: &'a NetworkMessagesView, area: Rect) -> SequenceLayout<'a> {
         let lifelines = SequenceLifelines::new(view, &wire.messages, area);
         let rows = build_rows(view, wire, &lifelines);
         let follows = model.wire.list.selected.is_none_or(|id| wire.messages.last().is_some_and(|last| last.id == id));
@@ -133,7 +133,13 @@ impl<'a> SequenceLayout<'a> {
 }
 
 /// The message in a row of the screen.
-pub(super) fn message_at(model: &Model, view: &ClusterView, wire: &MessagesView, area: Rect, y: u16) -> Option<u64> {
+pub(super) fn message_at(
+    model: &Model,
+    view: &ClusterView,
+    wire: &NetworkMessagesView,
+    area: Rect,
+    y: u16,
+) -> Option<u64> {
     let layout = SequenceLayout::new(model, view, wire, area);
     let row = y.checked_sub(layout.list.y).filter(|row| *row < layout.list.height)?;
     match layout.rows.get(layout.first + usize::from(row))? {
@@ -143,7 +149,7 @@ pub(super) fn message_at(model: &Model, view: &ClusterView, wire: &MessagesView,
 }
 
 /// Draws the lifelines, the messages, and below the `now` rule those that follow.
-pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, wire: &MessagesView, area: Rect) {
+pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, wire: &NetworkMessagesView, area: Rect) {
     let layout = SequenceLayout::new(model, view, wire, area);
     let SequenceLayout { lifelines, rows, first, list, upcoming_rows } = &layout;
     draw_headers(pen, view, lifelines, area);
@@ -170,13 +176,13 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, wire: &
     }
     if wire.messages.is_empty() {
         let text = "No message fits. z shows all, / changes the filter.";
-        pen.text(area.x + 2, area.y + area.height / 2, area.width, text, pen.theme.fg(ColorRole::Dim));
+        pen.draw_text(area.x + 2, area.y + area.height / 2, area.width, text, pen.theme.fg(ColorRole::Dim));
     }
 }
 
 fn build_rows<'a>(
     view: &'a ClusterView,
-    wire: &'a MessagesView,
+    wire: &'a NetworkMessagesView,
     lifelines: &SequenceLifelines,
 ) -> Vec<SequenceDiagramRow<'a>> {
     let Some(first) = wire.messages.first() else { return Vec::new() };
@@ -210,8 +216,8 @@ fn draw_headers(pen: &mut Pen<'_>, view: &ClusterView, lifelines: &SequenceLifel
     for end in &lifelines.ends {
         let Some(x) = lifelines.column(end) else { continue };
         let (text, role) = match end {
-            MessageEndpoint::Client(name) => (format!("▸ {}", short_client_id(name)), ColorRole::Client),
-            MessageEndpoint::Broker(id) => {
+            NetworkEndpoint::Client(name) => (format!("▸ {}", short_client_id(name)), ColorRole::Client),
+            NetworkEndpoint::Broker(id) => {
                 let is_dead = is_dead(view, *id);
                 let card = view.brokers.iter().find(|card| card.id == *id);
                 let is_controller = card.is_some_and(|card| card.quorum == QuorumRoleView::Controller);
@@ -227,7 +233,7 @@ fn draw_headers(pen: &mut Pen<'_>, view: &ClusterView, lifelines: &SequenceLifel
         };
         let text = truncate_middle(&text, lifelines.step.saturating_sub(1)).into_owned();
         let start = (x + 1).saturating_sub(width(&text).div_ceil(2)).max(area.x);
-        pen.text(start, area.y, lifelines.step, &text, pen.theme.bold(role));
+        pen.draw_text(start, area.y, lifelines.step, &text, pen.theme.bold(role));
     }
 }
 
@@ -238,16 +244,16 @@ fn is_dead(view: &ClusterView, id: BrokerId) -> bool {
 fn draw_lifelines(pen: &mut Pen<'_>, view: &ClusterView, lifelines: &SequenceLifelines, y: u16) {
     for end in &lifelines.ends {
         let Some(x) = lifelines.column(end) else { continue };
-        let is_dead = matches!(end, MessageEndpoint::Broker(id) if is_dead(view, *id));
+        let is_dead = matches!(end, NetworkEndpoint::Broker(id) if is_dead(view, *id));
         let (glyph, role) = if is_dead { ("┊", ColorRole::DeadLow) } else { ("│", ColorRole::Line) };
-        pen.text(x, y, 1, glyph, pen.theme.fg(role));
+        pen.draw_text(x, y, 1, glyph, pen.theme.fg(role));
     }
 }
 
-pub(super) fn message_color(message: &MessageRow) -> ColorRole {
+pub(super) fn message_color(message: &NetworkMessageRow) -> ColorRole {
     match (&message.from, &message.to) {
-        _ if message.error.is_some() || matches!(message.state, MessageDelivery::Dropped(..)) => ColorRole::Dead,
-        (MessageEndpoint::Client(_), _) | (_, MessageEndpoint::Client(_)) => ColorRole::Client,
+        _ if message.error.is_some() || matches!(message.state, NetworkMessageState::Dropped(..)) => ColorRole::Dead,
+        (NetworkEndpoint::Client(_), _) | (_, NetworkEndpoint::Client(_)) => ColorRole::Client,
         _ if matches!(message.api, "Vote" | "BeginQuorumEpoch" | "EndQuorumEpoch" | "AlterPartition") => {
             ColorRole::Lead
         }
@@ -258,9 +264,9 @@ pub(super) fn message_color(message: &MessageRow) -> ColorRole {
 /// A message from its sender's lifeline to its receiver's. One with a `faint` time is in the future.
 fn draw_arrow(
     pen: &mut Pen<'_>,
-    wire: &MessagesView,
+    wire: &NetworkMessagesView,
     lifelines: &SequenceLifelines,
-    message: &MessageRow,
+    message: &NetworkMessageRow,
     row: Rect,
     faint: Option<&str>,
 ) {
@@ -268,7 +274,7 @@ fn draw_arrow(
     let theme = pen.theme;
     let role = if faint.is_some() { ColorRole::Faint } else { message_color(message) };
     let when = faint.map_or_else(|| lifelines.format_time(message.sent_us), str::to_owned);
-    pen.text(row.x, row.y, TIME_CELLS - 1, &when, theme.fg(ColorRole::Faint));
+    pen.draw_text(row.x, row.y, TIME_CELLS - 1, &when, theme.fg(ColorRole::Faint));
     let (left, right) = (from.min(to) + 1, from.max(to));
     let cells = right.saturating_sub(left);
     if cells < 4 {
@@ -284,22 +290,22 @@ fn draw_arrow(
     }
     pen.repeat_glyph(left, row.y, cells, "─", theme.fg(role));
     match message.state {
-        MessageDelivery::Dropped(_, reason) if faint.is_none() => {
+        NetworkMessageState::Dropped(_, reason) if faint.is_none() => {
             let x = if is_right { right.saturating_sub(2) } else { left + 1 };
             pen.repeat_glyph(if is_right { x } else { left }, row.y, 2, " ", theme.fg(ColorRole::Line));
-            pen.text(x, row.y, 1, glyphs::DEAD, theme.bold(ColorRole::Dead));
+            pen.draw_text(x, row.y, 1, glyphs::DEAD, theme.bold(ColorRole::Dead));
             let available = row.right().saturating_sub(right + 1);
             if width(reason) < available {
-                pen.text_right(right + 1, row.right(), row.y, reason, theme.fg(ColorRole::Dead));
+                pen.draw_text_right(right + 1, row.right(), row.y, reason, theme.fg(ColorRole::Dead));
             }
         }
-        _ => _ = pen.text(head_x, row.y, 1, head, theme.fg(role)),
+        _ => _ = pen.draw_text(head_x, row.y, 1, head, theme.fg(role)),
     }
-    pen.text(label_x, row.y, width(&label), &label, theme.fg(text_role));
+    pen.draw_text(label_x, row.y, width(&label), &label, theme.fg(text_role));
 }
 
 /// ` Produce orders-0 `, shortened if necessary: without the offset, then without the topic.
-fn message_label(message: &MessageRow, cells: u16) -> String {
+fn message_label(message: &NetworkMessageRow, cells: u16) -> String {
     let full: &str = &message.summary;
     let no_offset = full.split(" @").next().unwrap_or(full);
     // A number needs its unit.
@@ -313,8 +319,8 @@ fn message_label(message: &MessageRow, cells: u16) -> String {
 /// A message in flight: its label moves, and dots show the rest of its way.
 fn draw_in_flight(
     pen: &mut Pen<'_>,
-    wire: &MessagesView,
-    message: &MessageRow,
+    wire: &NetworkMessagesView,
+    message: &NetworkMessageRow,
     (left, right, is_right): (u16, u16, bool),
     row: Rect,
 ) {
@@ -325,7 +331,7 @@ fn draw_in_flight(
     let chip = if is_right { format!("{label}►") } else { format!("◄{label}") };
     let available = cells.saturating_sub(width(&chip));
     let elapsed = match message.state {
-        MessageDelivery::InFlight(Some(at_us)) => {
+        NetworkMessageState::InFlight(Some(at_us)) => {
             let transit_us = at_us.saturating_sub(message.sent_us).max(1);
             let elapsed = wire.at_us.saturating_sub(message.sent_us).min(transit_us);
             u16::try_from(u64::from(available) * elapsed / transit_us).unwrap_or(available)
@@ -335,10 +341,10 @@ fn draw_in_flight(
     let x = if is_right { left + elapsed } else { left + available - elapsed };
     let (behind, ahead) = if is_right { ("─", "·") } else { ("·", "─") };
     pen.repeat_glyph(left, row.y, x - left, behind, theme.fg(role));
-    let after = pen.text(x, row.y, width(&chip), &chip, theme.badge(role));
+    let after = pen.draw_text(x, row.y, width(&chip), &chip, theme.badge(role));
     pen.repeat_glyph(after, row.y, right.saturating_sub(after), ahead, theme.fg(role));
-    if message.state == MessageDelivery::Held {
-        pen.text_right(row.x, row.right(), row.y, "held", theme.bold(ColorRole::Lag));
+    if message.state == NetworkMessageState::Held {
+        pen.draw_text_right(row.x, row.right(), row.y, "held", theme.bold(ColorRole::Lag));
     }
 }
 
@@ -348,25 +354,31 @@ fn draw_gap(pen: &mut Pen<'_>, silence_us: u64, hidden: u32, row: Rect) {
     let text = format!(" {}{hidden} ", format_duration(silence_us / 1_000));
     pen.repeat_glyph(row.x, row.y, row.width, "╌", style);
     let start = row.x + row.width.saturating_sub(width(&text)) / 2;
-    pen.text(start, row.y, row.width, &text, style);
+    pen.draw_text(start, row.y, row.width, &text, style);
 }
 
 /// An event of a broker, on its lifeline.
 fn draw_event(pen: &mut Pen<'_>, lifelines: &SequenceLifelines, event: &TimelineEvent, row: Rect) {
-    let Some(x) = event.broker.and_then(|broker| lifelines.column(&MessageEndpoint::Broker(broker))) else { return };
+    let Some(x) = event.broker.and_then(|broker| lifelines.column(&NetworkEndpoint::Broker(broker))) else { return };
     let mark = mark::for_event(event.kind);
     let available = (row.right().saturating_sub(x)).saturating_mul(2).min(row.width.saturating_sub(TIME_CELLS)).max(8);
     let text = format!(" {} {} ", mark.glyph, truncate_middle(&event.text, available.saturating_sub(4)));
-    pen.text(row.x, row.y, TIME_CELLS - 1, &lifelines.format_time(event.at_ms * 1_000), pen.theme.fg(ColorRole::Faint));
+    pen.draw_text(
+        row.x,
+        row.y,
+        TIME_CELLS - 1,
+        &lifelines.format_time(event.at_ms * 1_000),
+        pen.theme.fg(ColorRole::Faint),
+    );
     let start = x.saturating_sub(width(&text) / 2).max(row.x + TIME_CELLS);
     let start = start.min(row.right().saturating_sub(width(&text)));
-    pen.text(start, row.y, width(&text), &text, pen.theme.badge(mark.role));
+    pen.draw_text(start, row.y, width(&text), &text, pen.theme.badge(mark.role));
 }
 
 fn draw_upcoming(
     pen: &mut Pen<'_>,
     view: &ClusterView,
-    wire: &MessagesView,
+    wire: &NetworkMessagesView,
     lifelines: &SequenceLifelines,
     area: Rect,
 ) {
@@ -375,8 +387,8 @@ fn draw_upcoming(
     let chip = " now ";
     let text = " below: what will follow if nothing else fails ";
     let start = area.x + area.width.saturating_sub(width(chip) + width(text)) / 2;
-    let at = pen.text(start, area.y, width(chip), chip, theme.badge(ColorRole::Lag));
-    pen.text(at, area.y, area.right().saturating_sub(at), text, theme.fg(ColorRole::Dim));
+    let at = pen.draw_text(start, area.y, width(chip), chip, theme.badge(ColorRole::Lag));
+    pen.draw_text(at, area.y, area.right().saturating_sub(at), text, theme.fg(ColorRole::Dim));
     for (y, message) in (area.y + 1..area.bottom()).zip(&wire.following) {
         draw_lifelines(pen, view, lifelines, y);
         let in_us = message.sent_us.saturating_sub(wire.at_us);

@@ -2,7 +2,7 @@
 
 use crate::list::ListState;
 use crate::model::Model;
-use kafkarium_observer::view::{MessageRow, MessagesView};
+use kafkarium_observer::view::{NetworkMessageRow, NetworkMessagesView};
 
 /// The state of the Wire screen: the selected message and field, and the filter.
 #[derive(Debug, Clone, Default)]
@@ -18,7 +18,7 @@ pub struct WireScreen {
 }
 
 /// The shown message: the selected one, else the host's choice, else the newest.
-pub(super) fn selected_message<'a>(model: &Model, wire: &'a MessagesView) -> Option<&'a MessageRow> {
+pub(super) fn selected_message<'a>(model: &Model, wire: &'a NetworkMessagesView) -> Option<&'a NetworkMessageRow> {
     let find = |id: u64| wire.messages.iter().find(|message| message.id == id);
     let detailed = || wire.detail.as_ref().and_then(|detail| find(detail.id));
     model.wire.list.selected.and_then(find).or_else(detailed).or(wire.messages.last())

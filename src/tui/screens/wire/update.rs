@@ -4,7 +4,7 @@
 //! command language, shown before it runs.
 
 use super::state::selected_message;
-use super::view::{WireClickTarget, hit_test, rows_in_view};
+use super::view::{WireClickTarget, hit_test, visible_row_count};
 use crate::layout::ScreenLayout;
 use crate::list::{ListState, SelectionMove};
 use crate::model::Model;
@@ -12,7 +12,7 @@ use crate::msg::Cmd;
 use crate::screens::{MouseClick, Screen};
 use crate::update::{changes, dismiss_notices, time};
 use kafkarium_command::Command;
-use kafkarium_observer::view::{MessageEndpoint, MessageRow, MessagesView};
+use kafkarium_observer::view::{NetworkEndpoint, NetworkMessageRow, NetworkMessagesView};
 use std::sync::Arc;
 
 /// How much later a delayed message arrives.
@@ -34,11 +34,11 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     Vec::new()
 }
 
-fn move_selection(model: &mut Model, wire: &MessagesView, to: SelectionMove) {
+fn move_selection(model: &mut Model, wire: &NetworkMessagesView, to: SelectionMove) {
     let Some(last) = wire.messages.len().checked_sub(1) else { return };
     let selected = selected_message(model, wire).map(|message| message.id);
     let now = selected.and_then(|id| wire.messages.iter().position(|message| message.id == id)).unwrap_or(last);
-    let next = to.apply(now, wire.messages.len(), model.layout().map_or(10, rows_in_view));
+    let next = to.apply(now, wire.messages.len(), model.layout().map_or(10, visible_row_count));
     // After the newest message, and with `G`, the screen follows new ones.
     let follows = to == SelectionMove::Last || (next == last && now == last);
     select_message(model, (!follows).then(|| wire.messages[next].id));
@@ -95,7 +95,7 @@ pub(super) fn delay_message(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Pauses time at each message of this API, or stops that.
-pub(super) fn break_on_api(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn toggle_api_breakpoint(model: &mut Model) -> Vec<Cmd> {
     run_on_selected(model, |wire, message| match wire.breaks.contains(&message.api) {
         true => format!("break {} --off", message.api),
         false => format!("break {}", message.api),
@@ -103,7 +103,7 @@ pub(super) fn break_on_api(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Runs a command on the shown message.
-fn run_on_selected(model: &Model, line: impl Fn(&MessagesView, &MessageRow) -> String) -> Vec<Cmd> {
+fn run_on_selected(model: &Model, line: impl Fn(&NetworkMessagesView, &NetworkMessageRow) -> String) -> Vec<Cmd> {
     let wire = model.view.wire.as_ref();
     let line = wire.and_then(|wire| Some(line(wire, selected_message(model, wire)?)));
     line.map(Cmd::Submit).into_iter().collect()
@@ -158,9 +158,9 @@ pub(super) fn open_actions(model: &mut Model) -> Vec<Cmd> {
     let mut items = vec![
         changes::menu_item(
             'd',
-            format!("drop the next {}", message_kind(message)),
+            format!("drop the next {}", format_message_kind(message)),
             "one message, never seen again",
-            drop_command(message),
+            format_drop_command(message),
         ),
         changes::menu_item('o', "hold the link", "kept until released", format!("link hold {link}")),
         changes::menu_item('r', "release the link", "delivers what is held", format!("link release {link}")),
@@ -176,27 +176,27 @@ pub(super) fn open_actions(model: &mut Model) -> Vec<Cmd> {
     changes::open_menu(model, format!("{} to {}", message.api, endpoint_name(&message.to)), items)
 }
 
-fn message_kind(message: &MessageRow) -> String {
+fn format_message_kind(message: &NetworkMessageRow) -> String {
     format!("{} {}", message.api, if message.is_response { "answer" } else { "request" })
 }
 
 /// The command that drops the next similar message.
-fn drop_command(message: &MessageRow) -> String {
+fn format_drop_command(message: &NetworkMessageRow) -> String {
     let kind = if message.is_response { "response" } else { "request" };
     // A broker drops messages that it sends, and those from its clients.
     let broker = match (&message.from, &message.to) {
-        (MessageEndpoint::Broker(id), _) | (MessageEndpoint::Client(_), MessageEndpoint::Broker(id)) => {
+        (NetworkEndpoint::Broker(id), _) | (NetworkEndpoint::Client(_), NetworkEndpoint::Broker(id)) => {
             format!(" --broker {id}")
         }
-        (MessageEndpoint::Client(_), MessageEndpoint::Client(_)) => String::new(),
+        (NetworkEndpoint::Client(_), NetworkEndpoint::Client(_)) => String::new(),
     };
     format!("drop next {kind} of {}{broker}", message.api)
 }
 
 /// The name of an end in the command language.
-fn endpoint_name(end: &MessageEndpoint) -> String {
+fn endpoint_name(end: &NetworkEndpoint) -> String {
     match end {
-        MessageEndpoint::Client(_) => "clients".to_owned(),
-        MessageEndpoint::Broker(id) => id.to_string(),
+        NetworkEndpoint::Client(_) => "clients".to_owned(),
+        NetworkEndpoint::Broker(id) => id.to_string(),
     }
 }

@@ -18,7 +18,7 @@ use crate::numbers::{format_count, format_duration};
 use crate::pen::{Pen, styled, truncate_middle};
 use crate::screens::FilterPrompt;
 use crate::theme::ColorRole;
-use kafkarium_observer::view::{ClockMode, ClusterView, MessageDelivery, MessageRow, MessagesView};
+use kafkarium_observer::view::{ClockMode, ClusterView, NetworkMessageRow, NetworkMessageState, NetworkMessagesView};
 use ratatui::layout::{Margin, Rect};
 
 /// The rows of the panel for messages in flight, with its border.
@@ -34,7 +34,7 @@ struct WireScreenLayout {
 }
 
 impl WireScreenLayout {
-    fn new(model: &Model, view: &ClusterView, wire: &MessagesView, frame: ScreenLayout) -> WireScreenLayout {
+    fn new(model: &Model, view: &ClusterView, wire: &NetworkMessagesView, frame: ScreenLayout) -> WireScreenLayout {
         let body = frame.body;
         let narrow = |area: Rect| (area, Rect { x: area.x + 1, width: area.width.saturating_sub(2), ..area });
         let framed = |area: Rect| (area, area.inner(Margin::new(2, 1)));
@@ -63,7 +63,7 @@ fn split_below(area: Rect, rows: u16) -> (Rect, Option<Rect>) {
 }
 
 /// The number of rows for messages.
-pub(super) fn rows_in_view(frame: ScreenLayout) -> usize {
+pub(super) fn visible_row_count(frame: ScreenLayout) -> usize {
     usize::from(frame.body.height.saturating_sub(if frame.height > HeightBreakpoint::Short { 4 } else { 2 }))
 }
 
@@ -108,7 +108,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     let body = frame.body;
     let Some(wire) = &view.wire else {
         let text = "Recording begins with the next picture.";
-        pen.text(body.x + 2, body.y + body.height / 2, body.width, text, pen.theme.fg(ColorRole::Dim));
+        pen.draw_text(body.x + 2, body.y + body.height / 2, body.width, text, pen.theme.fg(ColorRole::Dim));
         return;
     };
     let panes = WireScreenLayout::new(model, view, wire, frame);
@@ -116,7 +116,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     let (on_detail, dim) = (model.wire.is_detail_focused, theme.fg(ColorRole::Dim));
     if let Some((outside, inside)) = panes.diagram {
         if outside != inside && outside.height > inside.height {
-            let details = [styled(filter_text(model, wire), dim)];
+            let details = [styled(format_filter_status(model, wire), dim)];
             pen.draw_pane(outside, "Messages", &details, !on_detail);
         }
         sequence_diagram::draw(pen, model, view, wire, inside);
@@ -138,10 +138,11 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
 }
 
 /// The messages in flight, in the order of arrival; those that a link holds come last.
-pub(super) fn in_flight(wire: &MessagesView) -> Vec<&MessageRow> {
-    let mut messages: Vec<&MessageRow> = wire.messages.iter().filter(|message| message.state.is_in_flight()).collect();
-    let arrives = |message: &MessageRow| match message.state {
-        MessageDelivery::InFlight(Some(at_us)) => at_us,
+pub(super) fn in_flight(wire: &NetworkMessagesView) -> Vec<&NetworkMessageRow> {
+    let mut messages: Vec<&NetworkMessageRow> =
+        wire.messages.iter().filter(|message| message.state.is_in_flight()).collect();
+    let arrives = |message: &NetworkMessageRow| match message.state {
+        NetworkMessageState::InFlight(Some(at_us)) => at_us,
         _ => u64::MAX,
     };
     messages.sort_by_key(|message| (arrives(message), message.id));
@@ -149,7 +150,7 @@ pub(super) fn in_flight(wire: &MessagesView) -> Vec<&MessageRow> {
 }
 
 /// `next  Produce orders-0  orders-app → broker 1  62 % of 5 ms`, a row for each message; at the right the keys, and the APIs that pause time.
-fn draw_in_flight(pen: &mut Pen<'_>, view: &ClusterView, wire: &MessagesView, area: Rect) {
+fn draw_in_flight(pen: &mut Pen<'_>, view: &ClusterView, wire: &NetworkMessagesView, area: Rect) {
     let theme = pen.theme;
     let messages = in_flight(wire);
     let keys = [(".", " next  "), (">", " deliver  "), ("d", " drop  "), ("t", " delay")];
@@ -164,12 +165,12 @@ fn draw_in_flight(pen: &mut Pen<'_>, view: &ClusterView, wire: &MessagesView, ar
                     theme.bold(ColorRole::Text),
                 ),
             ];
-            end = pen.styled_text_right(area.x, end, y, &stops);
+            end = pen.draw_styled_right(area.x, end, y, &stops);
         }
         let Some(message) = messages.get(index) else {
             if index == 0 {
                 let text = "No message shown is in flight.";
-                pen.text(area.x, y, end.saturating_sub(area.x), text, theme.fg(ColorRole::Faint));
+                pen.draw_text(area.x, y, end.saturating_sub(area.x), text, theme.fg(ColorRole::Faint));
             }
             continue;
         };
@@ -186,18 +187,18 @@ fn draw_in_flight(pen: &mut Pen<'_>, view: &ClusterView, wire: &MessagesView, ar
             styled(format!("   {}", format_transit_progress(wire, message)), theme.fg(ColorRole::Dim)),
             styled(if is_last { format!("   and {more} more") } else { String::new() }, theme.fg(ColorRole::Faint)),
         ];
-        let at = pen.styled_text(area.x, y, end.saturating_sub(area.x + 1), &pieces);
+        let at = pen.draw_styled(area.x, y, end.saturating_sub(area.x + 1), &pieces);
         if index == 0 && view.host.can.step && area.height > 1 {
             let of = |(key, word)| theme.key_hint(key, word);
             let pieces: Vec<_> = keys.into_iter().flat_map(of).collect();
-            pen.styled_text_right(at + 2, end, y, &pieces);
+            pen.draw_styled_right(at + 2, end, y, &pieces);
         }
     }
 }
 
 /// `62 % of 5 ms`.
-fn format_transit_progress(wire: &MessagesView, message: &MessageRow) -> String {
-    let MessageDelivery::InFlight(Some(at_us)) = message.state else { return "held by its link".to_owned() };
+fn format_transit_progress(wire: &NetworkMessagesView, message: &NetworkMessageRow) -> String {
+    let NetworkMessageState::InFlight(Some(at_us)) = message.state else { return "held by its link".to_owned() };
     let transit_us = at_us.saturating_sub(message.sent_us).max(1);
     let elapsed_us = wire.at_us.saturating_sub(message.sent_us).min(transit_us);
     let long = if transit_us < 10_000 {
@@ -208,7 +209,7 @@ fn format_transit_progress(wire: &MessagesView, message: &MessageRow) -> String 
     format!("{} % of {long}", elapsed_us * 100 / transit_us)
 }
 
-fn filter_text(model: &Model, wire: &MessagesView) -> String {
+fn format_filter_status(model: &Model, wire: &NetworkMessagesView) -> String {
     let shown = wire.messages.len();
     let lost = if wire.lost > 0 { format!("   {} not recorded", format_count(wire.lost)) } else { String::new() };
     let routine = if model.wire.shows_routine { "" } else { "   heartbeats and empty fetches hidden" };

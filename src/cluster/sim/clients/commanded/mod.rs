@@ -67,7 +67,7 @@ impl SimWorkloadClient {
     pub(in crate::sim::clients) fn prepare(&mut self, cx: &ClientContext) {
         match self {
             SimWorkloadClient::Load(load) => {
-                let partitions = cx.ledger.positioned_partitions(&load.topics());
+                let partitions = cx.ledger.positioned_partition_count(&load.topics());
                 load.send_due(cx.now, cx.wall.0, ClockSpeed::default(), partitions);
             }
             SimWorkloadClient::Writer(writer) => writer.prepare(cx),

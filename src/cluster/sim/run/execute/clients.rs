@@ -26,7 +26,7 @@ use kafkarium_workload::load::LoadProducer;
 use kafkarium_workload::{
     COMMAND_TIMEOUT, DEMO, DEMO_GROUP, DEMO_READERS, DEMO_SESSION_TIMEOUT_MS, LoadRecordSource, OneShotConsumer,
     OneShotProducer, ProduceJob, create_demo_topics, demo_reader, demo_reader_name, demo_topics, records_reply,
-    start_position, to_display_record,
+    to_display_record, to_start_offset,
 };
 use std::time::Duration;
 
@@ -84,7 +84,7 @@ impl WorkloadClients for SimWorkload<'_> {
             let own = world
                 .clients
                 .values_mut()
-                .filter(|client| client.as_command().is_none() && !client.has_stopped_writing(now));
+                .filter(|client| client.as_workload().is_none() && !client.has_stopped_writing(now));
             let own: Vec<_> = own.map(|client| client.wind_down(now)).collect();
             if !own.is_empty() {
                 names.push(format!("{} producers of the seed", own.len()));
@@ -158,7 +158,7 @@ impl WorkloadClients for SimWorkload<'_> {
     fn consume_once(&mut self, consume: &ConsumeOptions) -> Reply {
         let now = self.0.now();
         let world = &mut self.0.run_mut().world;
-        let start = start_position(consume.from, wall_time(now).0);
+        let start = to_start_offset(consume.from, wall_time(now).0);
         let options = ConsumerOptions {
             start,
             partitions: consume.partition.clone(),
@@ -192,7 +192,7 @@ impl WorkloadClients for SimWorkload<'_> {
     fn stop_reassigners(&mut self) {
         let world = &mut self.0.run_mut().world;
         for client in world.clients.values_mut() {
-            if let Some(SimWorkloadClient::Reassignment(inner)) = client.as_command_mut() {
+            if let Some(SimWorkloadClient::Reassignment(inner)) = client.as_workload_mut() {
                 inner.stop();
             }
         }
@@ -205,7 +205,7 @@ impl WorkloadClients for SimWorkload<'_> {
             all_loads(world).filter(|(_, load)| load.writes_only_to(topic)).map(|(id, _)| id).collect();
         let reads_it = |command_client: &SimWorkloadClient| matches!(command_client, SimWorkloadClient::LedgerReader(following) if following.topics == [topic]);
         let readers: Vec<SimClientId> =
-            command_clients(world).filter(|(_, command_client)| reads_it(command_client)).map(|(id, _)| id).collect();
+            workload_clients(world).filter(|(_, command_client)| reads_it(command_client)).map(|(id, _)| id).collect();
         let world = &mut self.0.run_mut().world;
         loads.into_iter().for_each(|id| end_load(world, id, now));
         readers.into_iter().for_each(|id| _ = world.remove_client(id));
@@ -221,8 +221,8 @@ fn add_client(world: &mut World, role: SimClientRole) -> SimClientId {
     id
 }
 
-fn command_clients(world: &World) -> impl Iterator<Item = (SimClientId, &SimWorkloadClient)> {
-    world.clients.values().filter_map(|client| Some((client.id(), client.as_command()?)))
+fn workload_clients(world: &World) -> impl Iterator<Item = (SimClientId, &SimWorkloadClient)> {
+    world.clients.values().filter_map(|client| Some((client.id(), client.as_workload()?)))
 }
 
 /// Starts a load and its reader.
@@ -244,7 +244,7 @@ fn start_load_with_reader(timeline: &mut SimTimeline, name: &str, source: LoadRe
         LoadRecordSource::Command(_) => count,
     };
     let id = WorkloadId(u64::from(world.next_client_id().0));
-    world.command_ledger.start_load(id, source.acks());
+    world.command_ledger.start_workload(id, source.acks());
     let load = LoadProducer::new(name, source, count, id, LOAD_INTERVAL, now);
     add_client(world, SimClientRole::Command(SimWorkloadClient::Load(Box::new(load))));
 }
@@ -257,7 +257,7 @@ fn partition_count(world: &World, topics: &[String], named: usize) -> usize {
 }
 
 fn all_loads(world: &World) -> impl Iterator<Item = (SimClientId, &LoadProducer)> {
-    command_clients(world).filter_map(|(id, command_client)| {
+    workload_clients(world).filter_map(|(id, command_client)| {
         if let SimWorkloadClient::Load(load) = command_client { Some((id, &**load)) } else { None }
     })
 }
@@ -267,7 +267,8 @@ fn is_load_running(world: &World, name: &str) -> bool {
 }
 
 fn end_load(world: &mut World, id: SimClientId, now: Instant) {
-    if let Some(SimWorkloadClient::Load(load)) = world.clients.get_mut(&id).and_then(|client| client.as_command_mut()) {
+    if let Some(SimWorkloadClient::Load(load)) = world.clients.get_mut(&id).and_then(|client| client.as_workload_mut())
+    {
         load.stop(now);
     }
     world.poll_client_soon(id);
@@ -275,14 +276,14 @@ fn end_load(world: &mut World, id: SimClientId, now: Instant) {
 
 /// Makes the selected consumers leave their groups.
 fn leave_groups(world: &mut World, is_selected: impl Fn(&RateLimitedConsumer) -> bool, now: Instant) {
-    let selected = command_clients(world)
+    let selected = workload_clients(world)
         .filter(|(_, command_client)| matches!(command_client, SimWorkloadClient::GroupMember(consumer) if is_selected(consumer)));
     let selected: Vec<SimClientId> = selected.map(|(id, _)| id).collect();
     for id in selected {
         // A paused member cannot leave.
         world.resume_client(id);
         if let Some(SimWorkloadClient::GroupMember(consumer)) =
-            world.clients.get_mut(&id).and_then(|client| client.as_command_mut())
+            world.clients.get_mut(&id).and_then(|client| client.as_workload_mut())
         {
             consumer.leave(now);
         }
@@ -292,7 +293,7 @@ fn leave_groups(world: &mut World, is_selected: impl Fn(&RateLimitedConsumer) ->
 
 /// Sets how a consumer acknowledges records. Returns false if it is in no share group.
 fn set_acknowledgement(world: &mut World, id: SimClientId, acknowledgement: AcknowledgeTypeArg) -> bool {
-    match world.clients.get_mut(&id).and_then(|client| client.as_command_mut()) {
+    match world.clients.get_mut(&id).and_then(|client| client.as_workload_mut()) {
         Some(SimWorkloadClient::GroupMember(consumer)) => consumer.set_acknowledgement(acknowledgement),
         _ => false,
     }
@@ -300,7 +301,7 @@ fn set_acknowledgement(world: &mut World, id: SimClientId, acknowledgement: Ackn
 
 fn set_consumer_rate(world: &mut World, id: SimClientId, rate: Option<RecordRate>, now: Instant) {
     if let Some(SimWorkloadClient::GroupMember(consumer)) =
-        world.clients.get_mut(&id).and_then(|client| client.as_command_mut())
+        world.clients.get_mut(&id).and_then(|client| client.as_workload_mut())
     {
         consumer.set_rate(rate, now);
     }
@@ -309,7 +310,7 @@ fn set_consumer_rate(world: &mut World, id: SimClientId, rate: Option<RecordRate
 
 /// The background consumers that have not left their groups.
 fn group_members(world: &World) -> impl Iterator<Item = (SimClientId, &RateLimitedConsumer)> {
-    let consumer = command_clients(world).filter_map(|(id, command_client)| match command_client {
+    let consumer = workload_clients(world).filter_map(|(id, command_client)| match command_client {
         SimWorkloadClient::GroupMember(consumer) => Some((id, &**consumer)),
         _ => None,
     });

@@ -3,7 +3,7 @@
 use super::clients::SimWorkload;
 use super::query::{self, leader_of, newest_image, pipelines};
 use super::tail::SimTailReader;
-use super::{COMMAND_TIMEOUT_MS, SimTransport, advance_until, align_elections, resolve_brokers};
+use super::{COMMAND_TIMEOUT_MS, SimTransport, advance_until, align_election_timers, resolve_brokers};
 use crate::execute::{BrokerListEntry, BrokerProcessState, BrokerStopMode, ClusterHost, DiskFault, NOT_SECURED_ERROR};
 use crate::sim::run::SimPhase;
 use crate::sim::run::timeline::SimTimeline;
@@ -11,9 +11,9 @@ use crate::sim::world::disk::DiskFailure;
 use crate::sim::world::{SimBroker, SimProcessState, World};
 use kafkarium_admin::Transport;
 use kafkarium_command::link_faults::{CLIENTS, Link, LinkFaults, MessageDropRule};
-use kafkarium_command::predicate::{ClusterQuery, PredicateResult};
+use kafkarium_command::predicate::{ClusterStateSource, PredicateResult};
 use kafkarium_command::{
-    BrokerSelector, ClusterPredicate, Command, DisplayRecord, DropCommand, ElectCommand, LinkCommand, Reply,
+    BrokerSelector, ClusterPredicate, Command, DisplayRecord, DropMessageCommand, ElectCommand, LinkCommand, Reply,
     RequestOrResponse,
 };
 use kafkarium_engine::controller::image::MetadataImage;
@@ -60,7 +60,7 @@ impl ClusterHost for SimTimeline {
                     None => "Brokers that start from now on keep to the rules.".to_owned(),
                 })
             }
-            Command::Elect(ElectCommand::Align) => align_elections(self),
+            Command::Elect(ElectCommand::Align) => align_election_timers(self),
             Command::Pause
             | Command::Run { .. }
             | Command::Speed { .. }
@@ -78,7 +78,7 @@ impl ClusterHost for SimTimeline {
         resolve_brokers(self.world(), selector)
     }
 
-    fn query_cluster<T>(&mut self, _: &ReportScope, query: impl FnOnce(&dyn ClusterQuery) -> T) -> T {
+    fn query_cluster<T>(&mut self, _: &ReportScope, query: impl FnOnce(&dyn ClusterStateSource) -> T) -> T {
         query(self.world())
     }
 
@@ -138,7 +138,7 @@ impl ClusterHost for SimTimeline {
         let run = self.run_mut();
         match mode {
             BrokerStopMode::Kill => run.world.kill_broker(id),
-            BrokerStopMode::PowerLoss => run.world.power_loss(id),
+            BrokerStopMode::PowerLoss => run.world.cut_power(id),
             BrokerStopMode::Stop => {
                 run.world.resume_broker(id);
                 let outcome = run.world.stop_broker(id);
@@ -211,12 +211,12 @@ impl ClusterHost for SimTimeline {
         }
     }
 
-    fn drop_next(&mut self, command: &DropCommand) {
-        let DropCommand::Next { traffic, broker, count } = command;
+    fn drop_next_messages(&mut self, command: &DropMessageCommand) {
+        let DropMessageCommand::Next { traffic, broker, count } = command;
         let drops_responses = traffic.direction == RequestOrResponse::Response;
         let drops =
             MessageDropRule { drops_responses, api: traffic.api.to_string(), sender: *broker, remaining: *count };
-        self.run_mut().world.links.drop_next(drops);
+        self.run_mut().world.links.add_drop_rule(drops);
     }
 
     fn set_disk_fault(&mut self, id: BrokerId, fault: DiskFault) {
@@ -266,7 +266,7 @@ impl ClusterHost for SimTimeline {
         let world = &mut self.run_mut().world;
         world.expired_certs.iter_mut().for_each(BTreeSet::clear);
         world.network.heal();
-        world.links.clear_drops();
+        world.links.clear_drop_rules();
         let faulty: Vec<_> = world.links.faulty_links().map(|(link, _)| link).collect();
         for (from, to) in faulty {
             let released = world.links.update_faults((from, to), |faults| *faults = LinkFaults::default());
@@ -290,7 +290,7 @@ impl ClusterHost for SimTimeline {
         self.now()
     }
 
-    fn sleep(&mut self, time: Duration, _heals: u64) -> bool {
+    fn sleep_unless_healed(&mut self, time: Duration, _heals: u64) -> bool {
         advance_until(self, u64::try_from(time.as_millis()).unwrap_or(COMMAND_TIMEOUT_MS), |_| false);
         true
     }

@@ -14,13 +14,13 @@ mod tests;
 
 use kafkarium_client::RequestError;
 pub use query::newest_image;
-use query::{coordinator_of, has_groups};
+use query::{coordinator_of, has_offsets_topic};
 
 use crate::sim::run::timeline::SimTimeline;
 use crate::sim::world::{SimProcessState, World, wall_time};
 use kafkarium_admin::Transport;
 use kafkarium_client::RequestTarget;
-use kafkarium_command::predicate::ClusterQuery;
+use kafkarium_command::predicate::ClusterStateSource;
 use kafkarium_command::{
     BrokerSelector, Command, DiskCommand, ElectCommand, ProduceCommand, Reply, TopicCommand, resolve_selector,
 };
@@ -72,7 +72,7 @@ fn may_lose_records(command: &Command) -> bool {
 }
 
 /// Lets the election timers of all voters but the leader end at the same moment.
-fn align_elections(timeline: &mut SimTimeline) -> Reply {
+fn align_election_timers(timeline: &mut SimTimeline) -> Reply {
     // Messages that a dead leader has sent would reset them.
     advance_until(timeline, IN_FLIGHT_MS, |_| false);
     let world = &mut timeline.run_mut().world;
@@ -143,7 +143,7 @@ pub(in crate::sim) fn awaits_election(world: &World, command: &Command) -> bool 
         awaits |= match selector {
             BrokerSelector::Controller => world.controller().flatten().is_none(),
             BrokerSelector::LeaderOf(partition) => world.leader(partition) == Some(None),
-            BrokerSelector::CoordinatorOf(group) => coordinator_of(world, group).is_none() && has_groups(world),
+            BrokerSelector::CoordinatorOf(group) => coordinator_of(world, group).is_none() && has_offsets_topic(world),
             BrokerSelector::Ids(_) | BrokerSelector::Killed => false,
         };
         resolve_brokers(world, selector)
@@ -192,9 +192,9 @@ impl SimTransport<'_> {
                 broker
             }
             RequestTarget::Broker(broker) | RequestTarget::Coordinator(broker) => {
-                return Err(RequestError::connection(format!("there is no broker {broker}")));
+                return Err(RequestError::connection_failed(format!("there is no broker {broker}")));
             }
-            RequestTarget::Any if running.is_empty() => return Err(RequestError::connection("no broker runs")),
+            RequestTarget::Any if running.is_empty() => return Err(RequestError::connection_failed("no broker runs")),
             RequestTarget::Any => running[self.next % running.len()],
         };
         let request_id = self.timeline.run_mut().world.send_admin_request(broker, request);
@@ -204,13 +204,13 @@ impl SimTransport<'_> {
                 Some(Some(response)) => return Ok(response),
                 Some(None) => {
                     self.next += 1;
-                    return Err(RequestError::connection(format!("broker {broker} closed the connection")));
+                    return Err(RequestError::connection_failed(format!("broker {broker} closed the connection")));
                 }
                 None => {}
             }
             if self.timeline.next_event_at().is_none_or(|at| at > end) || self.timeline.advance().is_none() {
                 self.next += 1;
-                return Err(RequestError::connection(format!("broker {broker} does not answer")));
+                return Err(RequestError::connection_failed(format!("broker {broker} does not answer")));
             }
         }
     }

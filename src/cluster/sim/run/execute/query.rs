@@ -8,13 +8,13 @@ use crate::sim::run::observer_feed;
 use crate::sim::world::{SimBroker, SimProcessState, World, wall_time};
 use kafkarium_command::PartitionArg;
 use kafkarium_command::predicate::{
-    ClusterMetric, ClusterQuery, GroupMetrics, PartitionMetric, ReplicaListKind, TopicAccessKind,
+    ClusterMetric, ClusterStateSource, GroupMetrics, PartitionMetric, ReplicaListKind, TopicAccessKind,
 };
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::group;
-use kafkarium_engine::observe::SnapshotScope;
+use kafkarium_engine::observe::BrokerSnapshotScope;
 use kafkarium_engine::share::snapshot::SharePartitionSnapshot;
 use kafkarium_observer::observation::groups::{group_state, group_stats};
 use kafkarium_observer::observation::{ClusterTime, shares};
@@ -65,7 +65,7 @@ pub(super) fn coordinator_of(world: &World, group: &str) -> Option<BrokerId> {
 }
 
 /// Whether `__consumer_offsets` exists.
-pub(super) fn has_groups(world: &World) -> bool {
+pub(super) fn has_offsets_topic(world: &World) -> bool {
     newest_image(world).is_some_and(|image| group::partition_of(image, "").is_some())
 }
 
@@ -74,7 +74,7 @@ pub(super) fn pipelines(world: &World) -> PipelineGraph {
     let Some(image) = newest_image(world) else { return PipelineGraph::default() };
     let mut groups = Vec::new();
     for (id, broker) in world.nodes.iter().filter_map(|(id, node)| Some((*id, node.broker.as_ref()?))) {
-        let snapshots = broker.groups().snapshot(image, &broker.config().cluster);
+        let snapshots = broker.group_coordinators().snapshot(image, &broker.config().cluster);
         let coordinated = snapshots.iter().filter(|group| group::coordinator_of(image, &group.group) == Some(id));
         groups.extend(coordinated.map(|group| {
             PipelineGroupInput::from_snapshot(group, |topic, partition| {
@@ -104,7 +104,7 @@ fn share_partitions(world: &World, group: &str) -> Vec<SharePartitionView> {
     let Some(image) = newest_image(world) else { return Vec::new() };
     let brokers = world.nodes.iter().filter_map(|(id, node)| Some((*id, node.broker.as_ref()?)));
     let snapshots =
-        brokers.flat_map(|(id, broker)| broker.share_partitions(group).into_iter().map(move |one| (id, one)));
+        brokers.flat_map(|(id, broker)| broker.share_partition_snapshots(group).into_iter().map(move |one| (id, one)));
     let shared = |(id, one): (BrokerId, SharePartitionSnapshot)| {
         let leader = leader_of(world, image.partition(one.partition)?);
         let topic = image.topics.get(&one.partition.topic).filter(|_| leader == Some(id))?;
@@ -119,7 +119,7 @@ fn share_partitions(world: &World, group: &str) -> Vec<SharePartitionView> {
     snapshots.filter_map(shared).collect()
 }
 
-impl ClusterQuery for World {
+impl ClusterStateSource for World {
     fn leader(&self, partition: &PartitionArg) -> Option<Option<BrokerId>> {
         Some(leader_of(self, newest_image(self)?.partition(partition_id(self, partition)?)?))
     }
@@ -149,7 +149,7 @@ impl ClusterQuery for World {
         }
         let node = self.nodes.get(&on.or(state.leader)?)?;
         let replica = || {
-            let scope = SnapshotScope { partitions: Some(vec![id]), ..SnapshotScope::default() };
+            let scope = BrokerSnapshotScope { partitions: Some(vec![id]), ..BrokerSnapshotScope::default() };
             node.broker.as_ref()?.replicas().snapshot(&scope).into_iter().next()
         };
         match metric {
@@ -157,8 +157,8 @@ impl ClusterQuery for World {
             PartitionMetric::HighWatermark => replica().map(|replica| replica.high_watermark),
             // A replica that was never written to has no log yet.
             _ if !state.replicas.contains(&node.config.broker) => None,
-            PartitionMetric::LogEndOffset => Some(node.disk.log_of(id).map_or(0, |log| log.end_offset)),
-            PartitionMetric::LogStartOffset => Some(node.disk.log_of(id).map_or(0, |log| log.start_offset)),
+            PartitionMetric::LogEndOffset => Some(node.disk.partition_log(id).map_or(0, |log| log.end_offset)),
+            PartitionMetric::LogStartOffset => Some(node.disk.partition_log(id).map_or(0, |log| log.start_offset)),
         }
     }
 
@@ -186,7 +186,7 @@ impl ClusterQuery for World {
         u64::try_from(number).ok()
     }
 
-    fn applications(&self, access: TopicAccessKind, topic: &str) -> Option<Vec<String>> {
+    fn topic_applications(&self, access: TopicAccessKind, topic: &str) -> Option<Vec<String>> {
         newest_image(self)?.topic_by_name(topic)?;
         Some(pipelines(self).applications_of(access, topic))
     }

@@ -8,7 +8,7 @@ use crate::sim::world::World;
 use kafkarium_client::consumer::ConsumerRecord;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::PartitionArg;
-use kafkarium_command::predicate::{ClusterQuery, PartitionMetric};
+use kafkarium_command::predicate::{ClusterStateSource, PartitionMetric};
 use kafkarium_observer::view::{TailBatch, TailStart, TopicReadRequest};
 use kafkarium_protocol::ids::PartitionId;
 use kafkarium_protocol::records;
@@ -68,7 +68,7 @@ impl SimTailReader {
     ) -> Option<()> {
         let leader = world.leader(named).flatten()?;
         let high_watermark = world.partition_metric(PartitionMetric::HighWatermark, named, None)?;
-        let log = world.nodes.get(&leader)?.disk.log_of(id)?;
+        let log = world.nodes.get(&leader)?.disk.partition_log(id)?;
         let next = self.next_offsets.entry(named.partition).or_insert_with(|| match self.request.from {
             TailStart::End => high_watermark,
             TailStart::Start => log.start_offset,

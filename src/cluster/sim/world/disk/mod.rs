@@ -231,7 +231,7 @@ impl SimDisk {
     }
 
     /// Divides the empty disk into log directories.
-    pub fn set_dirs(&mut self, dirs: u8) {
+    pub fn set_dir_count(&mut self, dirs: u8) {
         self.dirs = dirs;
     }
 
@@ -282,7 +282,7 @@ impl SimDisk {
     ///
     /// # Errors
     /// Why it refuses the writes of the step.
-    pub fn finish_step(&mut self, seq: u64, is_synced: bool) -> Result<(), DiskFailure> {
+    pub fn complete_writes(&mut self, seq: u64, is_synced: bool) -> Result<(), DiskFailure> {
         match self.fault {
             Some(_) if self.has_mutant(Mutant::WriteErrorIgnored) => self.drop_batches(seq),
             Some(fault) => return Err(fault),
@@ -311,7 +311,7 @@ impl SimDisk {
     }
 
     /// Syncs what is persisted: what a store does each second.
-    pub fn flush(&mut self) {
+    pub fn sync_persisted(&mut self) {
         if self.fault.is_none() {
             self.sync(self.persisted);
         }
@@ -339,7 +339,7 @@ impl SimDisk {
     fn crash(&mut self, surviving_min: usize, rng: &mut Prng) -> DiskCrashOutcome {
         let before = self.unsynced.len();
         let at_risk = u64::try_from(self.unsynced.len() - surviving_min).expect("a length fits 64 bits");
-        let extra = usize::try_from(rng.range(0, at_risk)).expect("at most a length");
+        let extra = usize::try_from(rng.next_between(0, at_risk)).expect("at most a length");
         let mut removed = match self.dirs {
             1 => self.unsynced.split_off(surviving_min + extra),
             _ => self.take_lost_writes(surviving_min, extra, rng),
@@ -370,8 +370,8 @@ impl SimDisk {
     /// Removes the writes that a crash loses: in the first directory all after `surviving_min + extra`, in each other one all after a random one.
     fn take_lost_writes(&mut self, surviving_min: usize, extra: usize, rng: &mut Prng) -> VecDeque<(u64, StorageOp)> {
         let at_risk = (self.unsynced.len() - surviving_min) as u64;
-        let random =
-            (1..self.dirs).map(|_| surviving_min + usize::try_from(rng.range(0, at_risk)).expect("at most a length"));
+        let random = (1..self.dirs)
+            .map(|_| surviving_min + usize::try_from(rng.next_between(0, at_risk)).expect("at most a length"));
         let ends: Vec<usize> = std::iter::once(surviving_min + extra).chain(random.collect::<Vec<_>>()).collect();
         let end_of = |op: &StorageOp| match op.dir() {
             Some(dir) => ends.get(dir.index()).copied(),
@@ -437,7 +437,7 @@ impl SimDisk {
     }
 
     /// Partitions that were compacted.
-    pub fn compacted(&self) -> impl Iterator<Item = PartitionId> {
+    pub fn compacted_partitions(&self) -> impl Iterator<Item = PartitionId> {
         self.compacted.iter().copied()
     }
 
@@ -461,7 +461,7 @@ impl SimDisk {
     }
 
     /// Up to which step everything survives a kill.
-    pub fn persisted(&self) -> u64 {
+    pub fn last_persisted_step(&self) -> u64 {
         self.persisted
     }
 
@@ -514,7 +514,7 @@ impl SimDisk {
     }
 
     /// The log of a partition, if this disk has one.
-    pub fn log_of(&self, partition: PartitionId) -> Option<&SimLog> {
+    pub fn partition_log(&self, partition: PartitionId) -> Option<&SimLog> {
         self.log(*self.live.partitions.get(&partition)?)
     }
 
@@ -554,7 +554,7 @@ impl LogReader for SimDisk {
         Ok(found)
     }
 
-    fn scan(
+    fn scan_headers(
         &self,
         log: LogId,
         from: i64,
@@ -583,11 +583,11 @@ impl LogReader for SimDisk {
         from.map(|(key, _)| key).take_while(|key| key.starts_with(prefix)).cloned().collect()
     }
 
-    fn has_capacity(&self) -> bool {
+    fn has_write_capacity(&self) -> bool {
         self.current_step - 1 <= self.persisted + UNPERSISTED_STEPS_MAX
     }
 
-    fn was_clean(&self) -> bool {
+    fn was_closed_cleanly(&self) -> bool {
         self.was_clean
     }
 }
@@ -678,7 +678,7 @@ mod tests {
             for offset in 0..6 {
                 let log = if rng.chance(1, 2) { LOG } else { other };
                 let at = disk.log(log).map_or(0, |log| log.end_offset);
-                match rng.range(0, 5) {
+                match rng.next_between(0, 5) {
                     0 => disk.write(StorageOp::Truncate { log, end_offset: (at - 1).max(0) }),
                     1 => disk.write(StorageOp::PutMeta { key: format!("log/{}/epochs", log.0), value: Bytes::new() }),
                     2 if offset == 5 => disk.write(StorageOp::DeleteLog { log }),
@@ -741,13 +741,13 @@ mod tests {
         let mut disk = with_batches(1);
         disk.end_step(2);
         disk.set_fault(Some(DiskFailure::Full));
-        assert_eq!(disk.finish_step(2, true), Err(DiskFailure::Full));
-        disk.flush();
+        assert_eq!(disk.complete_writes(2, true), Err(DiskFailure::Full));
+        disk.sync_persisted();
         assert!(disk.read(LOG, 0, 1).is_ok(), "what is there can be read");
         disk.set_fault(Some(DiskFailure::Failing));
         assert!(disk.read(LOG, 0, 1).is_err());
-        assert_eq!(disk.persisted(), 1);
+        assert_eq!(disk.last_persisted_step(), 1);
         disk.set_fault(None);
-        assert_eq!((disk.finish_step(2, true), disk.persisted()), (Ok(()), 2));
+        assert_eq!((disk.complete_writes(2, true), disk.last_persisted_step()), (Ok(()), 2));
     }
 }

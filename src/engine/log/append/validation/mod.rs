@@ -27,8 +27,8 @@ pub(super) fn check_base_offset(header: &BatchHeader) -> Result<(), AppendError>
 
 /// The rules for all batches: as many records as offsets, at least one, and an existing codec.
 pub(super) fn check_layout(header: &BatchHeader) -> Result<(), AppendError> {
-    if Compression::from_number(header.compression()).is_none() {
-        return Err(decode_error(records::RecordError::UnknownCompression(header.compression())));
+    if Compression::from_number(header.compression_number()).is_none() {
+        return Err(to_append_error(records::BatchBodyError::UnknownCompression(header.compression_number())));
     }
     if header.record_count < 1 || i64::from(header.record_count) != i64::from(header.last_offset_delta) + 1 {
         let message =
@@ -45,14 +45,14 @@ pub(super) fn check_layout(header: &BatchHeader) -> Result<(), AppendError> {
 pub(super) fn validate_batch(batch: &mut Batch, wall: WallTime, config: &TopicConfig) -> Result<(), AppendError> {
     let header = batch.header;
     check_header(&header, config)?;
-    let is_compressed = header.compression() != Compression::None.number();
+    let is_compressed = header.compression_number() != Compression::None.number();
     let max_timestamp = if is_compressed && !config.validates_compressed_records && !config.cleanup_compact {
         check_header_timestamps(&header, wall, config)?;
         header.max_timestamp
     } else {
         let summary = validate_records(batch, wall, config)?;
         if !summary.has_sequential_offsets {
-            *batch = records::renumber_offsets(batch).map_err(decode_error)?;
+            *batch = records::renumber_offsets(batch).map_err(to_append_error)?;
         }
         summary.max_timestamp
     };
@@ -83,15 +83,15 @@ fn check_header(header: &BatchHeader, config: &TopicConfig) -> Result<(), Append
 }
 
 /// The result of a check of all records.
-struct ValidatedRecords {
+struct ValidationSummary {
     /// Their largest timestamp, in milliseconds; −1 if none has one.
     max_timestamp: i64,
     /// Whether their offsets count up from 0.
     has_sequential_offsets: bool,
 }
 
-fn validate_records(batch: &Batch, wall: WallTime, config: &TopicConfig) -> Result<ValidatedRecords, AppendError> {
-    let mut summary = ValidatedRecords { max_timestamp: -1, has_sequential_offsets: true };
+fn validate_records(batch: &Batch, wall: WallTime, config: &TopicConfig) -> Result<ValidationSummary, AppendError> {
+    let mut summary = ValidationSummary { max_timestamp: -1, has_sequential_offsets: true };
     let (mut index, mut errors, mut code) = (0, Vec::new(), ErrorCode::InvalidRecord);
     records::scan_records(batch, |record| {
         summary.has_sequential_offsets &= record.offset_delta == index;
@@ -105,7 +105,7 @@ fn validate_records(batch: &Batch, wall: WallTime, config: &TopicConfig) -> Resu
         index += 1;
         if errors.len() < RECORD_ERRORS_MAX { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
     })
-    .map_err(decode_error)?;
+    .map_err(to_append_error)?;
     match errors.first() {
         None => Ok(summary),
         Some(first) => Err(AppendError { code, message: first.message.clone(), record_errors: errors }),
@@ -146,10 +146,10 @@ fn invalid_record<T>(message: &str) -> Result<T, AppendError> {
 }
 
 /// The error for records that cannot be read. If a batch decompresses to too much, the code makes clients split it.
-fn decode_error(error: records::RecordError) -> AppendError {
+fn to_append_error(error: records::BatchBodyError) -> AppendError {
     let code = match error {
-        records::RecordError::TooLarge(_) => ErrorCode::MessageTooLarge,
-        records::RecordError::UnknownCompression(_) => ErrorCode::UnsupportedCompressionType,
+        records::BatchBodyError::TooLarge(_) => ErrorCode::MessageTooLarge,
+        records::BatchBodyError::UnknownCompression(_) => ErrorCode::UnsupportedCompressionType,
         _ => ErrorCode::InvalidRecord,
     };
     AppendError::new(code, error.to_string())

@@ -17,7 +17,7 @@ fn edit_header(batch: &Batch, edit: impl FnOnce(&mut BatchHeader)) -> Batch {
 
 /// Three different kinds of records.
 fn varied_batch(codec: Compression) -> Batch {
-    let mut builder = BatchBuilder::new().producer(4, 0, 0).compression(codec);
+    let mut builder = BatchBuilder::new().with_producer(4, 0, 0).with_compression(codec);
     builder.push(NOW_MS, Some(b"key"), Some(&[7; 70]), &[("name".to_owned(), Some(Bytes::from_static(b"x")))]);
     builder.push(NOW_MS - 500, None, None, &[]);
     builder.push(NOW_MS + 9, Some(b""), Some(b"value"), &[("a".to_owned(), None), ("b".to_owned(), None)]);
@@ -33,7 +33,7 @@ fn the_header_gets_the_largest_timestamp_of_the_records() {
     for codec in Compression::ALL {
         for (times, largest) in [(vec![-1, -1], -1), (vec![NOW_MS, NOW_MS + 7, NOW_MS - 7], NOW_MS + 7), (vec![-5], -1)]
         {
-            let mut builder = BatchBuilder::new().compression(codec);
+            let mut builder = BatchBuilder::new().with_compression(codec);
             times.iter().for_each(|time| builder.push(*time, None, Some(b"v"), &[]));
             let sent = edit_header(&builder.build().expect("a batch"), |header| header.max_timestamp = 0);
             let mut fixture = TestLog::new();
@@ -72,9 +72,9 @@ fn records_with_wrong_offsets_are_renumbered() {
         // Length, attributes, time, offset, key, value, headers.
         let body = Bytes::from_static(&[12, 0, 0, 10, 1, 1, 0, 12, 0, 0, 4, 1, 1, 0]);
         let like = BatchBuilder::new()
-            .compression(codec)
-            .with_value(NOW_MS, b"")
-            .with_value(NOW_MS, b"")
+            .with_compression(codec)
+            .with_keyless_record(NOW_MS, b"")
+            .with_keyless_record(NOW_MS, b"")
             .build()
             .expect("a batch");
         let mut fixture = TestLog::new();
@@ -88,7 +88,7 @@ fn records_with_wrong_offsets_are_renumbered() {
 
 #[test]
 fn the_number_of_record_errors_is_bounded() {
-    let mut builder = BatchBuilder::new().compression(Compression::Zstd);
+    let mut builder = BatchBuilder::new().with_compression(Compression::Zstd);
     (0..RECORD_ERRORS_MAX + 5).for_each(|_| builder.push(NOW_MS, None, None, &[]));
     let mut fixture = TestLog::with_config(TopicConfig { cleanup_compact: true, ..TopicConfig::default() });
     let error = fixture.append(0, builder.build().expect("a batch")).expect_err("no keys");
@@ -128,7 +128,7 @@ fn check_readable(stored: &Batch) -> Result<(), String> {
     }
     // As in Kafka, header names may be invalid UTF-8, and snappy of a later version: only this decoder fails.
     let has_odd_name = ours.iter().flat_map(|record| &record.headers).any(|(name, _)| name.contains('\u{FFFD}'));
-    let is_later_snappy = stored.header.compression() == Compression::Snappy.number()
+    let is_later_snappy = stored.header.compression_number() == Compression::Snappy.number()
         && stored.body().get(8..16) != Some(&[0, 0, 0, 1, 0, 0, 0, 1]);
     if has_odd_name || is_later_snappy {
         return Ok(());

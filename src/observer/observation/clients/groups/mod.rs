@@ -301,12 +301,12 @@ impl ObservedGroups {
     }
 
     /// The data about groups that pipelines need.
-    pub(crate) fn pipeline_inputs(&self, context: &dyn GroupDataSource) -> Vec<PipelineGroupInput> {
+    pub(crate) fn pipeline_group_inputs(&self, context: &dyn GroupDataSource) -> Vec<PipelineGroupInput> {
         let high_watermark = |topic: &str, partition| context.high_watermark(topic, partition);
         let input = |known: &Arc<ObservedGroup>| {
             let mut input = PipelineGroupInput::from_snapshot(&known.snapshot, high_watermark);
             for (topic, waiting) in &mut input.waiting {
-                waiting.commits_per_s = known.commits_per_s(topic);
+                waiting.commits_per_s = known.committed_records_per_s(topic);
             }
             input
         };
@@ -392,13 +392,16 @@ impl ObservedGroup {
         let is_read = |(topic, (partition, committed)): (&Arc<str>, (&i32, &CommittedOffset))| {
             let known = self.histories.get(&(Arc::clone(topic), *partition));
             match (context.high_watermark(topic, *partition), known) {
-                (Some(end), Some(known)) => known.is_unchanged(at_ms, (lag(committed.offset, end), end)),
+                (Some(end), Some(known)) => known.is_redundant_sample(at_ms, (lag(committed.offset, end), end)),
                 (None, known) => known.is_none(),
                 (Some(_), None) => false,
             }
         };
         let is_checked = !self.is_stuck || context.offsets_reported_ms(&snapshot.group).is_none();
-        is_same() && is_checked && self.lag_history.is_unchanged(at_ms, self.lag.unwrap_or(0)) && lags().all(is_read)
+        is_same()
+            && is_checked
+            && self.lag_history.is_redundant_sample(at_ms, self.lag.unwrap_or(0))
+            && lags().all(is_read)
     }
 
     /// Its approximate size in memory.
@@ -555,7 +558,7 @@ impl ObservedGroup {
     }
 
     /// The rate of its commits in a topic, in records a second, over several commits.
-    fn commits_per_s(&self, topic: &Arc<str>) -> Option<u64> {
+    fn committed_records_per_s(&self, topic: &Arc<str>) -> Option<u64> {
         let of_topic = self.histories.range((Arc::clone(topic), 0)..).take_while(|((name, _), _)| name == topic);
         let rates = of_topic.filter_map(|(_, history)| {
             let recent = history.newest(COMMITS_SAMPLES);

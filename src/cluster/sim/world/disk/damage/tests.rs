@@ -16,8 +16,11 @@ fn killed_disk() -> SimDisk {
     for (log, partition) in [(LogId::METADATA, PartitionId::METADATA), (LOG, partition)] {
         disk.write(StorageOp::CreateLog { log, partition, topic: "a topic".to_owned() });
         for offset in 0..4 {
-            let batch =
-                BatchBuilder::new().with_value(0, b"value").build().expect("a batch").with_offset_and_epoch(offset, 0);
+            let batch = BatchBuilder::new()
+                .with_keyless_record(0, b"value")
+                .build()
+                .expect("a batch")
+                .with_offset_and_epoch(offset, 0);
             disk.write(StorageOp::Append { log, batch });
         }
     }
