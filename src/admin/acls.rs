@@ -286,7 +286,10 @@ fn explain(query: AccessQuery<'_>, transport: &mut dyn Transport) -> Result<Repl
             kafka_acls_command(&change, "add", transport).map(|line| format!("An administrator allows it:\n  {line}")),
         );
     }
-    let other = |(host, other): &(&String, AclDecision<'_>)| json!({ "host": host, "allowed": other.is_allowed(), "reason": decision_reason(*other, resource) });
+    let other = |(host, other): &(&String, AclDecision<'_>)| {
+        let reason = decision_reason(*other, resource);
+        json!({ "host": host, "allowed": other.is_allowed(), "reason": reason })
+    };
     let mut data = decision_json(query, decision);
     data["other_hosts"] = others.iter().map(other).collect();
     data["not_known"] = json!(unreported);

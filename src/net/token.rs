@@ -155,7 +155,7 @@ impl OAuthTokenProvider {
     /// A token in the form that the cluster accepts.
     fn to_broker_token(&self, token: ParsedToken) -> Result<ParsedToken, String> {
         match &self.google {
-            Some(account) => token.to_google_token(account.as_deref()),
+            Some(account) => token.into_google_jwt(account.as_deref()),
             None => Ok(token),
         }
     }

@@ -88,7 +88,7 @@ impl ParsedToken {
     ///
     /// # Errors
     /// If no account is known.
-    pub(super) fn to_google_token(self, account: Option<&str>) -> Result<ParsedToken, String> {
+    pub(super) fn into_google_jwt(self, account: Option<&str>) -> Result<ParsedToken, String> {
         if is_jwt(self.token.reveal()) {
             return Ok(self);
         }
@@ -151,21 +151,21 @@ mod tests {
         });
         let google = parse_token(&google.to_string()).expect("a token");
         assert!(google.token.reveal() == "ya29.a0" && is_approximately(google.lifetime, 900), "{:?}", google.lifetime);
-        let wrapped = google.to_google_token(None).expect("an account is given");
+        let wrapped = google.into_google_jwt(None).expect("an account is given");
         let parts: Vec<Vec<u8>> =
             wrapped.token.reveal().split('.').map(|part| BASE64_URL_SAFE_NO_PAD.decode(part).expect("text")).collect();
         let claims: Value = serde_json::from_slice(&parts[1]).expect("JSON");
         assert_eq!((claims["sub"].as_str(), &parts[2][..]), (Some("me@example.org"), &b"ya29.a0"[..]));
         assert!(String::from_utf8_lossy(&parts[0]).contains("GOOG_OAUTH2_TOKEN"));
-        assert_eq!(wrapped.clone().to_google_token(None).expect("it is one").token.reveal(), wrapped.token.reveal());
+        assert_eq!(wrapped.clone().into_google_jwt(None).expect("it is one").token.reveal(), wrapped.token.reveal());
     }
 
     #[test]
     fn a_token_of_google_alone_needs_an_account() {
         let plain = || parse_token("ya29.a0.b1").expect("a token");
-        assert!(plain().to_google_token(None).expect_err("whose is it?").contains("sasl.username"));
+        assert!(plain().into_google_jwt(None).expect_err("whose is it?").contains("sasl.username"));
         assert!(is_approximately(
-            parse_token(plain().to_google_token(Some("me")).expect("told").token.reveal()).and_then(|it| it.lifetime),
+            parse_token(plain().into_google_jwt(Some("me")).expect("told").token.reveal()).and_then(|it| it.lifetime),
             3_600
         ));
     }

@@ -1,7 +1,7 @@
 //! Counts what a broker's clients write and read, where the broker responds to them.
 //!
 //! Invariants: a request costs an addition for each partition with records. A report costs only what has changed since
-//! the last one. Memory is bounded by the open connections and by [`CLOSED_MAX`] connections that closed before a
+//! the last one. Memory is bounded by the open connections and by `CLOSED_MAX` connections that closed before a
 //! report.
 //!
 //! Not here: the clients and their applications (`observation/flows`, `pipelines`).

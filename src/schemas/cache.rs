@@ -1,7 +1,7 @@
 //! The schemas that `produce`, `consume` and other readers and writers need. Each is requested once from the registry,
 //! ours or a remote one.
 //!
-//! Invariants: if a registry does not respond, a stream of records waits once in [`RETRY_BACKOFF`], not for each record. A
+//! Invariants: if a registry does not respond, a stream of records waits once in `RETRY_BACKOFF`, not for each record. A
 //! record that does not fit its schema is returned with the reason. Credentials are sent only to the registry.
 //!
 //! Not here: the use of the decoded text.

@@ -1,6 +1,6 @@
 //! A background producer with a constant rate, which reports each record to the ledger.
 //!
-//! Invariants: at most [`IN_FLIGHT_MAX`] records are unacknowledged, and no more are sent then. Every record has its
+//! Invariants: at most `IN_FLIGHT_MAX` records are unacknowledged, and no more are sent then. Every record has its
 //! tag. A load that is stopped waits a moment for acknowledgements, so that its ledger is complete.
 //!
 //! Not here: the records (`source`), the ledger (`ledger`), and the runtime: `tasks/load.rs` over TCP, or the clients

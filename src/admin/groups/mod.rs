@@ -1,4 +1,4 @@
-//! `group list`, `reset` and `delete`; `describe` is in [`describe`].
+//! `group list`, `reset` and `delete`; `describe` is in `describe`.
 //!
 //! Invariants: `reset` shows the present and the new offset of each partition, and changes them only with `--execute`. It refuses a group with
 //! members, because their next commit would overwrite the offsets.

@@ -357,7 +357,7 @@ impl Consumer {
                 self.needs_metadata = true;
                 let error = self.metadata.topic_error(topic).unwrap_or(ErrorCode::None);
                 if !error.is_none() && !is_retriable(error) {
-                    self.errors.push(ConsumerError::from_code(&topic, error));
+                    self.errors.push(ConsumerError::from_code(topic, error));
                 }
             }
             let is_missing = |number: &&i32| !found.iter().any(|partition| partition.partition == **number);
@@ -609,7 +609,7 @@ impl Consumer {
         if error == ErrorCode::OffsetOutOfRange {
             // The requested offset was deleted, or does not exist yet.
             match self.options.reset {
-                OffsetResetStrategy::Fail => self.errors.push(ConsumerError::from_code(&partition, error)),
+                OffsetResetStrategy::Fail => self.errors.push(ConsumerError::from_code(partition, error)),
                 reset => {
                     let is_first = position.next.map(StartOffset::Offset) == Some(self.options.start);
                     position.reset(reset);
@@ -620,7 +620,7 @@ impl Consumer {
                 }
             }
         } else if !is_retriable(error) {
-            self.errors.push(ConsumerError::from_code(&partition, error));
+            self.errors.push(ConsumerError::from_code(partition, error));
         }
         position.not_before_ms = now_ms + RETRY_BACKOFF_MS;
     }
@@ -678,7 +678,7 @@ impl Consumer {
                         let known = |record| ConsumerRecord { partition: partition.clone(), record, leader_epoch };
                         self.records.extend(requested.map(known));
                     }
-                    Err(error) => self.errors.push(ConsumerError::corrupt_batch(&partition, header.base_offset, error)),
+                    Err(error) => self.errors.push(ConsumerError::corrupt_batch(partition, header.base_offset, error)),
                 }
             }
             next = next.max(header.next_offset());

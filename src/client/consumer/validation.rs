@@ -169,7 +169,7 @@ impl Consumer {
         self.needs_metadata = true;
         self.check_stale_metadata(partition, error);
         if !is_retriable(error) {
-            self.errors.push(ConsumerError::from_code(&partition, error));
+            self.errors.push(ConsumerError::from_code(partition, error));
         }
         let position = self.positions.get_mut(partition).expect("just found");
         position.not_before_ms = now_ms + RETRY_BACKOFF_MS;

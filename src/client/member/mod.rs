@@ -269,7 +269,7 @@ impl GroupMember {
         self.generation
     }
 
-    /// The generation of the partitions in [`owned`](GroupMember::owned) (with KIP-848 the epoch); `None` if other members
+    /// The generation of the partitions in `owned` (with KIP-848 the epoch); `None` if other members
     /// may already have them.
     pub fn valid_generation(&self) -> Option<i32> {
         self.is_in_generation().then_some(self.generation)

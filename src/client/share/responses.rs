@@ -179,7 +179,7 @@ impl ShareConsumer {
                     let known = |record| ConsumerRecord { partition: partition.clone(), record, leader_epoch };
                     self.records.extend(assigned.map(known));
                 }
-                Err(error) => self.errors.push(ConsumerError::corrupt_batch(&partition, base, error)),
+                Err(error) => self.errors.push(ConsumerError::corrupt_batch(partition, base, error)),
             }
         }
     }

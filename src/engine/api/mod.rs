@@ -2,7 +2,7 @@
 //!
 //! The table in `protocol/api.rs` assigns each API to a part of the broker: metadata, replicas, groups, transactions, share partitions or the
 //! controller.
-//! [`Broker::on_request`] is generated from it. Each part has a trait that its handlers implement, and a function in [`dispatch`].
+//! `Broker::on_request` is generated from it. Each part has a trait that its handlers implement, and a function in `dispatch`.
 
 pub mod add_offsets_to_txn;
 pub mod add_partitions_to_txn;

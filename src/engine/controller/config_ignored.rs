@@ -2,7 +2,7 @@
 //! with Kafka's names, types and defaults (4.3).
 //!
 //! Invariants: sorted by name, none of them in [`super::config_table::BROKER_CONFIGS`]. They cannot be set at a broker's start
-//! ([`super::statics::StaticConfigError::NoEffect`]). As in Kafka, those that can change while brokers run are kept and returned.
+//! (`StaticConfigError::NoEffect`). As in Kafka, those that can change while brokers run are kept and returned.
 
 use crate::controller::config_def::{ConfigDef, ConfigScope, ConfigType, ConfigUpdateMode, ConfigValidator};
 use ConfigType::{Boolean, Class, Double, Int, List, Long, Password, Short, String as Text};
@@ -125,7 +125,8 @@ pub static IGNORED_CONFIGS: &[ConfigDef] = &[
     define_ignored("remote.log.manager.task.interval.ms", Long, "30000", ReadOnly),
     define_ignored("remote.log.manager.thread.pool.size", Int, "2", ReadOnly),
     define_ignored("remote.log.metadata.custom.metadata.max.bytes", Int, "128", ReadOnly),
-    define_ignored("remote.log.metadata.manager.class.name", Text, "org.apache.kafka.server.log.remote.metadata.storage.TopicBasedRemoteLogMetadataManager", ReadOnly),
+    define_ignored("remote.log.metadata.manager.class.name", Text,
+        "org.apache.kafka.server.log.remote.metadata.storage.TopicBasedRemoteLogMetadataManager", ReadOnly),
     define_without_default("remote.log.metadata.manager.class.path", Text, ReadOnly),
     define_ignored("remote.log.metadata.manager.impl.prefix", Text, "rlmm.config.", ReadOnly),
     define_without_default("remote.log.metadata.manager.listener.name", Text, ReadOnly),

@@ -4,7 +4,7 @@
 //! Invariant: the same image and static configuration give the same value on the controller and on every broker, so the
 //! leader and the controller agree on `min.insync.replicas` (KIP-966).
 //!
-//! Not here: which changes are allowed ([`super::alter_configs`]), and responses ([`super::describe`]).
+//! Not here: which changes are allowed (`alter_configs`), and responses (`config_entries`).
 
 use crate::config::{ClusterConfig, GroupTimeoutBounds, LeaderThrottle, TimestampType, TopicConfig};
 use crate::controller::config_def::{ConfigDef, ConfigScope, ConfigSynonym};

@@ -1,7 +1,7 @@
 //! Group coordination (KIP-62 and later): a broker coordinates the groups whose partition of `__consumer_offsets` it leads. There is one [`GroupShard`]
 //! per partition, hosted by `engine/coordinator/`.
 //!
-//! A decision uses the image, and creates records and a response. The records go through the replicated log. Only [`image::Image::apply`] changes the
+//! A decision uses the image, and creates records and a response. The records go through the replicated log. Only `GroupShardImage::apply` changes the
 //! durable state: on an active coordinator, on one that loads, and after a failover. The response waits until the records are committed.
 //!
 //! Offsets in a transaction wait in the image for the transaction marker, which the coordinator writes itself.

@@ -1,6 +1,6 @@
 //! Metrics that clients push to the broker (KIP-714; `ClientMetricsManager`): subscriptions, and checks of pushes.
 //!
-//! Invariants: at most [`INSTANCES_MAX`] clients are known; a push that is refused is not read.
+//! Invariants: at most `INSTANCES_MAX` clients are known; a push that is refused is not read.
 //!
 //! Deviations from Kafka: after UNKNOWN_SUBSCRIPTION_ID a client may ask again at once, as KIP-714 has it; patterns about `client_source_port` match no
 //! client.

@@ -40,7 +40,7 @@ const PBMAC1_KEY_BYTES: RangeInclusive<u16> = 20..=256;
 /// Opens a store. `key_password` is tried for keys that `password` does not decrypt.
 ///
 /// # Errors
-/// See [`KeyStoreError`].
+/// See `KeyStoreError`.
 pub fn open(bytes: &[u8], password: &str, key_password: Option<&str>) -> Result<Pkcs12Archive, KeyStoreError> {
     // The library panics if the cost of scrypt is zero.
     panics::silence_expected();
@@ -83,7 +83,7 @@ fn strip_protection(
 /// The store with its checksum, and without encryption. Java reads such a trust store without a password.
 ///
 /// # Errors
-/// See [`KeyStoreError`].
+/// See `KeyStoreError`.
 pub fn strip_encryption(bytes: &[u8], password: &str) -> Result<Vec<u8>, KeyStoreError> {
     let (mut pfx, password) = (Pfx::from_der(bytes)?, KeyStorePassword::new(password));
     decrypt_contents(&mut pfx, &password, None)?;

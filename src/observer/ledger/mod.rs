@@ -4,7 +4,7 @@
 //! Each record has a [`LedgerTag`] in a header. Producers report the result of each record, and consumers report the records in the order in which they
 //! read them. The demo workload, `produce --rate` and simulated clusters use the same code.
 //!
-//! Invariants: memory is bounded by the records in flight and by [`WINDOW_MAX`] records per partition, not by the total. A record that was counted as
+//! Invariants: memory is bounded by the records in flight and by `WINDOW_MAX` records per partition, not by the total. A record that was counted as
 //! lost and appears later is no longer lost. Records whose fate cannot be known are not counted: because the consumer started later, or because
 //! retention removed them before they were read.
 //!

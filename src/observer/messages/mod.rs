@@ -1,6 +1,6 @@
 //! A ring buffer of messages, with their sender and their fate. Both hosts record into one.
 //!
-//! Invariants: there are at most [`CAPACITY`] messages, and [`CAPACITY_OF_CLIENTS`] older requests of clients, which heartbeats and fetches would
+//! Invariants: there are at most [`CAPACITY`] messages, and `CAPACITY_OF_CLIENTS` older requests of clients, which heartbeats and fetches would
 //! otherwise displace within a second. Recording does not inspect a message, so it costs a few hundred nanoseconds. Size, description and errors are
 //! computed when a message is shown, once. Recording never changes the behaviour of the cluster.
 //!

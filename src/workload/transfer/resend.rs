@@ -261,7 +261,7 @@ impl<'a> DeadLetterResender<'a> {
         let is_sent = partition_state.done.contains(offset);
         self.stats.checked += u64::from(!is_sent);
         let record = match !is_sent && self.config.filter.matches(&to_display_record(read)) {
-            true => self.to_original_topic_record(read),
+            true => self.build_resent_record(read),
             false => None,
         };
         if let Some(record) = &record {
@@ -276,7 +276,7 @@ impl<'a> DeadLetterResender<'a> {
     }
 
     /// The record for its original topic. `None` if that is not known.
-    fn to_original_topic_record(&mut self, read: &ConsumerRecord) -> Option<ProducerRecord> {
+    fn build_resent_record(&mut self, read: &ConsumerRecord) -> Option<ProducerRecord> {
         let origin = match &self.config.to {
             Some(topic) => Some(DeadLetterOrigin { topic: topic.clone(), partition: None }),
             None => DeadLetterOrigin::from_record(&read.record),

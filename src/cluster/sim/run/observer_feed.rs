@@ -2,7 +2,7 @@
 //!
 //! Invariants: its input depends only on the run, never on the viewer or the speed, so the same run gives the same
 //! views. A clone is the view at a checkpoint. The observer gets each event once, and a report of all brokers each
-//! [`SNAPSHOT_INTERVAL_MS`] of virtual time.
+//! `SNAPSHOT_INTERVAL_MS` of virtual time.
 //!
 //! Not here: advancing time (`interactive`), and the resulting view (`observation`).
 

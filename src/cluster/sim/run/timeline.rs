@@ -4,7 +4,7 @@
 //! Invariants: the same commands at the same steps give the same state, so a run that was rewound and continued returns
 //! to its earlier state. A command in the past discards everything after it and starts a new branch.
 //!
-//! There are at most [`CHECKPOINTS_MAX`] checkpoints. Older ones are thinned out, so a long run has a bounded memory,
+//! There are at most `CHECKPOINTS_MAX` checkpoints. Older ones are thinned out, so a long run has a bounded memory,
 //! and going back far costs a few more virtual seconds.
 //!
 //! If an assertion of the engine fails, this history ends just before that step, with an intact state.

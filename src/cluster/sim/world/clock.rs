@@ -3,8 +3,10 @@
 //!
 //! Invariants: without drift both are the same. A timer never expires early.
 
-use kafkarium_engine::time::Instant;
+use kafkarium_engine::time::{Instant, WallTime};
 
+/// Wall time at the start of every simulation, in milliseconds: some day in 2026.
+const WALL_START_MS: i64 = 1_790_000_000_000;
 const MILLION: i128 = 1_000_000;
 
 /// A simulated broker's monotonic clock, which may run faster or slower than the simulation's.
@@ -46,6 +48,11 @@ impl DriftingClock {
 
 fn saturating_instant(nanos: i128) -> Instant {
     Instant(u64::try_from(nanos.max(0)).unwrap_or(u64::MAX))
+}
+
+/// Wall time at a moment of the virtual clock.
+pub fn wall_time(now: Instant) -> WallTime {
+    WallTime(WALL_START_MS + i64::try_from(now.as_millis()).expect("a run shorter than a million years"))
 }
 
 #[cfg(test)]

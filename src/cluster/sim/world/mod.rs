@@ -21,6 +21,7 @@ use crate::sim::clients::{SimClient, SimClientId};
 use crate::sim::world::disk::DiskCrashOutcome;
 use crate::sim::world::network::SimNetwork;
 use crate::sim::world::trace::SimTrace;
+pub use clock::wall_time;
 use kafkarium_command::link_faults::{Link, LinkDelivery, LinkFaultTable};
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::config::{BrokerConfig, ClusterConfig, Timing};
@@ -29,7 +30,7 @@ use kafkarium_engine::io::{BrokerSeqCounters, Ctx, Effect, Input, LogReader, Req
 use kafkarium_engine::mutant::Mutant;
 use kafkarium_engine::observe::{BrokerEvent, EventKind};
 use kafkarium_engine::prng::Prng;
-use kafkarium_engine::time::{Instant, WallTime};
+use kafkarium_engine::time::Instant;
 use kafkarium_observer::ledger::{Ledger, LedgerReport};
 use kafkarium_protocol::codec::{RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, DirectoryId};
@@ -48,8 +49,6 @@ const SHORT_UPTIME: Duration = Duration::from_millis(1_000);
 /// So many such starts in a row are a crash loop.
 const CRASH_LOOP_STARTS: u32 = 3;
 
-/// Wall time at the start of every simulation, in milliseconds: some day in 2026.
-const WALL_START_MS: i64 = 1_790_000_000_000;
 /// How often a store syncs what it has, in milliseconds.
 const FLUSH_INTERVAL_MS: u64 = 1_000;
 /// The most events in a virtual millisecond: a guard against brokers that keep each other or themselves busy forever.
@@ -793,9 +792,4 @@ impl SimEvent {
             _ => None,
         }
     }
-}
-
-/// Wall time at a moment of the virtual clock.
-pub fn wall_time(now: Instant) -> WallTime {
-    WallTime(WALL_START_MS + i64::try_from(now.as_millis()).expect("a run shorter than a million years"))
 }

@@ -7,7 +7,7 @@
 //! Sessions are not in the log: a new controller gives every unfenced broker a full session timeout.
 //!
 //! Deviation from Kafka: a broker that registers again with the same log directory proves that its old process has ended, because two processes
-//! cannot use one. So it is fenced before the session timeout; [`RESTART_GRACE_DIVISOR`] explains why not at once.
+//! cannot use one. So it is fenced before the session timeout; `RESTART_GRACE_DIVISOR` explains why not at once.
 
 use crate::controller::damaged;
 use crate::controller::decision_builder::{DecisionBuilder, IsrSweepCause, LeaderAndIsrSweep};

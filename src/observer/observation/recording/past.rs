@@ -22,7 +22,7 @@ const STATE_BYTES: usize = 240;
 const MAP_CAPACITY_MIN: usize = 11;
 
 impl Observer {
-    /// A copy without what the present lends ([`Observer::view_past`]), and without what only later reports need.
+    /// A copy without what the present lends (`Observer::view_past`), and without what only later reports need.
     pub fn clone_for_recording(&self) -> Observer {
         Observer {
             setup: Arc::clone(&self.setup),

@@ -158,13 +158,8 @@ fn draw_node(
         let edge = if line.reads { one.reads.get(line.edge) } else { one.writes.get(line.edge) };
         let verb = if line.reads { "reads" } else { "writes" };
         let text = edge.map_or_else(String::new, |edge| format!("{} {verb} {}", glyphs::SINK, edge.topic));
-        pen.draw_text(
-            inside.x,
-            inside.y + 2,
-            inside.width,
-            &truncate_middle(&text, inside.width),
-            theme.fg(ColorRole::Dim),
-        );
+        let text = truncate_middle(&text, inside.width);
+        pen.draw_text(inside.x, inside.y + 2, inside.width, &text, theme.fg(ColorRole::Dim));
     } else if let Some(history) = history {
         let style = theme.fg(if is_slow { ColorRole::Lag } else { ColorRole::SyncLow });
         sparkline::draw(pen, inside.x, inside.y + 2, inside.width, history, style);
