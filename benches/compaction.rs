@@ -75,7 +75,7 @@ fn measure(codec: Compression, megabytes: usize) {
     let start = Instant::now();
     let done = loop {
         let started = Instant::now();
-        let progress = bench.step(|cx| log.clean_slice(cx, &mut cleaning, &config)).expect("readable");
+        let progress = bench.step(|cx| log.continue_cleaning(cx, &mut cleaning, &config)).expect("readable");
         slices.push(started.elapsed());
         match progress {
             CleaningProgress::InProgress => {}

@@ -64,7 +64,7 @@ fn main() {
         for _ in 0..FRAMES {
             feed.advance(FRAME_INTERVAL_MS);
             let started = Instant::now();
-            recorder.record(&feed.observer);
+            recorder.record_if_due(&feed.observer);
             taken.push(started.elapsed());
         }
         let held = HELD.load(Ordering::Relaxed) - before;

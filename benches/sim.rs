@@ -20,7 +20,7 @@ fn full_run() -> SimTimeline {
     let lines = ["topic create orders --partitions 6 --replicas 3", "produce orders --rate 100/s"];
     lines.iter().for_each(|line| assert!(timeline.execute(parse_line(line).expect("a command")).is_success()));
     timeline.run_to(Instant::from_millis(LENGTH_MS));
-    assert!(timeline.violation().is_none(), "a run without faults breaks no rule");
+    assert!(timeline.first_violation().is_none(), "a run without faults breaks no rule");
     timeline
 }
 

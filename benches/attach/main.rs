@@ -166,8 +166,8 @@ fn measure(size: ClusterSize) {
     let config = ConnectionConfig::plaintext(&cluster_process.servers, "bench").expect("addresses");
     let options = AttachOptions { config, name: "synthetic".to_owned(), requests_per_s: BUDGET, may_change: false };
     let started = Instant::now();
-    let watched = AttachedCluster::open(options).expect("threads");
-    let backend = AttachedBackend::open(&watched);
+    let watched = AttachedCluster::start_observing(options).expect("threads");
+    let backend = AttachedBackend::new(&watched);
     let commands = commands::palette_commands(backend.command_docs()).into();
     let mut console = BenchConsole { backend, model: Model::new(Theme::new(ThemeName::Dark), commands, TERMINAL) };
     let named = console.open(Screen::Cluster, |view| !view.rows.rows.is_empty());

@@ -18,7 +18,7 @@ use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::RequestTarget;
 use kafkarium_client::metadata::MetadataCache;
 use kafkarium_command::access::{AclChange, AclFilter, AclJson, AclOperations, AclResource, resource_type_name};
-use kafkarium_command::values::pluralize;
+use kafkarium_command::values::format_counted_noun;
 use kafkarium_command::{AclCommand, Reply};
 use kafkarium_engine::access::acl::{
     AccessConfig, Acl, AclClient, AclDecision, AclIndex, Operation, PatternType, Permission, ResourceType, WILDCARD,
@@ -98,7 +98,7 @@ impl AclListing {
 
     /// A line about the ACLs that cannot be shown.
     fn unknown_acls_note(&self) -> Option<String> {
-        let which = pluralize(self.unknown_count, "ACL");
+        let which = format_counted_noun(self.unknown_count, "ACL");
         (self.unknown_count > 0)
             .then(|| format!("{which} of a kind that is newer than this program: kafka-acls.sh lists them"))
     }
@@ -243,7 +243,7 @@ struct AccessQuery<'a> {
     host: Option<&'a str>,
 }
 
-fn may_or_may_not(decision: AclDecision<'_>) -> &'static str {
+fn format_verdict(decision: AclDecision<'_>) -> &'static str {
     if decision.is_allowed() { "may" } else { "may not" }
 }
 
@@ -265,11 +265,11 @@ fn explain(query: AccessQuery<'_>, transport: &mut dyn Transport) -> Result<Repl
     let from = host.map(|host| format!(" from {host}")).unwrap_or_default();
     let mut lines = vec![format!(
         "{principal} {} {operation} on {resource}{from}: {}.",
-        may_or_may_not(decision),
+        format_verdict(decision),
         decision_reason(decision, resource)
     )];
     let other = |(host, other): &(&String, AclDecision<'_>)| {
-        format!("From {host} it {}: {}.", may_or_may_not(*other), decision_reason(*other, resource))
+        format!("From {host} it {}: {}.", format_verdict(*other), decision_reason(*other, resource))
     };
     lines.extend(others.iter().map(other));
     lines.extend(unreported.iter().map(|unreported| format!("{unreported}.")));
@@ -321,11 +321,14 @@ fn decision_json(query: AccessQuery<'_>, decision: AclDecision<'_>) -> Value {
 /// The equivalent command of Kafka's own tool; `None`: it cannot reach the cluster.
 fn kafka_acls_command(change: &AclChange, verb: &str, transport: &dyn Transport) -> Option<String> {
     let server = transport.kafka_tool_options()?;
-    Some(format!("kafka-acls.sh --bootstrap-server {server} {}", change.kafka_acls_options(verb)))
+    Some(format!("kafka-acls.sh --bootstrap-server {server} {}", change.format_kafka_acls_flags(verb)))
 }
 
 /// The ACLs of a change that exist, and those that do not.
-fn split_by_existence(change: &AclChange, transport: &mut dyn Transport) -> Result<(Vec<Acl>, Vec<Acl>), AdminError> {
+fn fetch_existing_and_missing(
+    change: &AclChange,
+    transport: &mut dyn Transport,
+) -> Result<(Vec<Acl>, Vec<Acl>), AdminError> {
     let filter = AclFilter { kind: Some(change.resource.kind), name: None };
     let known = describe_acls(&filter, Some(&change.principal), transport)?.acls;
     Ok(change.acls().into_iter().partition(|acl| known.contains(acl)))
@@ -336,7 +339,7 @@ fn split_by_existence(change: &AclChange, transport: &mut dyn Transport) -> Resu
 /// # Errors
 /// Why this is not known.
 pub fn preview_removal(change: &AclChange, transport: &mut dyn Transport) -> Result<String, String> {
-    let compared = with_retries(transport, |transport| split_by_existence(change, transport));
+    let compared = with_retries(transport, |transport| fetch_existing_and_missing(change, transport));
     compared.map(|(existing, _)| format_acls(&existing)).map_err(|error| error.into_message(transport))
 }
 
@@ -378,7 +381,7 @@ fn add(change: &AclChange, transport: &mut dyn Transport) -> Result<Reply, Admin
 }
 
 fn remove(change: &AclChange, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
-    let (existing, missing) = split_by_existence(change, transport)?;
+    let (existing, missing) = fetch_existing_and_missing(change, transport)?;
     if existing.is_empty() {
         return Err(AdminError::new(format!("there is no such ACL:\n{}", format_acls(&missing))));
     }

@@ -4,7 +4,7 @@
 //!
 //! Not here: the settings and their valid values, which the brokers know.
 
-use super::{AdminError, Transport, check_error, pluralize, send_request, str_bytes};
+use super::{AdminError, Transport, check_error, format_counted_noun, send_request, str_bytes};
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use kafka_protocol::messages::{DescribeConfigsRequest, IncrementalAlterConfigsRequest};
@@ -91,7 +91,10 @@ pub(super) fn describe(entity: &ConfigEntity, all: bool, transport: &mut dyn Tra
 }
 
 /// The settings of a topic itself, by name.
-pub(super) fn topic_overrides(topic: &str, transport: &mut dyn Transport) -> Result<Vec<KeyValueArg>, AdminError> {
+pub(super) fn fetch_topic_overrides(
+    topic: &str,
+    transport: &mut dyn Transport,
+) -> Result<Vec<KeyValueArg>, AdminError> {
     let resource = DescribeConfigsResource::default()
         .with_resource_type(TOPIC)
         .with_resource_name(str_bytes(topic))
@@ -118,7 +121,7 @@ pub(super) fn alter(
     transport: &mut dyn Transport,
 ) -> Result<Reply, AdminError> {
     alter_entity(entity, changed, deleted, transport)?;
-    let what = pluralize(changed.len() + deleted.len(), "setting");
+    let what = format_counted_noun(changed.len() + deleted.len(), "setting");
     let data = json!({"set": changed.len(), "deleted": deleted.len()});
     Ok(Reply::done_with_data(format!("{entity}: {what} changed."), data))
 }

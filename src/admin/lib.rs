@@ -27,7 +27,7 @@ use kafka_protocol::messages::MetadataResponse;
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::metadata::MetadataCache;
 use kafkarium_client::{RequestError, RequestErrorKind, RequestTarget};
-use kafkarium_command::values::pluralize;
+use kafkarium_command::values::format_counted_noun;
 use kafkarium_command::{
     Command, ConfigCommand, CredentialCommand, ElectCommand, QuorumCommand, ReassignCommand, Reply, TopicCommand,
     UserCommand,
@@ -106,10 +106,10 @@ pub fn run(command: &Command, transport: &mut dyn Transport) -> Option<Reply> {
             ));
         }
         Command::Elect(ElectCommand::Preferred { partitions }) => {
-            with_retries(transport, |transport| partitions::elect(partitions, partitions::PREFERRED, transport))
+            with_retries(transport, |transport| partitions::elect_leaders(partitions, partitions::PREFERRED, transport))
         }
         Command::Elect(ElectCommand::Unclean { partitions }) => {
-            with_retries(transport, |transport| partitions::elect(partitions, partitions::UNCLEAN, transport))
+            with_retries(transport, |transport| partitions::elect_leaders(partitions, partitions::UNCLEAN, transport))
         }
         Command::Quorum(QuorumCommand::Describe) => with_retries(transport, quorum::describe),
         Command::Group(command) => return Some(groups::run(command, transport)),
@@ -155,7 +155,7 @@ impl AdminError {
     }
 
     /// An error that a retry may solve.
-    fn retriable(reason: impl Into<String>) -> AdminError {
+    fn new_retriable(reason: impl Into<String>) -> AdminError {
         AdminError { is_retriable: true, ..AdminError::new(reason) }
     }
 
@@ -165,7 +165,7 @@ impl AdminError {
     }
 
     /// An error code of the broker, with a message of our own.
-    fn with_code(code: ErrorCode, reason: String) -> AdminError {
+    fn from_code_and_reason(code: ErrorCode, reason: String) -> AdminError {
         AdminError { code: Some(code), ..AdminError::new(reason) }
     }
 
@@ -200,7 +200,7 @@ impl AdminError {
         );
         // For a missing right the broker's message only repeats the error code.
         let detail = if permissions::is_authorization_error(error) { String::new() } else { detail };
-        AdminError { is_retriable, ..AdminError::with_code(error, format!("{what}: {error}{detail}")) }
+        AdminError { is_retriable, ..AdminError::from_code_and_reason(error, format!("{what}: {error}{detail}")) }
     }
 }
 

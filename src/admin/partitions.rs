@@ -4,7 +4,7 @@
 //!
 //! Not here: the placement of replicas and its output (`reassignment`).
 
-use super::{AdminError, TIMEOUT_MS, Transport, check_error, pluralize, send_request, to_wire_id};
+use super::{AdminError, TIMEOUT_MS, Transport, check_error, format_counted_noun, send_request, to_wire_id};
 use kafka_protocol::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
 use kafka_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use kafka_protocol::messages::elect_leaders_request::TopicPartitions;
@@ -49,7 +49,7 @@ pub(super) fn rejection_summary(rejected: &RejectedMoves) -> Option<String> {
     let reason = rejected.values().next()?;
     Some(match rejected.len() {
         1 => format!("Refused: {reason}."),
-        number => format!("{} are refused, one of them: {reason}.", pluralize(number, "partition")),
+        number => format!("{} are refused, one of them: {reason}.", format_counted_noun(number, "partition")),
     })
 }
 
@@ -120,7 +120,7 @@ pub(super) fn list_reassignments(transport: &mut dyn Transport) -> Result<Vec<On
 }
 
 /// The partitions that move.
-pub(super) fn moving_partitions(transport: &mut dyn Transport) -> Result<BTreeSet<PartitionArg>, AdminError> {
+pub(super) fn fetch_moving_partitions(transport: &mut dyn Transport) -> Result<BTreeSet<PartitionArg>, AdminError> {
     let topics = list_reassignments(transport)?.into_iter();
     let named = topics.flat_map(|topic| {
         let name = topic.name.0.to_string();
@@ -131,7 +131,11 @@ pub(super) fn moving_partitions(transport: &mut dyn Transport) -> Result<BTreeSe
 }
 
 /// Elects leaders; no partitions means all.
-pub(super) fn elect(partitions: &[PartitionArg], kind: i8, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+pub(super) fn elect_leaders(
+    partitions: &[PartitionArg],
+    kind: i8,
+    transport: &mut dyn Transport,
+) -> Result<Reply, AdminError> {
     let topics = group_by_topic(partitions)
         .into_iter()
         .map(|(name, numbers)| TopicPartitions::default().with_topic(to_topic_name(name)).with_partitions(numbers));
@@ -157,7 +161,7 @@ pub(super) fn elect(partitions: &[PartitionArg], kind: i8, transport: &mut dyn T
     let message = match elected.len() {
         0 => "no election was needed".to_owned(),
         number if number <= 5 => format!("{}: new leader.", elected.join(", ")),
-        number => format!("{} have new leaders.", pluralize(number, "partition")),
+        number => format!("{} have new leaders.", format_counted_noun(number, "partition")),
     };
     Ok(Reply::done_with_data(message, json!({"elected": elected, "unchanged": unchanged})))
 }
@@ -167,7 +171,7 @@ pub(super) fn delete_records(
     before: Option<i64>,
     transport: &mut dyn Transport,
 ) -> Result<Reply, AdminError> {
-    let topic = super::topics::topic_metadata(&partition.topic, transport)?;
+    let topic = super::topics::fetch_topic_metadata(&partition.topic, transport)?;
     let found = topic.partitions.iter().find(|part| part.partition_index == partition.partition);
     let leader = match found {
         Some(part) if part.leader_id.0 >= 0 => BrokerId(part.leader_id.0),

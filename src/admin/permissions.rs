@@ -243,7 +243,7 @@ pub fn mentions_denial(message: &str) -> bool {
 }
 
 /// The first of these rights on topics that the cluster reports as missing (KIP-430). `None`: we have all, or it does not report them.
-pub fn first_missing_acl(rights: Vec<RequiredAcl>, transport: &mut dyn Transport) -> Option<RequiredAcl> {
+pub fn find_missing_acl(rights: Vec<RequiredAcl>, transport: &mut dyn Transport) -> Option<RequiredAcl> {
     let names: Vec<String> = rights.iter().map(|right| right.resource.name().to_owned()).collect();
     let Request::Metadata(request) = MetadataCache::build_request(Some(&names), false) else { return None };
     let request = Request::Metadata(request.with_include_topic_authorized_operations(true));

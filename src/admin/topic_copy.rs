@@ -86,7 +86,7 @@ impl Default for TopicConfigs {
     }
 }
 
-fn retry_with_message<T>(
+fn retry_or_explain<T>(
     transport: &mut dyn Transport,
     attempt: impl Fn(&mut dyn Transport) -> Result<T, AdminError>,
 ) -> Result<T, String> {
@@ -98,7 +98,7 @@ fn retry_with_message<T>(
 /// # Errors
 /// Why they are unknown.
 pub fn describe_cluster(transport: &mut dyn Transport) -> Result<ClusterInfo, String> {
-    retry_with_message(transport, |transport| fetch_metadata(None, transport)).map(to_cluster_info)
+    retry_or_explain(transport, |transport| fetch_metadata(None, transport)).map(to_cluster_info)
 }
 
 fn to_cluster_info(response: m::MetadataResponse) -> ClusterInfo {
@@ -124,8 +124,8 @@ fn to_cluster_info(response: m::MetadataResponse) -> ClusterInfo {
 ///
 /// # Errors
 /// Why they are unknown.
-pub fn broker_ids(transport: &mut dyn Transport) -> Result<Vec<BrokerId>, String> {
-    let response = retry_with_message(transport, |transport| fetch_metadata(None, transport))?;
+pub fn fetch_broker_ids(transport: &mut dyn Transport) -> Result<Vec<BrokerId>, String> {
+    let response = retry_or_explain(transport, |transport| fetch_metadata(None, transport))?;
     Ok(response.brokers.iter().map(|broker| from_wire_id(broker.node_id)).collect())
 }
 
@@ -158,7 +158,7 @@ fn fetch_configs(
 ) -> Result<BTreeMap<String, TopicConfigs>, String> {
     let mut found = BTreeMap::new();
     for names in names.chunks(TOPICS_PER_REQUEST) {
-        found.extend(retry_with_message(transport, |transport| fetch_config_chunk(names, skips_denied, transport))?);
+        found.extend(retry_or_explain(transport, |transport| fetch_config_chunk(names, skips_denied, transport))?);
     }
     Ok(found)
 }
@@ -220,7 +220,7 @@ pub fn list_offsets(
     spec: OffsetSpec,
     transport: &mut dyn Transport,
 ) -> Result<BTreeMap<TopicPartition, i64>, String> {
-    retry_with_message(transport, |transport| {
+    retry_or_explain(transport, |transport| {
         let topics = describe_topics(names, transport)?;
         try_list_offsets(&topics, spec, transport)
     })
@@ -230,9 +230,10 @@ fn describe_topics(names: &[String], transport: &mut dyn Transport) -> Result<BT
     let mut topics = to_cluster_info(fetch_metadata(None, transport)?).topics;
     topics.retain(|name, _| names.contains(name));
     match names.iter().find(|name| !topics.contains_key(*name)) {
-        Some(name) => {
-            Err(AdminError::with_code(ErrorCode::UnknownTopicOrPartition, format!("there is no topic {name}")))
-        }
+        Some(name) => Err(AdminError::from_code_and_reason(
+            ErrorCode::UnknownTopicOrPartition,
+            format!("there is no topic {name}"),
+        )),
         None => Ok(topics),
     }
 }
@@ -251,7 +252,7 @@ fn try_list_offsets(
     let mut by_leader: BTreeMap<i32, BTreeMap<&str, Vec<ListOffsetsPartition>>> = BTreeMap::new();
     for (name, topic) in topics {
         for (part, leader) in &topic.leaders {
-            let without = || AdminError::retriable(format!("{name}-{part} has no leader"));
+            let without = || AdminError::new_retriable(format!("{name}-{part} has no leader"));
             let wanted = ListOffsetsPartition::default().with_partition_index(*part).with_timestamp(timestamp);
             by_leader.entry(leader.ok_or_else(without)?).or_default().entry(name).or_default().push(wanted);
         }
@@ -294,16 +295,16 @@ pub fn create_topic(
     };
     let (mut wanted, mut left_out): (Vec<KeyValueArg>, Vec<KeyValueArg>) =
         settings.iter().cloned().partition(is_copied);
-    let error = retry_with_message(transport, |transport| validate_create(name, &wanted, transport))?;
+    let error = retry_or_explain(transport, |transport| validate_create(name, &wanted, transport))?;
     if error == ErrorCode::InvalidConfig {
         for setting in std::mem::take(&mut wanted) {
-            let error = retry_with_message(transport, |transport| {
+            let error = retry_or_explain(transport, |transport| {
                 validate_create(name, std::slice::from_ref(&setting), transport)
             })?;
             (if error == ErrorCode::InvalidConfig { &mut left_out } else { &mut wanted }).push(setting);
         }
     }
-    match retry_with_message(transport, |transport| {
+    match retry_or_explain(transport, |transport| {
         topics::create(name, Some(partitions), Some(replicas), None, &wanted, transport)
     })? {
         Reply::Done { .. } => Ok(left_out),
@@ -384,7 +385,7 @@ fn fence_producer(
         send_request!(transport, RequestTarget::Broker(from_wire_id(found.node_id)), InitProducerId, request)?;
     match ErrorCode::from_code(response.error_code) {
         ErrorCode::ConcurrentTransactions => {
-            Err(AdminError::retriable(format!("{transactional_id}: its open transaction is being aborted")))
+            Err(AdminError::new_retriable(format!("{transactional_id}: its open transaction is being aborted")))
         }
         ErrorCode::TransactionalIdAuthorizationFailed => Ok(denied),
         _ => check_error(transactional_id, response.error_code, None).map(|()| ErrorCode::None),

@@ -6,8 +6,8 @@
 //! Not here: settings of topics (`configs`) and records (`partitions`).
 
 use super::{
-    AdminError, RETRY_BACKOFF, TIMEOUT_MS, Transport, check_error, fetch_metadata, format_ids, format_table, pluralize,
-    send_request, str_bytes, to_wire_id,
+    AdminError, RETRY_BACKOFF, TIMEOUT_MS, Transport, check_error, fetch_metadata, format_counted_noun, format_ids,
+    format_table, send_request, str_bytes, to_wire_id,
 };
 use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use kafka_protocol::messages::create_topics_request::{
@@ -69,23 +69,27 @@ fn replication_factor(topic: &MetadataResponseTopic) -> usize {
 }
 
 /// One topic of the metadata; an error if there is none.
-pub(super) fn topic_metadata(name: &str, transport: &mut dyn Transport) -> Result<MetadataResponseTopic, AdminError> {
+pub(super) fn fetch_topic_metadata(
+    name: &str,
+    transport: &mut dyn Transport,
+) -> Result<MetadataResponseTopic, AdminError> {
     let response = fetch_metadata(Some(name), transport)?;
     let topic = response.topics.into_iter().next().ok_or_else(|| AdminError::new(format!("{name}: no answer")))?;
     match ErrorCode::from_code(topic.error_code) {
         // The topic exists; a partition without a leader reports this itself.
         ErrorCode::None | ErrorCode::LeaderNotAvailable => Ok(topic),
-        ErrorCode::UnknownTopicOrPartition => {
-            Err(AdminError::with_code(ErrorCode::UnknownTopicOrPartition, format!("there is no topic {name}")))
-        }
+        ErrorCode::UnknownTopicOrPartition => Err(AdminError::from_code_and_reason(
+            ErrorCode::UnknownTopicOrPartition,
+            format!("there is no topic {name}"),
+        )),
         error => Err(AdminError::from_code(name, error, None)),
     }
 }
 
 pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
-    let (mut topic, only) = match (topic_metadata(name, transport), name.parse::<PartitionArg>()) {
+    let (mut topic, only) = match (fetch_topic_metadata(name, transport), name.parse::<PartitionArg>()) {
         (Ok(topic), _) => (topic, None),
-        (Err(_), Ok(partition)) => (topic_metadata(&partition.topic, transport)?, Some(partition.partition)),
+        (Err(_), Ok(partition)) => (fetch_topic_metadata(&partition.topic, transport)?, Some(partition.partition)),
         (Err(error), Err(_)) => return Err(error),
     };
     let name = topic_name_of(&topic);
@@ -99,10 +103,10 @@ pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Repl
     let (starts, ends) = fetch_offset_ranges(&topic, transport);
     let mut lines = Vec::new();
     if only.is_none() {
-        let partitions = pluralize(topic.partitions.len(), "partition");
+        let partitions = format_counted_noun(topic.partitions.len(), "partition");
         lines.push(format!(
             "{name} · {partitions} · {} · id {}",
-            pluralize(replication_factor(&topic), "replica"),
+            format_counted_noun(replication_factor(&topic), "replica"),
             topic.topic_id
         ));
     }
@@ -136,7 +140,7 @@ pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Repl
         json!({"name": name, "id": topic.topic_id.to_string(), "internal": topic.is_internal, "partitions": data});
     if only.is_none() {
         // Without the right to read settings, the rest is still shown.
-        let own = super::configs::topic_overrides(&name, transport).ok();
+        let own = super::configs::fetch_topic_overrides(&name, transport).ok();
         let output = match own.as_deref() {
             None => "–".to_owned(),
             Some([]) => "the cluster's".to_owned(),
@@ -150,7 +154,7 @@ pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Repl
 }
 
 /// A value for each partition of these topics, without topics that do not exist.
-fn map_partitions<T>(
+fn fetch_per_partition<T>(
     names: &[String],
     transport: &mut dyn Transport,
     extract: impl Fn(&MetadataResponsePartition) -> Option<T>,
@@ -173,7 +177,7 @@ pub(super) fn fetch_replicas(
     names: &[String],
     transport: &mut dyn Transport,
 ) -> Result<BTreeMap<PartitionArg, Vec<BrokerId>>, AdminError> {
-    map_partitions(names, transport, |part| Some(part.replica_nodes.iter().map(|id| BrokerId(id.0)).collect()))
+    fetch_per_partition(names, transport, |part| Some(part.replica_nodes.iter().map(|id| BrokerId(id.0)).collect()))
 }
 
 /// The leader of each partition of these topics.
@@ -181,7 +185,7 @@ pub(super) fn fetch_leaders(
     names: &[String],
     transport: &mut dyn Transport,
 ) -> Result<BTreeMap<PartitionArg, BrokerId>, AdminError> {
-    map_partitions(names, transport, |part| leader_as_list(part).first().map(|id| BrokerId(id.0)))
+    fetch_per_partition(names, transport, |part| leader_as_list(part).first().map(|id| BrokerId(id.0)))
 }
 
 fn leader_as_list(partition: &MetadataResponsePartition) -> Vec<WireBrokerId> {
@@ -257,7 +261,7 @@ pub(super) fn create(
     let has_leaders =
         |topic: &MetadataResponseTopic| topic.partitions.iter().all(|partition| partition.leader_id.0 >= 0);
     let topic = loop {
-        match topic_metadata(name, transport) {
+        match fetch_topic_metadata(name, transport) {
             Ok(topic) if has_leaders(&topic) && !topic.partitions.is_empty() => break topic,
             // It exists: any error now only means that not every broker knows it yet.
             _ if transport.wait(RETRY_BACKOFF) => {}
@@ -265,8 +269,11 @@ pub(super) fn create(
         }
     };
     let (partitions, replicas) = (topic.partitions.len(), replication_factor(&topic));
-    let output =
-        format!("{name} is created: {}, {}.", pluralize(partitions, "partition"), pluralize(replicas, "replica"));
+    let output = format!(
+        "{name} is created: {}, {}.",
+        format_counted_noun(partitions, "partition"),
+        format_counted_noun(replicas, "replica")
+    );
     let data = json!({"name": name, "id": topic.topic_id.to_string(), "partitions": partitions, "replicas": replicas});
     Ok(Reply::done_with_data(output, data))
 }
@@ -299,7 +306,7 @@ pub(super) fn alter(
     }
     if !config.is_empty() {
         super::configs::alter_entity(&ConfigEntity::Topic(name.to_owned()), config, &[], transport)?;
-        output.push(format!("{} changed", pluralize(config.len(), "setting")));
+        output.push(format!("{} changed", format_counted_noun(config.len(), "setting")));
     }
     if let Some(wanted) = partitions {
         create_partitions(name, wanted, false, transport)?;
@@ -315,11 +322,14 @@ pub(super) fn delete(name: &str, transport: &mut dyn Transport) -> Result<Reply,
     let response = send_request!(transport, RequestTarget::Any, DeleteTopics, request)?;
     for topic in &response.responses {
         if ErrorCode::from_code(topic.error_code) == ErrorCode::UnknownTopicOrPartition {
-            return Err(AdminError::with_code(ErrorCode::UnknownTopicOrPartition, format!("there is no topic {name}")));
+            return Err(AdminError::from_code_and_reason(
+                ErrorCode::UnknownTopicOrPartition,
+                format!("there is no topic {name}"),
+            ));
         }
         check_error(name, topic.error_code, topic.error_message.as_ref())?;
     }
-    while topic_metadata(name, transport).is_ok() {
+    while fetch_topic_metadata(name, transport).is_ok() {
         if !transport.wait(RETRY_BACKOFF) {
             return Err(AdminError::new(format!("{name} is deleted, but not every broker knows it yet")));
         }

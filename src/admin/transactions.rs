@@ -199,7 +199,7 @@ fn abort_hanging(partition: &PartitionArg, start: i64, transport: &mut dyn Trans
     let found = found.into_iter().find(|found| found.partition_index == partition.partition);
     let leader = found.ok_or_else(|| AdminError::new(format!("there is no partition {name}")))?.leader_id;
     if leader.0 < 0 {
-        return Err(AdminError::retriable(format!("{name} has no leader")));
+        return Err(AdminError::new_retriable(format!("{name} has no leader")));
     }
     let to = RequestTarget::Broker(from_wire_id(leader));
     let topic = TopicRequest::default()

@@ -91,7 +91,7 @@ fn attach_with_config(
 ) -> Result<AttachedCluster, CliError> {
     let name = name.or(cluster.name()).unwrap_or_default().to_owned();
     let options = AttachOptions { config, name, requests_per_s, may_change };
-    AttachedCluster::open(options).map_err(CliError::internal)
+    AttachedCluster::start_observing(options).map_err(CliError::internal)
 }
 
 impl AttachArgs {
@@ -100,7 +100,7 @@ impl AttachArgs {
         let Some(default_servers) = self.cluster.default_servers().filter(|_| !is_line_output) else {
             return Ok(self.cluster.clone());
         };
-        let clusters = ClustersFile::open().map_err(CliError::config)?;
+        let clusters = ClustersFile::load_default().map_err(CliError::config)?;
         let chosen =
             cluster_prompt::choose_cluster(&clusters, default_servers, &mut stdin().lock(), &mut escape::stderr())?;
         Ok(chosen.map_or_else(|| self.cluster.clone(), |name| self.cluster.with_cluster_name(&name)))
@@ -112,7 +112,7 @@ impl AttachArgs {
         if let Some(other) = self.cluster.explicit_servers().or(self.cluster.name()) {
             return Err(CliError::usage(format!("{which} or {other}: which cluster is it?")));
         }
-        ConnectionArgs::from_name_or_address(which, self.cluster.command_config(), self.cluster.is_insecure())
+        ConnectionArgs::from_name_or_address(which, self.cluster.command_config_path(), self.cluster.is_insecure())
     }
 
     /// Shows the cluster until the user quits.
@@ -125,16 +125,16 @@ impl AttachArgs {
             which.check_writable()?;
         }
         let may_change = self.operate || which.allows_changes()?;
-        let config = self.schemas.connection_config(&which)?;
+        let config = self.schemas.config_with_registry(&which)?;
         let cluster = attach_with_config(&which, config, self.name.as_deref(), self.looks.budget, may_change)?;
-        let http = listener.map(|listener| listener.serve(cluster.open_api())).transpose()?;
+        let http = listener.map(|listener| listener.serve_without_tls(cluster.enable_api())).transpose()?;
         let url = http.as_ref().map(HttpServer::url);
         // The console itself shows that no broker answers. Plain output starts with a complete view.
         let has_responded = !is_line_output || cluster.wait_for_brokers(FIRST_VIEW_TIMEOUT);
         if self.output == OutputFormat::Json {
-            return print_events(&cluster, url, &shutdown);
+            return follow_events(&cluster, url, &shutdown);
         }
-        let mut backend = AttachedBackend::open(&cluster);
+        let mut backend = AttachedBackend::new(&cluster);
         if !is_line_output {
             return run::run(LessonBackend::new(backend), self.console.options()).map(|_| ()).map_err(CliError::from);
         }
@@ -158,8 +158,8 @@ pub fn reply_text(reply: &Reply) -> String {
 }
 
 /// Prints the cluster's status, then each event, until the process is asked to end.
-fn print_events(cluster: &AttachedCluster, http: Option<String>, shutdown: &Arc<AtomicBool>) -> CliResult {
-    let mut stdout = BackgroundWriter::open(escape::stdout(), Arc::clone(shutdown))?;
+fn follow_events(cluster: &AttachedCluster, http: Option<String>, shutdown: &Arc<AtomicBool>) -> CliResult {
+    let mut stdout = BackgroundWriter::spawn(escape::stdout(), Arc::clone(shutdown))?;
     let (_, reply) = cluster.status();
     let status = if let Reply::Done { data, .. } = reply { data } else { Value::Null };
     let mut first = json!({ "event": "attached", "status": status });

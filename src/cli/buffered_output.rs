@@ -52,7 +52,7 @@ impl BackgroundWriter {
     ///
     /// # Errors
     /// If the operating system gives no thread.
-    pub fn open(out: impl Write + Send + 'static, shutdown: Arc<AtomicBool>) -> io::Result<BackgroundWriter> {
+    pub fn spawn(out: impl Write + Send + 'static, shutdown: Arc<AtomicBool>) -> io::Result<BackgroundWriter> {
         let shared = Arc::<SharedOutputBuffer>::default();
         let writing = Arc::clone(&shared);
         std::thread::Builder::new().name("output".to_owned()).spawn(move || write_loop(&writing, out))?;
@@ -146,7 +146,7 @@ mod tests {
     #[test]
     fn all_output_arrives() {
         let (ours, mut theirs) = UnixStream::pair().expect("a pair of sockets");
-        let mut output = BackgroundWriter::open(ours, Arc::default()).expect("a thread");
+        let mut output = BackgroundWriter::spawn(ours, Arc::default()).expect("a thread");
         let reading = std::thread::spawn(move || {
             let mut read = Vec::new();
             theirs.read_to_end(&mut read).map(|_| read)
@@ -163,7 +163,7 @@ mod tests {
     fn an_ending_process_does_not_wait_for_a_reader() {
         let (ours, theirs) = UnixStream::pair().expect("a pair of sockets");
         let shutdown = Arc::new(AtomicBool::new(false));
-        let mut output = BackgroundWriter::open(ours, Arc::clone(&shutdown)).expect("a thread");
+        let mut output = BackgroundWriter::spawn(ours, Arc::clone(&shutdown)).expect("a thread");
         while output.has_capacity() {
             output.write_all(&[b'x'; 100_000]).expect("kept");
         }
@@ -177,7 +177,7 @@ mod tests {
     fn a_closed_pipe_is_reported() {
         let (ours, theirs) = UnixStream::pair().expect("a pair of sockets");
         drop(theirs);
-        let mut output = BackgroundWriter::open(ours, Arc::default()).expect("a thread");
+        let mut output = BackgroundWriter::spawn(ours, Arc::default()).expect("a thread");
         let kind = loop {
             if let Err(error) = output.write_all(b"x") {
                 break error.kind();

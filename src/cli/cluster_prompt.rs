@@ -2,7 +2,7 @@
 //!
 //! Not here: when to ask (`attach`).
 
-use super::clusters::cluster_rows;
+use super::clusters::format_cluster_lines;
 use super::exit::{CliError, ExitStatus};
 use kafkarium_net::client_config::clusters::ClustersFile;
 use std::io::{self, BufRead, Write};
@@ -23,7 +23,7 @@ pub fn choose_cluster(
     }
     let failed = |error: io::Error| CliError::new(ExitStatus::Io, error.to_string());
     writeln!(output, "Which cluster?").map_err(failed)?;
-    let rows = cluster_rows(clusters);
+    let rows = format_cluster_lines(clusters);
     for (row, number) in rows.iter().map(String::as_str).chain([default_servers]).zip(1..) {
         writeln!(output, "{number:3}  {row}").map_err(failed)?;
     }
@@ -57,7 +57,7 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("clusters.toml");
         std::fs::write(&path, file).expect("written");
-        let clusters = ClustersFile::read(&path).expect("read");
+        let clusters = ClustersFile::load(&path).expect("read");
         let mut prompt = Vec::new();
         let chosen = choose_cluster(&clusters, DEFAULT_SERVERS, &mut lines.as_bytes(), &mut prompt);
         (chosen.map_err(|failure| failure.status), String::from_utf8(prompt).expect("UTF-8"))

@@ -62,7 +62,7 @@ struct ClusterTestArgs {
 }
 
 fn load_clusters() -> Result<clusters::ClustersFile, CliError> {
-    clusters::ClustersFile::open().map_err(CliError::config)
+    clusters::ClustersFile::load_default().map_err(CliError::config)
 }
 
 fn save_clusters(clusters: &clusters::ClustersFile) -> CliResult {
@@ -70,7 +70,7 @@ fn save_clusters(clusters: &clusters::ClustersFile) -> CliResult {
 }
 
 /// Each cluster in a line: its name, where it is, and whether it may be changed.
-pub fn cluster_rows(clusters: &clusters::ClustersFile) -> Vec<String> {
+pub fn format_cluster_lines(clusters: &clusters::ClustersFile) -> Vec<String> {
     let entries = clusters.entries();
     let width = entries.iter().map(|entry| entry.name.chars().count()).max().unwrap_or(0);
     let row = |ClusterEntry { name, is_read_only, .. }: &ClusterEntry| {
@@ -111,7 +111,7 @@ impl ClustersArgs {
             ));
         }
         if self.output == OutputFormat::Text {
-            return cluster_rows(&clusters).iter().try_for_each(|row| output::print_text(row));
+            return format_cluster_lines(&clusters).iter().try_for_each(|row| output::print_text(row));
         }
         for ClusterEntry { name, config, is_read_only, .. } in &entries {
             let settings = clusters.settings(name);
@@ -170,7 +170,7 @@ impl ClusterAddArgs {
     fn run(&self) -> CliResult {
         let mut clusters = load_clusters()?;
         let mut pairs: Vec<(String, String)> = Vec::new();
-        if let Some(path) = self.cluster.command_config() {
+        if let Some(path) = self.cluster.command_config_path() {
             // The name can be used in another folder.
             let missing = |error| CliError::at_path(ExitStatus::NoInput, path, error);
             let path = std::fs::canonicalize(path).map_err(missing)?;

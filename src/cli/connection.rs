@@ -138,7 +138,7 @@ impl ConnectionArgs {
     }
 
     /// The configuration that was named.
-    pub fn command_config(&self) -> Option<&PathBuf> {
+    pub fn command_config_path(&self) -> Option<&PathBuf> {
         self.options.command_config.as_ref()
     }
 
@@ -166,22 +166,22 @@ impl ConnectionArgs {
 
     /// Whether its entry allows changes, so that `--operate` is unnecessary.
     pub fn allows_changes(&self) -> Result<bool, CliError> {
-        Ok(self.resolved()?.allows_changes)
+        Ok(self.get_or_resolve()?.allows_changes)
     }
 
     /// How to connect. Warnings are printed to standard error, once.
     pub fn connection_config(&self) -> Result<ConnectionConfig, CliError> {
-        Ok(self.resolved()?.config.clone())
+        Ok(self.get_or_resolve()?.config.clone())
     }
 
-    fn resolved(&self) -> Result<&ResolvedConnection, CliError> {
+    fn get_or_resolve(&self) -> Result<&ResolvedConnection, CliError> {
         if let Some(resolved) = self.resolved.get() {
             return Ok(resolved);
         }
         let RawConnectionArgs { servers, cluster, command_config, insecure } = &self.options;
         let (settings, wrong_exit) = match (cluster, command_config) {
             (Some(name), _) => {
-                let settings = ClustersFile::open().map_err(CliError::config)?.settings(name);
+                let settings = ClustersFile::load_default().map_err(CliError::config)?.settings(name);
                 (settings.map_err(CliError::usage)?, ExitStatus::Config)
             }
             (None, Some(path)) if !path.exists() => {
@@ -198,7 +198,7 @@ impl ConnectionArgs {
         };
         let config = settings.connection_config(overrides).map_err(|reason| CliError::new(wrong_exit, reason))?;
         settings.warnings().iter().for_each(|note| output::print_notice(note));
-        if config.is_insecure() {
+        if config.skips_certificate_check() {
             output::print_notice(
                 "insecure: the cluster's certificate is not checked, so others on the network can read and change the traffic",
             );
@@ -210,7 +210,7 @@ impl ConnectionArgs {
 
     /// A transport to the cluster. Nothing is sent yet.
     pub fn open_transport(&self) -> Result<TcpTransport, CliError> {
-        TcpTransport::open(self.connection_config()?).map_err(CliError::internal)
+        TcpTransport::from_config(self.connection_config()?).map_err(CliError::internal)
     }
 
     /// The same, but it waits until a dead broker is replaced, and prints that it waits.
@@ -244,7 +244,9 @@ impl ConnectionArgs {
         };
         let Some(reassigner) = rest else {
             if failure.is_none() && command.reassign_options().is_none() && !matches!(command, Command::Reassign(_)) {
-                reassignment::stale_throttles_note(&mut transport).iter().for_each(|left| output::print_notice(left));
+                reassignment::fetch_stale_throttles_note(&mut transport)
+                    .iter()
+                    .for_each(|left| output::print_notice(left));
             }
             return failure.map_or(Ok(()), Err);
         };
@@ -264,7 +266,7 @@ impl ConnectionArgs {
 
     /// Fails unless the cluster answers and has the topic. With `create`, a cluster that makes topics by itself does
     /// so.
-    pub fn ensure_topic(&self, topic: &str, create: bool) -> Result<(), CliError> {
+    pub fn require_topic(&self, topic: &str, create: bool) -> Result<(), CliError> {
         let mut transport = self.open_transport()?;
         loop {
             let request = MetadataCache::build_request(Some(&[topic.to_owned()]), create);
@@ -320,7 +322,7 @@ fn await_reassignment(mut reassigner: Reassigner, transport: &mut dyn Transport)
                 "broker {first} is down and keeps its throttle: `reassign list` removes it later"
             ));
         }
-        if reassigner.removed_stale_throttles() {
+        if reassigner.has_removed_stale_throttles() {
             output::print_notice("an earlier move had left its throttles: they are removed");
         }
         match &reassigner.outcome {

@@ -71,7 +71,7 @@ impl ConsoleArgs {
         is_paused: bool,
     ) -> CliResult {
         let (out, record) =
-            (BufWriter::new(BackgroundWriter::open(escape::stdout(), Arc::clone(shutdown))?), self.record.as_deref());
+            (BufWriter::new(BackgroundWriter::spawn(escape::stdout(), Arc::clone(shutdown))?), self.record.as_deref());
         // After any input, its end also ends the session.
         let first: &'static [u8] = if is_paused { b"\n" } else { b"" };
         let is_interactive = std::io::stdin().is_terminal();

@@ -79,16 +79,16 @@ impl ConsumeArgs {
         let explained = |failure| {
             self.cluster.explain_missing_acl(failure, RequiredAcl::topic_read(topic), membership.group.as_deref())
         };
-        self.read_all().map_err(explained)
+        self.validate_and_consume().map_err(explained)
     }
 
-    fn read_all(&self) -> CliResult {
+    fn validate_and_consume(&self) -> CliResult {
         self.wanted.validate().map_err(CliError::usage)?;
         if self.wanted.membership.group.is_some() {
             // A member changes what the others of its group get.
             self.cluster.check_writable()?;
         }
-        self.cluster.ensure_topic(&self.wanted.topic, false)?;
+        self.cluster.require_topic(&self.wanted.topic, false)?;
         let GroupMemberOptions { group, protocol, .. } = &self.wanted.membership;
         match protocol {
             GroupProtocol::Consumer if group.is_some() => {
@@ -101,10 +101,10 @@ impl ConsumeArgs {
             _ => {}
         }
         let runtime = new_runtime().map_err(CliError::internal)?;
-        runtime.block_on(self.read())
+        runtime.block_on(self.connect_and_consume())
     }
 
-    async fn read(&self) -> CliResult {
+    async fn connect_and_consume(&self) -> CliResult {
         let options = ConsumerOptions {
             start: to_start_offset(self.wanted.from),
             partitions: self.wanted.partition.clone(),
@@ -113,9 +113,11 @@ impl ConsumeArgs {
             metadata_max_age_ms: INTERACTIVE_MAX_AGE_MS,
             ..ConsumerOptions::default()
         };
-        let mut driver =
-            TcpDriver::open(AnyConsumer::new(&self.wanted, options, new_member_id), self.cluster.connection_config()?);
-        let schemas = self.schemas.schema_cache(&self.cluster)?;
+        let mut driver = TcpDriver::from_config(
+            AnyConsumer::new(&self.wanted, options, new_member_id),
+            self.cluster.connection_config()?,
+        );
+        let schemas = self.schemas.build_schema_cache(&self.cluster)?;
         let mut out = BufWriter::with_capacity(1 << 16, escape::stdout());
         let mut read = 0;
         let ended = self.read_loop(&mut driver, schemas.as_deref(), &mut out, &mut read).await;
@@ -159,7 +161,7 @@ impl ConsumeArgs {
         let follows = *follow || *from == StartPosition::Latest || membership.reset == AutoOffsetReset::Latest;
         let max_records = usize::try_from(max.unwrap_or(u64::MAX)).unwrap_or(usize::MAX);
         let (mut last_record, mut last_assigned) = (Instant::now(), Instant::now());
-        let mut progress = ProgressPrinter::terminal_only(TERMINAL_INTERVAL);
+        let mut progress = ProgressPrinter::new_terminal_only(TERMINAL_INTERVAL);
         let mut stall = StallReporter::new("No broker has answered");
         let interrupted = tokio::signal::ctrl_c();
         tokio::pin!(interrupted);
@@ -191,13 +193,13 @@ impl ConsumeArgs {
                 break;
             }
             let received = driver.received_bytes();
-            stall.update(received, || {
+            stall.report_if_stalled(received, || {
                 driver.client.stall_reason(&self.wanted).or(driver.last_failure().map(str::to_owned))
             });
             // Over records on the same screen only while some are to come, and do not.
             let is_waiting = last_record.elapsed() > PROGRESS_DELAY && !driver.client.is_at_end();
             if !io::stdout().is_terminal() || is_waiting {
-                progress.update(|elapsed| {
+                progress.print_if_due(|elapsed| {
                     let rate = format_rate(*read as f64 / elapsed.as_secs_f64());
                     format!("{read} records, {rate}; {} received", bytesize::ByteSize(received))
                 });
@@ -238,7 +240,7 @@ impl ConsumeArgs {
     ) -> CliResult {
         match self.output {
             OutputFormat::Text => {
-                schemas.map(|schemas| schemas.decode_record(&mut record));
+                schemas.map(|schemas| schemas.decode_in_place(&mut record));
                 out.write_all(&to_text(&record, &self.with, &unescape(&self.separator)))?;
             }
             OutputFormat::Json => {

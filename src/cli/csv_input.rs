@@ -71,14 +71,14 @@ pub fn read_records(
 }
 
 /// `, column 3: `, counted from 1.
-fn column_error(index: usize, reason: impl std::fmt::Display) -> String {
+fn format_column_error(index: usize, reason: impl std::fmt::Display) -> String {
     format!(", column {}: {reason}", index + 1)
 }
 
 fn parse_header(row: &ByteRecord, is_object: bool) -> Result<Vec<CsvColumnRole>, String> {
     let mut columns: Vec<CsvColumnRole> = Vec::with_capacity(row.len());
     for (index, cell) in row.iter().enumerate() {
-        let name = column_name(cell).map_err(|reason| column_error(index, reason))?;
+        let name = column_name(cell).map_err(|reason| format_column_error(index, reason))?;
         let found = match name.to_lowercase().as_str() {
             "" => CsvColumnRole::Unnamed,
             "key" => CsvColumnRole::Key,
@@ -91,7 +91,7 @@ fn parse_header(row: &ByteRecord, is_object: bool) -> Result<Vec<CsvColumnRole>,
         if let Some(same) =
             columns.iter().position(|before| *before == found).filter(|_| found != CsvColumnRole::Unnamed)
         {
-            return Err(column_error(index, format!("`{name}` is the name of column {} too", same + 1)));
+            return Err(format_column_error(index, format!("`{name}` is the name of column {} too", same + 1)));
         }
         columns.push(found);
     }
@@ -104,7 +104,7 @@ fn parse_header(row: &ByteRecord, is_object: bool) -> Result<Vec<CsvColumnRole>,
         let reason = format!(
             "`value` is all of a record's value, and `{first}` would have no place beside it: with --object both are fields of the value"
         );
-        return Err(column_error(index, reason));
+        return Err(format_column_error(index, reason));
     }
     Ok(columns)
 }
@@ -121,13 +121,13 @@ fn parse_row(
     for index in 0..row.len().max(header.columns.len()) {
         // Spreadsheets leave empty cells at the end of a row out.
         let cell = row.get(index).unwrap_or_default();
-        let of_column = |reason| column_error(index, reason);
-        let text = || kafkarium_text::as_utf8(cell).map_err(of_column);
+        let of_column = |reason| format_column_error(index, reason);
+        let text = || kafkarium_text::decode_utf8(cell).map_err(of_column);
         match header.columns.get(index).unwrap_or(&CsvColumnRole::Unnamed) {
             CsvColumnRole::Value => record.value = parser.nullable_bytes(cell),
             CsvColumnRole::Field(name) => {
                 object.push(if object.is_empty() { '{' } else { ',' });
-                object.push_str(&json_string(name));
+                object.push_str(&quote_json(name));
                 object.push(':');
                 object.push_str(&cell_to_json(text()?, parser.null.as_deref()));
             }
@@ -151,7 +151,7 @@ fn parse_row(
     Ok(record)
 }
 
-fn json_string(text: &str) -> String {
+fn quote_json(text: &str) -> String {
     serde_json::to_string(text).expect("text is always JSON")
 }
 
@@ -163,7 +163,7 @@ fn cell_to_json(cell: &str, null: Option<&str>) -> String {
         // Spreadsheets write them in capitals.
         "true" | "false" | "TRUE" | "FALSE" => cell.to_lowercase(),
         _ if Decimal::parse(cell).is_some() => cell.to_owned(),
-        _ => json_string(cell),
+        _ => quote_json(cell),
     }
 }
 

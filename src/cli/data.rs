@@ -63,7 +63,7 @@ impl DataDirArgs {
         match self.verb {
             DataDirSubcommand::Path => output::print_text(&folder.to_string_lossy()),
             DataDirSubcommand::Compact => compact(&open_existing(&folder)?),
-            DataDirSubcommand::Reset { yes } => reset(&open_existing(&folder)?, yes),
+            DataDirSubcommand::Reset { yes } => delete_all_data(&open_existing(&folder)?, yes),
         }
     }
 }
@@ -79,7 +79,7 @@ fn open_existing(folder: &Path) -> Result<DataDir, CliError> {
     Ok(DataDir::open(&DataDirLocation::Folder(folder.to_owned()))?)
 }
 
-fn reset(data_dir: &DataDir, yes: bool) -> CliResult {
+fn delete_all_data(data_dir: &DataDir, yes: bool) -> CliResult {
     let size = ByteSize(list_files(data_dir.folder()).iter().map(|(_, bytes)| bytes).sum());
     let what = format!("everything in {} ({size})", data_dir.folder().display());
     if !yes {

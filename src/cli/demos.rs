@@ -70,7 +70,7 @@ fn format_lessons() -> String {
             format!("{:>2} min  {}: {}", kafkarium_lessons::duration_minutes(lesson), lesson.title, lesson.teaches)
         };
         let rows = of_level.map(|lesson| (lesson.name.as_str(), describe(lesson)));
-        text.push_str(&format_table(rows, width, "min  ".len() + 3));
+        text.push_str(&format_definition_list(rows, width, "min  ".len() + 3));
         text.push('\n');
     }
     text + "`kafkarium play NAME` plays one. `kafkarium demos --terms` explains Kafka's terms.\n\
@@ -82,7 +82,7 @@ fn format_terms() -> String {
     let width = GLOSSARY.iter().map(|term| term.name.len()).max().unwrap_or(0);
     format!(
         "{}\n`kafkarium play NAME` plays the lesson that explains a term. Its name is in brackets.",
-        format_table(rows, width, 0)
+        format_definition_list(rows, width, 0)
     )
 }
 
@@ -94,7 +94,7 @@ fn format_course(course: &Course) -> String {
     for item in course.items {
         let time = format!("\n{}:{:02}  ", at / 60, at % 60);
         at += item.minutes;
-        let lines = match (&item.content, item.lesson()) {
+        let lines = match (&item.content, item.lesson_and_question()) {
             (CourseItemKind::Other(what), _) => vec![(*what).to_owned()],
             (CourseItemKind::Lesson { .. }, None) => Vec::new(),
             (CourseItemKind::Lesson { name, .. }, Some((lesson, question, usual))) => {
@@ -123,7 +123,7 @@ fn format_course(course: &Course) -> String {
 }
 
 fn item_to_json(item: &CourseItem) -> Value {
-    match (&item.content, item.lesson()) {
+    match (&item.content, item.lesson_and_question()) {
         (CourseItemKind::Lesson { name, .. }, Some((lesson, question, usual))) => json!({
             "minutes": item.minutes, "lesson": name, "title": lesson.title, "ask": question.text,
             "usual": question.choices[usual].text,
@@ -145,7 +145,11 @@ fn wrapping_options(indent: &str) -> textwrap::Options<'_> {
 
 /// Names, each with a text beside it. `width` is that of the longest name, `hanging_indent` the further indentation of
 /// following lines.
-fn format_table<'a>(rows: impl Iterator<Item = (&'a str, String)>, width: usize, hanging_indent: usize) -> String {
+fn format_definition_list<'a>(
+    rows: impl Iterator<Item = (&'a str, String)>,
+    width: usize,
+    hanging_indent: usize,
+) -> String {
     let indent = " ".repeat(width + 2 + hanging_indent);
     rows.map(|(name, text)| textwrap::fill(&format!("{name:width$}  {text}"), wrapping_options(&indent)) + "\n")
         .collect()

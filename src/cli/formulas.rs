@@ -1,7 +1,7 @@
 //! Puts `'` before CSV cells that a spreadsheet would run as formulas, and reports how many there are.
 
 use super::output;
-use kafkarium_command::values::pluralize;
+use kafkarium_command::values::format_counted_noun;
 use kafkarium_text::escape::is_csv_formula;
 use std::borrow::Cow;
 
@@ -36,7 +36,7 @@ impl CsvFormulaEscaper {
         if self.escaped > 0 {
             output::print_notice(&format!(
                 "{} got a leading ', so that a spreadsheet runs no formula; --exact-cells prints cells unchanged.",
-                pluralize(self.escaped, "cell")
+                format_counted_noun(self.escaped, "cell")
             ));
         }
     }

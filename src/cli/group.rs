@@ -116,10 +116,10 @@ impl GroupArgs {
             }
             GroupSubcommand::ResetFromFile { name, file, execute } => {
                 let requested = offsets_file::read(file, name)?;
-                offsets::reset_to(name, &requested, *execute, &mut self.cluster.connect()?)
+                offsets::reset_to_offsets(name, &requested, *execute, &mut self.cluster.connect()?)
             }
             GroupSubcommand::ResetAll { name, to, execute } => {
-                offsets::reset_all(name, *to, *execute, &mut self.cluster.connect()?)
+                offsets::reset_all_topics(name, *to, *execute, &mut self.cluster.connect()?)
             }
             GroupSubcommand::Export { name, exact_cells } => {
                 return self.export(name, CsvFormulaEscaper::new(*exact_cells));
@@ -129,7 +129,7 @@ impl GroupArgs {
     }
 
     fn export(&self, name: &str, mut formulas: CsvFormulaEscaper) -> CliResult {
-        let found = offsets::committed_offsets(name, &mut self.cluster.connect()?).map_err(CliError::failed)?;
+        let found = offsets::fetch_committed_offsets(name, &mut self.cluster.connect()?).map_err(CliError::failed)?;
         if found.is_empty() {
             return Err(CliError::failed(format!("{name} has committed no offsets")));
         }

@@ -68,10 +68,10 @@ pub struct LiveClusterArgs {
     #[arg(long, value_name = "PORT", default_value_t = 9092, help_heading = "Network")]
     pub port: u16,
     /// The address that brokers listen on
-    #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1", value_parser = parse_listen, help_heading = "Network")]
+    #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1", value_parser = parse_listen_ip, help_heading = "Network")]
     pub listen: IpAddr,
     /// The host name in advertised.listeners, for clients in containers
-    #[arg(long, value_name = "HOST", value_parser = parse_advertise, help_heading = "Network")]
+    #[arg(long, value_name = "HOST", value_parser = parse_advertised_host, help_heading = "Network")]
     pub advertise: Option<String>,
     /// A second listener for each broker, from PORT on, that advertises HOST: for clients on the host and in containers
     #[arg(long, value_name = "HOST:PORT", value_parser = parse_second_listener, help_heading = "Network")]
@@ -112,7 +112,7 @@ fn strip_brackets(text: &str) -> &str {
     text.strip_prefix('[').and_then(|text| text.strip_suffix(']')).unwrap_or(text)
 }
 
-fn parse_listen(text: &str) -> Result<IpAddr, String> {
+fn parse_listen_ip(text: &str) -> Result<IpAddr, String> {
     match strip_brackets(text) {
         "localhost" => Ok(IpAddr::V4(Ipv4Addr::LOCALHOST)),
         "*" => Ok(IpAddr::V4(Ipv4Addr::UNSPECIFIED)),
@@ -122,7 +122,7 @@ fn parse_listen(text: &str) -> Result<IpAddr, String> {
     }
 }
 
-fn parse_advertise(text: &str) -> Result<String, String> {
+fn parse_advertised_host(text: &str) -> Result<String, String> {
     let host = strip_brackets(text);
     let is_one = host.parse::<IpAddr>().is_ok() || !(host.is_empty() || host.contains([':', '/', ',', ' ']));
     if is_one {
@@ -136,12 +136,12 @@ fn parse_second_listener(text: &str) -> Result<AdvertisedListener, String> {
     let wrong = || "write a host name and the first broker's second port, as kafka:19092".to_owned();
     let (host, port) = text.rsplit_once(':').ok_or_else(wrong)?;
     let first_port = port.parse().map_err(|_| wrong())?;
-    Ok(AdvertisedListener { host: parse_advertise(host).map_err(|_| wrong())?, first_port })
+    Ok(AdvertisedListener { host: parse_advertised_host(host).map_err(|_| wrong())?, first_port })
 }
 
 impl LiveClusterArgs {
     /// Builds the cluster options; fails if they contradict each other.
-    pub fn options(&self, demo_load: bool) -> Result<ClusterOptions, CliError> {
+    pub fn build_options(&self, demo_load: bool) -> Result<ClusterOptions, CliError> {
         // `--ephemeral` wins over a folder, which may come from the environment: it keeps nothing wherever it is.
         let data_location = match &self.data {
             _ if self.ephemeral => DataDirLocation::Ephemeral,
@@ -202,7 +202,7 @@ mod tests {
 
     fn options(line: &[&str]) -> Result<ClusterOptions, CliError> {
         let args = std::iter::once("test").chain(line.iter().copied());
-        TestCli::try_parse_from(args).unwrap_or_else(|error| panic!("{error}")).host.options(false)
+        TestCli::try_parse_from(args).unwrap_or_else(|error| panic!("{error}")).host.build_options(false)
     }
 
     #[test]

@@ -10,7 +10,7 @@ use super::{output, ports};
 use clap::Args;
 use kafkarium_client::secret::Secret;
 use kafkarium_cluster::live::{HttpsConfig, LiveCluster};
-use kafkarium_command::values::pluralize;
+use kafkarium_command::values::format_counted_noun;
 use kafkarium_http::HttpServer;
 use kafkarium_net::config::SchemaRegistryConfig;
 use kafkarium_observer::cluster_api::ClusterApi;
@@ -107,7 +107,7 @@ fn short_token_warning(token: &Secret) -> Option<String> {
     let message = || {
         format!(
             "The HTTP token has {}, and a client that guesses it controls the cluster: use {TOKEN_LENGTH_MIN} or more, as `openssl rand -hex 16` prints",
-            pluralize(length, "character")
+            format_counted_noun(length, "character")
         )
     };
     (length < TOKEN_LENGTH_MIN).then(message)
@@ -131,11 +131,11 @@ impl HttpArgs {
     /// # Errors
     /// If it is in use, is none of this machine's, or needs a token.
     pub fn bind(&self) -> Result<Option<HttpListener>, CliError> {
-        self.http.map(|address| self.bind_address(address, "--http")).transpose()
+        self.http.map(|address| self.bind_listener(address, "--http")).transpose()
     }
 
     /// Binds the address of an option; all servers share the token.
-    fn bind_address(&self, address: ListenAddress, option: &str) -> Result<HttpListener, CliError> {
+    fn bind_listener(&self, address: ListenAddress, option: &str) -> Result<HttpListener, CliError> {
         let ListenAddress { address, is_https } = address;
         let token = self.http_token.clone().filter(|token| !token.reveal().is_empty());
         check_token_required(address, token.as_ref())?;
@@ -169,7 +169,7 @@ impl RegistryServerArgs {
     /// # Errors
     /// If it is in use, is none of this machine's, or needs a token.
     pub fn bind(&self, http: &HttpArgs) -> Result<Option<HttpListener>, CliError> {
-        self.schema_registry.map(|address| http.bind_address(address, "--schema-registry")).transpose()
+        self.schema_registry.map(|address| http.bind_listener(address, "--schema-registry")).transpose()
     }
 }
 
@@ -178,8 +178,8 @@ impl HttpListener {
     ///
     /// # Errors
     /// If the address begins with `https://`, or the operating system gives no thread.
-    pub fn serve(self, api: Arc<dyn ClusterApi>) -> Result<HttpServer, CliError> {
-        self.tls_config(None)?;
+    pub fn serve_without_tls(self, api: Arc<dyn ClusterApi>) -> Result<HttpServer, CliError> {
+        self.resolve_tls_config(None)?;
         HttpServer::start(self.listener, None, self.token.as_ref(), api).map_err(CliError::from)
     }
 
@@ -187,13 +187,13 @@ impl HttpListener {
     ///
     /// # Errors
     /// If the address begins with `https://` and the cluster has no CA, or the operating system gives no thread.
-    pub fn serve_cluster(self, cluster: &LiveCluster) -> Result<HttpServer, CliError> {
-        let tls = self.tls_config(Some(cluster))?.map(|https| https.config);
-        HttpServer::start(self.listener, tls, self.token.as_ref(), cluster.open_api()).map_err(CliError::from)
+    pub fn serve_live_cluster(self, cluster: &LiveCluster) -> Result<HttpServer, CliError> {
+        let tls = self.resolve_tls_config(Some(cluster))?.map(|https| https.config);
+        HttpServer::start(self.listener, tls, self.token.as_ref(), cluster.observed_api()).map_err(CliError::from)
     }
 
     /// TLS, if the address asks for it.
-    fn tls_config(&self, cluster: Option<&LiveCluster>) -> Result<Option<HttpsConfig>, CliError> {
+    fn resolve_tls_config(&self, cluster: Option<&LiveCluster>) -> Result<Option<HttpsConfig>, CliError> {
         if !self.is_https {
             return Ok(None);
         }
@@ -208,7 +208,7 @@ impl HttpListener {
     /// If the operating system gives no thread.
     pub fn serve_registry(self, cluster: &LiveCluster) -> Result<HttpServer, CliError> {
         let registry = cluster.open_schema_registry()?;
-        let https = self.tls_config(Some(cluster))?;
+        let https = self.resolve_tls_config(Some(cluster))?;
         let (tls, trusted_cas) = https.map(|https| (https.config, vec![https.trusted])).unzip();
         let server = HttpServer::start_registry(self.listener, tls, self.token.as_ref(), registry)?;
         let authorization = self.token.as_ref().map(SchemaRegistryConfig::bearer_auth_header);

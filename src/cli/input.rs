@@ -3,7 +3,7 @@
 //! Not here: encodings (`kafkarium_text`) and the meaning of the text.
 
 use super::exit::{CliError, ExitStatus};
-pub use kafkarium_text::{BomDecodingReader, as_utf8};
+pub use kafkarium_text::{BomDecodingReader, decode_utf8};
 
 use kafkarium_text::{TextEncoding, escape};
 use std::fs::File;
@@ -72,7 +72,7 @@ impl TextFile {
     }
 
     /// Encodes a text with the encoding and the line endings of this file.
-    pub fn encode(&self, text: &str) -> Vec<u8> {
+    pub fn encode_text(&self, text: &str) -> Vec<u8> {
         let text = text.replace('\n', self.line_ending);
         let marked = || format!("\u{FEFF}{text}");
         match self.encoding {
@@ -105,7 +105,7 @@ mod tests {
         ] {
             std::fs::write(&path, &saved).expect("written");
             let file = TextFile::read(&path).unwrap_or_else(|failure| panic!("{}", failure.reason));
-            assert_eq!((file.text.as_str(), file.encode("a\nb\n")), ("a\nb\n", saved));
+            assert_eq!((file.text.as_str(), file.encode_text("a\nb\n")), ("a\nb\n", saved));
         }
         std::fs::write(&path, b"caf\xC3\xA9\ncaf\xE9\n").expect("written");
         let failure = TextFile::read(&path).expect_err("half of it is Latin-1");

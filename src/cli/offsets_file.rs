@@ -114,7 +114,7 @@ fn parse(input: impl Read, group: &str) -> Result<Offsets, String> {
     let (mut row, mut is_first, mut columns) = (ByteRecord::new(), true, None);
     while let Some(line) = rows.read_row(&mut row)? {
         let at_line = |reason: String| format!("line {line}: {reason}");
-        let cells = row.iter().map(kafkarium_text::as_utf8).collect::<Result<Vec<&str>, String>>();
+        let cells = row.iter().map(kafkarium_text::decode_utf8).collect::<Result<Vec<&str>, String>>();
         let mut cells = cells.map_err(at_line)?;
         // Spreadsheets give each row as many cells as the longest one has.
         while cells.last().is_some_and(|cell| cell.is_empty()) {

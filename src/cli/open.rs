@@ -33,7 +33,7 @@ fn read_recording(path: &Path) -> Result<Recording, CliError> {
         };
         CliError::at_path(exit, path, error)
     };
-    File::open(path).map_err(RecordingFileError::Io).and_then(Recording::read).map_err(to_error)
+    File::open(path).map_err(RecordingFileError::Io).and_then(Recording::from_reader).map_err(to_error)
 }
 
 impl OpenRecordingArgs {

@@ -83,7 +83,7 @@ impl PlayArgs {
         if self.check {
             let all = || lessons().iter().map(|lesson| Lesson::clone(lesson)).collect();
             let demos = if demos.is_empty() { all() } else { demos };
-            return if self.attached { self.check_attached(demos) } else { self.check_lessons(demos) };
+            return if self.attached { self.check_lessons_attached(demos) } else { self.check_lessons(demos) };
         }
         for lesson in demos {
             if self.update {
@@ -160,7 +160,7 @@ impl PlayArgs {
     }
 
     /// Checks every lesson that can run on an attached cluster.
-    fn check_attached(&self, lessons: Vec<Lesson>) -> CliResult {
+    fn check_lessons_attached(&self, lessons: Vec<Lesson>) -> CliResult {
         let (started_at, mut skipped, mut passed, mut failed) = (Instant::now(), 0, 0, 0);
         let mut skip = |lesson: &Lesson, reason: &str| {
             skipped += 1;
@@ -206,7 +206,7 @@ impl PlayArgs {
         if self.live {
             let hosted = self.start_cluster(&lesson)?;
             let cluster = hosted.cluster.as_ref().expect("a live cluster");
-            let _http = listener.map(|listener| listener.serve_cluster(cluster)).transpose()?;
+            let _http = listener.map(|listener| listener.serve_live_cluster(cluster)).transpose()?;
             let _registry =
                 self.registry.bind(&self.http)?.map(|listener| listener.serve_registry(cluster)).transpose()?;
             let backend = LiveBackend::open(cluster)?.with_lesson(LiveLesson::open(lesson, cluster.clone())?);
@@ -218,8 +218,10 @@ impl PlayArgs {
         let home = SimBackend::open(home)?;
         let api = home.api();
         let mut lesson_backend = LessonBackend::new(home);
-        let _http = listener.map(|listener| listener.serve(lesson_backend.forwarding_api(api))).transpose()?;
-        lesson_backend.open(lesson, self.sandbox)?;
+        let _http = listener
+            .map(|listener| listener.serve_without_tls(lesson_backend.install_forwarding_api(api)))
+            .transpose()?;
+        lesson_backend.open_lesson(lesson, self.sandbox)?;
         run::run(lesson_backend, console).map(|_| ()).map_err(CliError::from)
     }
 
@@ -229,7 +231,7 @@ impl PlayArgs {
         let mut hosted = self.start_cluster(&lesson)?;
         let http = listener
             .zip(hosted.cluster.as_ref())
-            .map(|(listener, cluster)| listener.serve_cluster(cluster))
+            .map(|(listener, cluster)| listener.serve_live_cluster(cluster))
             .transpose()?;
         if let Some(http) = &http {
             output::print_notice(&format!("kafkarium: HTTP at {}", http.url()));
@@ -337,7 +339,7 @@ fn update_outputs(lesson: Lesson) -> CliResult {
     let file = lesson.file.clone();
     let before = lesson.source.clone();
     let mut host = initial_timeline(&lesson);
-    let mut player = LessonPlayer::for_recording(Arc::new(lesson));
+    let mut player = LessonPlayer::for_output_capture(Arc::new(lesson));
     if let Some(mismatch) = play_to_end(&mut player, &mut host, |_| Ok(()))? {
         return Err(CliError::failed(mismatch));
     }
@@ -347,7 +349,7 @@ fn update_outputs(lesson: Lesson) -> CliResult {
     }
     // As it was saved: an editor that wrote Windows line ends finds them again.
     let saved =
-        TextFile::read(Path::new(&file)).map_or_else(|_| after.clone().into_bytes(), |page| page.encode(&after));
+        TextFile::read(Path::new(&file)).map_or_else(|_| after.clone().into_bytes(), |page| page.encode_text(&after));
     fs::write(&file, saved).map_err(|error| CliError::new(ExitStatus::Io, format!("{file}: {error}")))?;
     output::print_text(&format!("{file}: answers written"))
 }
@@ -357,7 +359,7 @@ fn ask_question(passage: &ShownLessonPart) -> CliResult {
     let ShownLessonPart::Question(question) = passage else { return Ok(()) };
     let mut chosen = None;
     if io::stdin().is_terminal() {
-        output::print_notice(&lesson::answer_prompt(question));
+        output::print_notice(&lesson::format_answer_prompt(question));
         let mut line = String::new();
         io::stdin().lock().read_line(&mut line)?;
         chosen = lesson::parse_choice(&line, question);

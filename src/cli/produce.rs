@@ -209,9 +209,9 @@ impl ProduceArgs {
         self.cluster.check_writable()?;
         // Before the metadata request, which creates the topic.
         let file = self.input_file().map(input::open).transpose()?;
-        let encoders = self.schema_encoders()?;
-        self.cluster.ensure_topic(&self.topic, true)?;
-        let parser = self.record_parser(encoders, self.max_message_bytes()?);
+        let encoders = self.load_schema_encoders()?;
+        self.cluster.require_topic(&self.topic, true)?;
+        let parser = self.build_record_parser(encoders, self.fetch_max_message_bytes()?);
         let runtime = new_runtime().map_err(CliError::internal)?;
         let source = self.open_source(file, parser)?;
         let outcome = runtime.block_on(self.produce_loop(source));
@@ -227,7 +227,7 @@ impl ProduceArgs {
 
     /// The largest batch that the topic accepts, if it is known and limits the size of a record: compression makes
     /// batches smaller.
-    fn max_message_bytes(&self) -> Result<Option<usize>, CliError> {
+    fn fetch_max_message_bytes(&self) -> Result<Option<usize>, CliError> {
         if self.compression != CompressionArg::None {
             return Ok(None);
         }
@@ -238,11 +238,11 @@ impl ProduceArgs {
     }
 
     /// The encoders for records with schemas.
-    fn schema_encoders(&self) -> Result<SchemaEncoders, CliError> {
+    fn load_schema_encoders(&self) -> Result<SchemaEncoders, CliError> {
         if self.schema.is_none() && self.key_schema.is_none() {
             return Ok(SchemaEncoders::default());
         }
-        let cache = self.schemas.schema_cache(&self.cluster)?.ok_or_else(|| {
+        let cache = self.schemas.build_schema_cache(&self.cluster)?.ok_or_else(|| {
             CliError::usage(
                 "the schema registry is missing: use --schema-registry, or schema.registry.url in the cluster's entry",
             )
@@ -255,7 +255,7 @@ impl ProduceArgs {
         })
     }
 
-    fn record_parser(&self, encoders: SchemaEncoders, bytes_max: Option<usize>) -> InputRecordParser {
+    fn build_record_parser(&self, encoders: SchemaEncoders, bytes_max: Option<usize>) -> InputRecordParser {
         let header = |header: &KeyValueArg| (header.key.clone(), Some(Bytes::from(header.value.clone())));
         InputRecordParser {
             encoders,
@@ -354,9 +354,10 @@ impl ProduceArgs {
     }
 
     async fn produce_loop(&self, mut source: ProduceSource) -> CliResult {
-        let mut driver = TcpDriver::open(Producer::new(self.producer_options()), self.cluster.connection_config()?);
+        let mut driver =
+            TcpDriver::from_config(Producer::new(self.producer_options()), self.cluster.connection_config()?);
         let mut stats = ProduceStats::default();
-        let (started_at, mut progress) = (Instant::now(), ProgressPrinter::terminal_only(TERMINAL_INTERVAL));
+        let (started_at, mut progress) = (Instant::now(), ProgressPrinter::new_terminal_only(TERMINAL_INTERVAL));
         // The progress line would erase what a person types.
         let is_typed =
             matches!(source, ProduceSource::Lines(_)) && self.input_file().is_none() && io::stdin().is_terminal();
@@ -400,7 +401,7 @@ impl ProduceArgs {
                 self.report_stall(last_error.as_deref().or(driver.last_failure()));
             }
             if !is_typed {
-                progress.update(|elapsed| {
+                progress.print_if_due(|elapsed| {
                     let rate = format_rate(stats.written as f64 / elapsed.as_secs_f64());
                     format!("{} records ({}), {rate}", stats.written, bytesize::ByteSize(stats.written_bytes))
                 });

@@ -13,7 +13,7 @@ const LOG_INTERVAL: Duration = Duration::from_secs(10);
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The time between two reports of a command that also reports to pipes and files.
-pub fn report_interval() -> Duration {
+pub fn reporting_interval() -> Duration {
     if io::stderr().is_terminal() { TERMINAL_INTERVAL } else { LOG_INTERVAL }
 }
 
@@ -31,12 +31,12 @@ impl ProgressPrinter {
     }
 
     /// Reports at this interval if standard error is a terminal, and never otherwise.
-    pub fn terminal_only(interval: Duration) -> ProgressPrinter {
+    pub fn new_terminal_only(interval: Duration) -> ProgressPrinter {
         ProgressPrinter::new(if io::stderr().is_terminal() { interval } else { Duration::MAX })
     }
 
     /// Prints a line if one is due. `line` gets the time since the start.
-    pub fn update(&mut self, line: impl FnOnce(Duration) -> String) {
+    pub fn print_if_due(&mut self, line: impl FnOnce(Duration) -> String) {
         if self.shown_at.elapsed() > self.interval {
             self.shown_at = Instant::now();
             output::print_progress(&line(self.began.elapsed()));
@@ -60,7 +60,7 @@ impl StallReporter {
     }
 
     /// Takes the counter's value. `reason` returns the last error for the message.
-    pub fn update(&mut self, counter: u64, reason: impl FnOnce() -> Option<String>) {
+    pub fn report_if_stalled(&mut self, counter: u64, reason: impl FnOnce() -> Option<String>) {
         if counter != self.counter {
             (self.counter, self.changed_at) = (counter, Some(Instant::now()));
         } else if self.changed_at.take_if(|at| at.elapsed() > STALL_TIMEOUT).is_some() {

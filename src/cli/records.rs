@@ -169,12 +169,12 @@ fn format_json_error(error: &serde_json::Error) -> String {
     if column > 0 { format!("{message} (character {column})") } else { message.to_owned() }
 }
 
-fn from_json<'a, T: Deserialize<'a>>(text: &'a str) -> Result<T, String> {
+fn deserialize_json<'a, T: Deserialize<'a>>(text: &'a str) -> Result<T, String> {
     serde_json::from_str(text).map_err(|error| format_json_error(&error))
 }
 
 fn parse_json_line(line: &[u8], record: &mut ProducerRecord) -> Result<(), String> {
-    let OrderedJsonFields(fields) = from_json(input::as_utf8(line)?)?;
+    let OrderedJsonFields(fields) = deserialize_json(input::decode_utf8(line)?)?;
     for (name, field) in fields {
         match name.as_str() {
             "key" => record.key = json_bytes(field)?,
@@ -204,7 +204,7 @@ fn parse_json_line(line: &[u8], record: &mut ProducerRecord) -> Result<(), Strin
 fn json_bytes(value: &RawValue) -> Result<Option<Bytes>, String> {
     match value.get() {
         "null" => Ok(None),
-        text if text.starts_with('"') => from_json::<String>(text).map(|text| Some(Bytes::from(text))),
+        text if text.starts_with('"') => deserialize_json::<String>(text).map(|text| Some(Bytes::from(text))),
         other => Ok(Some(Bytes::copy_from_slice(other.as_bytes()))),
     }
 }
@@ -213,10 +213,10 @@ fn json_bytes(value: &RawValue) -> Result<Option<Bytes>, String> {
 fn parse_headers(value: &RawValue) -> Result<Vec<(String, Option<Bytes>)>, String> {
     match value.get().as_bytes().first() {
         Some(b'{') => {
-            let OrderedJsonFields(fields) = from_json(value.get())?;
+            let OrderedJsonFields(fields) = deserialize_json(value.get())?;
             fields.into_iter().map(|(name, value)| Ok((name, json_bytes(value)?))).collect()
         }
-        Some(b'[') => from_json::<Vec<&RawValue>>(value.get())?.into_iter().map(parse_header).collect(),
+        Some(b'[') => deserialize_json::<Vec<&RawValue>>(value.get())?.into_iter().map(parse_header).collect(),
         _ => Err("`headers` is neither an object nor a list of pairs".to_owned()),
     }
 }
@@ -227,7 +227,7 @@ fn parse_header(pair: &RawValue) -> Result<(String, Option<Bytes>), String> {
     if !value.get().starts_with('{') {
         return Ok((name, json_bytes(value)?));
     }
-    match from_json::<OrderedJsonFields<'_>>(value.get())?.0.as_slice() {
+    match deserialize_json::<OrderedJsonFields<'_>>(value.get())?.0.as_slice() {
         [(key, hex)] if key == "hex" => Ok((name, Some(parse_hex(hex)?))),
         _ => Err(wrong()),
     }
@@ -236,7 +236,7 @@ fn parse_header(pair: &RawValue) -> Result<(String, Option<Bytes>), String> {
 /// Headers in a cell of a table: as JSON, or as `consume --with headers` writes them.
 pub fn parse_headers_cell(cell: &str) -> Result<Vec<(String, Option<Bytes>)>, String> {
     if cell.starts_with(['{', '[']) {
-        return parse_headers(from_json(cell)?);
+        return parse_headers(deserialize_json(cell)?);
     }
     let header = |part: &str| match part.split_once('=') {
         Some((name, value)) => Ok((name.trim().to_owned(), Some(Bytes::copy_from_slice(value.as_bytes())))),

@@ -9,7 +9,7 @@ use super::console::ConsoleArgs;
 use super::exit::{CliError, CliResult};
 use super::http::HttpListener;
 use super::output;
-use super::serve::bind_control;
+use super::serve::bind_control_socket;
 use super::signals::register_shutdown_flag;
 use super::world::{SimWorldArgs, read_plan};
 use clap::{Args, ValueEnum};
@@ -68,7 +68,7 @@ impl ReplayArgs {
             }
         };
         let mut sim = InteractiveSim::new_paused(SimRun::new(self.world.apply_to(options), plan), options.seed);
-        if self.at == ReplayStart::Violation && !sim.show_violation() {
+        if self.at == ReplayStart::Violation && !sim.seek_and_report_violation() {
             return Err(CliError::failed(format!("every rule holds in the run of seed {}", options.seed)));
         }
         run_sim_console(
@@ -97,8 +97,8 @@ pub(super) fn run_sim_console(
     let shutdown = if console.is_plain() { Some(register_shutdown_flag()?) } else { None };
     let is_paused = sim.time_to_next_event().is_none();
     let mut backend = SimBackend::open(sim)?;
-    let _control = socket.map(|path| bind_control(path, backend.api())).transpose()?;
-    let http = http.map(|listener| listener.serve(backend.api())).transpose()?;
+    let _control = socket.map(|path| bind_control_socket(path, backend.api())).transpose()?;
+    let http = http.map(|listener| listener.serve_without_tls(backend.api())).transpose()?;
     if let Some(http) = http.as_ref().filter(|_| console.is_plain()) {
         output::print_notice(&format!("kafkarium: HTTP at {}", http.url()));
     }

@@ -130,7 +130,7 @@ impl ResendArgs {
                 ))
             })?;
             // What is gone does not wait any more.
-            done.add(0, start);
+            done.add_range(0, start);
             let end = ends.get(&at).copied().unwrap_or(start);
             Ok((at, ResendPartitionState { done, end }))
         };

@@ -25,7 +25,7 @@ impl RegistryUrlArgs {
     ///
     /// # Errors
     /// If the cluster cannot be reached so, or the registry.
-    pub fn connection_config(&self, cluster: &ConnectionArgs) -> Result<ConnectionConfig, CliError> {
+    pub fn config_with_registry(&self, cluster: &ConnectionArgs) -> Result<ConnectionConfig, CliError> {
         let mut config = cluster.connection_config()?;
         if let Some(url) = self.schema_registry.as_ref().filter(|url| !url.is_empty()) {
             let named = SchemaRegistryConfig::from_url(url).map_err(CliError::usage)?;
@@ -46,7 +46,7 @@ impl RegistryUrlArgs {
     ///
     /// # Errors
     /// If the cluster cannot be reached so, or the registry.
-    pub fn schema_cache(&self, cluster: &ConnectionArgs) -> Result<Option<Arc<SchemaCache>>, CliError> {
-        SchemaCache::for_cluster(&self.connection_config(cluster)?).map_err(CliError::config)
+    pub fn build_schema_cache(&self, cluster: &ConnectionArgs) -> Result<Option<Arc<SchemaCache>>, CliError> {
+        SchemaCache::for_cluster(&self.config_with_registry(cluster)?).map_err(CliError::config)
     }
 }

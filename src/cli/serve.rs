@@ -77,7 +77,7 @@ impl HostedCluster {
 
     /// Where secured clients connect, and the folder with their settings, if there are any.
     pub fn secure_endpoint(&self) -> Option<(String, PathBuf)> {
-        self.cluster.secure_endpoint()
+        self.cluster.secure_servers_and_folder()
     }
 
     /// The lines of the ready file.
@@ -98,9 +98,11 @@ pub fn start_cluster(args: &LiveClusterArgs, options: ClusterOptions) -> Result<
     data.record_lock_owner(Some(std::path::absolute(&socket)?)).map_err(CliError::from)?;
     data.register_running();
     let cluster = LiveCluster::start(options, data).map_err(to_cli_error)?;
-    let control = bind_control(&socket, cluster.control_api()).inspect_err(|_| cluster.shut_down())?;
-    let http_server =
-        listener.map(|listener| listener.serve_cluster(&cluster)).transpose().inspect_err(|_| cluster.shut_down())?;
+    let control = bind_control_socket(&socket, cluster.control_api()).inspect_err(|_| cluster.shut_down())?;
+    let http_server = listener
+        .map(|listener| listener.serve_live_cluster(&cluster))
+        .transpose()
+        .inspect_err(|_| cluster.shut_down())?;
     let registry = registry_listener.map(|listener| listener.serve_registry(&cluster)).transpose();
     let registry = registry.inspect_err(|_| cluster.shut_down())?;
     Ok(HostedCluster { cluster, http_server, registry, _control: control })
@@ -110,7 +112,7 @@ pub fn start_cluster(args: &LiveClusterArgs, options: ClusterOptions) -> Result<
 ///
 /// # Errors
 /// If there can be no socket, or another process has it.
-pub fn bind_control(socket: &Path, executor: Arc<dyn ClusterApi>) -> Result<ControlSocketServer, CliError> {
+pub fn bind_control_socket(socket: &Path, executor: Arc<dyn ClusterApi>) -> Result<ControlSocketServer, CliError> {
     let failed = |error| CliError::at_path(ExitStatus::Io, socket, error);
     ControlSocketServer::bind(socket, executor).map_err(failed)
 }
@@ -137,16 +139,16 @@ fn to_cli_error(error: ClusterStartError) -> CliError {
 impl ServeArgs {
     /// Runs until a signal comes.
     pub fn run(&self) -> CliResult {
-        let options = self.host.options(false)?;
+        let options = self.host.build_options(false)?;
         let shutdown = register_shutdown_flag()?;
         if self.end_with_stdin {
-            end_with_stdin(Arc::clone(&shutdown))?;
+            stop_on_stdin_close(Arc::clone(&shutdown))?;
         }
         let ready = self.host.ready_file.as_deref().map(ReadyFile::prepare).transpose()?;
         let hosted = start_cluster(&self.host, options)?;
         let cluster = &hosted.cluster;
         let bootstrap = cluster.bootstrap_servers();
-        let output = BackgroundWriter::open(escape::stdout(), Arc::clone(&shutdown))?;
+        let output = BackgroundWriter::spawn(escape::stdout(), Arc::clone(&shutdown))?;
         let mut printer = EventPrinter { cluster, output, last_event: 0, encoder: JsonEventEncoder::default() };
         let ready_event = await_ready(cluster, &mut printer, &shutdown);
         if ready_event.is_err() || shutdown.load(Ordering::Acquire) {
@@ -155,7 +157,7 @@ impl ServeArgs {
         }
         cluster.wait_for_leaders();
         cluster.create_users().map_err(CliError::failed)?;
-        cluster.restore_preferred_leaders();
+        cluster.spawn_leader_restore();
         let mut ready_event = json!({ "event": "ready", "bootstrap_servers": bootstrap });
         for (name, url) in [("http", hosted.http_url()), ("schema_registry", hosted.registry_url())] {
             if let Some(url) = url {
@@ -182,7 +184,7 @@ impl ServeArgs {
 }
 
 /// Stops the cluster when standard input closes. Its content does not matter.
-fn end_with_stdin(shutdown: Arc<AtomicBool>) -> io::Result<()> {
+fn stop_on_stdin_close(shutdown: Arc<AtomicBool>) -> io::Result<()> {
     let wait = move || {
         // An input that cannot be read has ended, too.
         let _ = io::copy(&mut io::stdin().lock(), &mut io::sink());
@@ -196,12 +198,12 @@ fn await_ready(cluster: &LiveCluster, printer: &mut EventPrinter, shutdown: &Ato
     let (mut until, mut version) = (Instant::now() + READY_TIMEOUT, 0);
     loop {
         let ready = cluster.wait_ready(POLL_INTERVAL);
-        if cluster.is_progressing(&mut version) {
+        if cluster.poll_startup_progress(&mut version) {
             until = Instant::now() + READY_TIMEOUT;
         }
         printer.print_new();
         match ready {
-            Err(error) if error.is_partial() => {
+            Err(error) if error.has_serving_brokers() => {
                 output::print_notice(&format!("kafkarium: {error}; the others serve"));
                 return Ok(());
             }
@@ -240,7 +242,7 @@ impl EventPrinter<'_> {
         let EventPrinter { cluster, output, last_event, encoder } = self;
         // Many at once: each time the writing thread wakes up.
         let mut written = Vec::new();
-        encoder.encode(cluster, &events, |event, line| {
+        encoder.encode_each(cluster, &events, |event, line| {
             if written.len() >= CHUNK_BYTES {
                 output.push(&written);
                 written.clear();

@@ -79,7 +79,9 @@ impl SimArgs {
     pub fn run(&self) -> CliResult {
         let seed_range = self.seed.unwrap_or(1)..self.seed.unwrap_or(1).saturating_add(self.seeds.unwrap_or(SEEDS_MAX));
         match (&self.write, &self.plan, self.world.mutant) {
-            (Some(table), ..) => return mutant_search::run_all(self.options(0), &seed_range, self.jobs(), table),
+            (Some(table), ..) => {
+                return mutant_search::run_all(self.options_for_seed(0), &seed_range, self.thread_count(), table);
+            }
             _ if self.mutants => return mutant_search::list(),
             (_, Some(file), _) => return self.run_plan(file),
             (_, _, Some(mutant)) if self.seed.is_none() => return self.search_mutant(mutant, &seed_range),
@@ -96,7 +98,7 @@ impl SimArgs {
         }
     }
 
-    fn options(&self, seed: u64) -> SimOptions {
+    fn options_for_seed(&self, seed: u64) -> SimOptions {
         self.world.apply_to(SimOptions { prints_trace: self.log, ..SimOptions::for_seed(seed) })
     }
 
@@ -106,7 +108,7 @@ impl SimArgs {
             let reason = "--twice and --hashes are for seeds that are named: add --seed";
             return Err(CliError::usage(reason));
         }
-        let results = mutant_search::run(&[mutant], self.options(0), seeds, 1)?;
+        let results = mutant_search::run(&[mutant], self.options_for_seed(0), seeds, 1)?;
         if let Some((seed, rule)) = results.iter().find_map(|result| result.found) {
             output::print_text(&self.repro_commands(seed))?;
             self.save_seed(seed, Some(rule))?;
@@ -118,7 +120,7 @@ impl SimArgs {
     fn run_plan(&self, path: &Path) -> CliResult {
         let mut file = read_plan(path)?;
         file.options = self.world.apply_to(SimOptions { prints_trace: self.log, ..file.options });
-        let report = file.to_run().into_report();
+        let report = file.to_run().run_and_report();
         let mut text = format!("seed {} hash {:016x} happenings {}\n", report.seed, report.hash, report.trace_lines);
         text.push_str(&format_counts(&report.counts));
         if file.options.may_lose_records {
@@ -139,7 +141,7 @@ impl SimArgs {
     fn save_plan(&self, mut file: FaultPlanFile, violated_rule: Option<&'static str>) -> CliResult {
         file.options.prints_trace = false;
         if let Some(rule) = violated_rule.filter(|_| self.shrink) {
-            let fails = |plan: &_| shrink::broken_rule(file.options, plan) == Some(rule);
+            let fails = |plan: &_| shrink::find_broken_rule(file.options, plan) == Some(rule);
             let started_at = Instant::now();
             let (small, tries) = shrink::shrink(&file.plan, SHRINK_TRIES_MAX, fails);
             let (before, after) = (file.plan.faults.len(), small.faults.len());
@@ -155,7 +157,7 @@ impl SimArgs {
             write(path, file.to_text())?;
         }
         if let Some(path) = &self.emit_demo {
-            write(path, file.to_lesson(&file.to_run().into_report()))?;
+            write(path, file.to_lesson(&file.to_run().run_and_report()))?;
         }
         Ok(())
     }
@@ -166,12 +168,12 @@ impl SimArgs {
             return Ok(());
         }
         self.save_plan(
-            FaultPlanFile::from_seed(SimOptions { prints_trace: false, ..self.options(seed) }),
+            FaultPlanFile::from_seed(SimOptions { prints_trace: false, ..self.options_for_seed(seed) }),
             violated_rule,
         )
     }
 
-    fn jobs(&self) -> usize {
+    fn thread_count(&self) -> usize {
         self.jobs.or_else(|| std::thread::available_parallelism().ok().map(Into::into)).unwrap_or(1)
     }
 
@@ -275,7 +277,7 @@ fn run(args: &SimArgs) -> Result<SimSummary, CliError> {
     let mut summary = SimSummary::default();
     std::thread::scope(|scope| {
         let (sender, reports) = mpsc::channel();
-        for _ in 0..args.jobs().max(1) {
+        for _ in 0..args.thread_count().max(1) {
             let (sender, next) = (sender.clone(), &next);
             scope.spawn(move || {
                 loop {
@@ -287,13 +289,13 @@ fn run(args: &SimArgs) -> Result<SimSummary, CliError> {
             });
         }
         drop(sender);
-        let mut progress = ProgressPrinter::terminal_only(PROGRESS_INTERVAL);
+        let mut progress = ProgressPrinter::new_terminal_only(PROGRESS_INTERVAL);
         for (report, is_deterministic) in sort_by_seed(first, reports) {
             if args.hashes || args.log || !is_deterministic || report.failure.is_some() {
                 output::clear_progress();
             }
             summary.add_run(args, &report, is_deterministic)?;
-            progress.update(|elapsed| {
+            progress.print_if_due(|elapsed| {
                 let (done, failed) = (summary.done, summary.failed.len());
                 let left = count.saturating_sub(done) * elapsed.as_secs() / done.max(1);
                 format!("{done} of {count} seeds, {failed} failed, about {left} s to go")
@@ -328,7 +330,7 @@ fn sort_by_seed(
 
 /// Runs a seed, or twice; whether both runs were the same.
 fn run_seed(args: &SimArgs, seed: u64) -> (SimRunReport, bool) {
-    let report = run::run(args.options(seed));
-    let is_deterministic = !args.twice || run::run(args.options(seed)).hash == report.hash;
+    let report = run::run(args.options_for_seed(seed));
+    let is_deterministic = !args.twice || run::run(args.options_for_seed(seed)).hash == report.hash;
     (report, is_deterministic)
 }

@@ -68,7 +68,7 @@ pub struct UpArgs {
 fn announce_when_ready(hosted: &HostedCluster, ready: Option<&ReadyFile>, stopped: &Receiver<()>) {
     let cluster = &hosted.cluster;
     while stopped.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-        if cluster.wait_ready(Duration::ZERO).err().is_none_or(|error| error.is_partial()) {
+        if cluster.wait_ready(Duration::ZERO).err().is_none_or(|error| error.has_serving_brokers()) {
             cluster.wait_for_leaders();
             // The console shows why, if they cannot be let in.
             let _ = cluster.create_users();
@@ -87,7 +87,7 @@ impl UpArgs {
             return self.run_simulated();
         }
         let shutdown = if self.console.is_plain() { register_shutdown_flag()? } else { Arc::default() };
-        let mut options = self.host.options(!self.empty)?;
+        let mut options = self.host.build_options(!self.empty)?;
         let ready = self.host.ready_file.as_deref().map(ReadyFile::prepare).transpose()?;
         let hosted = loop {
             match serve::start_cluster(&self.host, options.clone()) {
@@ -109,14 +109,14 @@ impl UpArgs {
             output::print_notice(&format!("kafkarium: {also}"));
         }
         // What keeps a broker from it, the console shows.
-        let is_ready = cluster.wait_ready(READY_TIMEOUT).err().is_none_or(|error| error.is_partial());
+        let is_ready = cluster.wait_ready(READY_TIMEOUT).err().is_none_or(|error| error.has_serving_brokers());
         let must_announce = ready.is_some() || hosted.secure_endpoint().is_some();
         if must_announce && is_ready {
             cluster.wait_for_leaders();
             cluster.create_users().map_err(CliError::failed)?;
             ready.as_ref().map_or(Ok(()), |ready| ready.write(&hosted.ready_file_lines(), hosted.secure_endpoint()))?;
         }
-        cluster.restore_preferred_leaders();
+        cluster.spawn_leader_restore();
         let mut backend = LiveBackend::open(cluster)?;
         if !self.empty {
             cluster.start_demo_load();

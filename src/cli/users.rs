@@ -97,6 +97,6 @@ impl UsersArgs {
         self.cluster.check_writable()?;
         let password = read_password(password_file.as_ref())?;
         let new = NewPassword { user: name.clone(), mechanism: mechanism.mechanism(), password };
-        output::print_reply(self.cluster.connect()?.set_password(&new, *iterations), self.output)
+        output::print_reply(self.cluster.connect()?.set_scram_password(&new, *iterations), self.output)
     }
 }

@@ -16,7 +16,7 @@ use std::path::Path;
 #[derive(Debug, Clone, Copy, Args)]
 pub struct SimWorldArgs {
     /// Number of brokers, 3 to 9 [default: chosen by the seed]
-    #[arg(long, value_name = "N", value_parser = parse_brokers, help_heading = "Simulated cluster")]
+    #[arg(long, value_name = "N", value_parser = parse_broker_count, help_heading = "Simulated cluster")]
     pub brokers: Option<i32>,
     /// How long faults are injected, in virtual seconds [default: 20]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(FAULT_SECONDS), help_heading = "Simulated cluster")]
@@ -77,7 +77,7 @@ pub fn read_plan(path: &Path) -> Result<FaultPlanFile, CliError> {
     FaultPlanFile::parse(&page.text).map_err(|reason| CliError::at_path(ExitStatus::Usage, path, reason))
 }
 
-fn parse_brokers(text: &str) -> Result<i32, String> {
+fn parse_broker_count(text: &str) -> Result<i32, String> {
     let count = text.parse::<u64>().ok().filter(|count| BROKER_COUNTS.contains(count));
     let count = count.and_then(|count| i32::try_from(count).ok());
     count.ok_or_else(|| {

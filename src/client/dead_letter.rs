@@ -102,7 +102,7 @@ impl ProcessedOffsets {
     /// Everything before an offset, and the ranges in commit metadata; `None` if the text is other metadata.
     pub fn new(before: i64, metadata: &str) -> Option<ProcessedOffsets> {
         let Some(metadata) = metadata.strip_prefix(METADATA_PREFIX) else {
-            return metadata.is_empty().then(|| ProcessedOffsets::up_to(before));
+            return metadata.is_empty().then(|| ProcessedOffsets::from_end_offset(before));
         };
         let number = |text: &str| i64::from_str_radix(text, 16).ok().filter(|number| *number >= 0);
         let (mut end, mut ranges) = (before, Vec::new());
@@ -115,7 +115,7 @@ impl ProcessedOffsets {
         Some(ProcessedOffsets { before, ranges })
     }
 
-    fn up_to(before: i64) -> ProcessedOffsets {
+    fn from_end_offset(before: i64) -> ProcessedOffsets {
         ProcessedOffsets { before, ranges: Vec::new() }
     }
 
@@ -125,7 +125,7 @@ impl ProcessedOffsets {
     }
 
     /// Adds a range of offsets that are processed or have no records.
-    pub fn add(&mut self, first: i64, end: i64) {
+    pub fn add_range(&mut self, first: i64, end: i64) {
         let (mut first, mut end) = (first, end);
         // Those that it touches become one with it.
         self.ranges.retain(|range| {
@@ -219,9 +219,9 @@ mod tests {
             before in 0..20_i64,
             ranges in proptest::collection::vec((0..80_i64, 0..6_i64), 0..20),
         ) {
-            let (mut done, mut plain) = (ProcessedOffsets::up_to(before), (0..before).collect::<BTreeSet<i64>>());
+            let (mut done, mut plain) = (ProcessedOffsets::from_end_offset(before), (0..before).collect::<BTreeSet<i64>>());
             for (first, length) in ranges {
-                done.add(first, first + length);
+                done.add_range(first, first + length);
                 plain.extend(first..first + length);
                 let known: BTreeSet<i64> = (0..100).filter(|offset| done.contains(*offset)).collect();
                 prop_assert_eq!(&known, &plain);

@@ -34,7 +34,7 @@ impl GroupConsumer {
         GroupConsumer {
             reset: options.reset,
             member: GroupMember::new(member),
-            consumer: Consumer::unassigned(options),
+            consumer: Consumer::new_unassigned(options),
             buffered: VecDeque::new(),
             returned_positions: BTreeMap::new(),
             events: Vec::new(),
@@ -76,8 +76,8 @@ impl GroupConsumer {
     }
 
     /// Commits processed offsets as soon as possible.
-    pub fn commit(&mut self) {
-        self.member.commit();
+    pub fn request_commit(&mut self) {
+        self.member.request_commit();
     }
 
     /// The events of its membership since the last call, in order.
@@ -124,8 +124,8 @@ impl GroupConsumer {
 
     /// Whether the leaders of all assigned partitions have reported, since a time in milliseconds, that no transaction
     /// is open.
-    pub fn is_stable_since(&self, at_ms: u64) -> bool {
-        self.consumer.is_stable_since(at_ms)
+    pub fn is_transaction_free_since(&self, at_ms: u64) -> bool {
+        self.consumer.is_transaction_free_since(at_ms)
     }
 
     fn handle_member_events(&mut self) {

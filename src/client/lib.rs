@@ -123,7 +123,7 @@ pub trait Client {
 }
 
 /// The newest version of an API for our state machines' requests: the last one with topic names.
-pub fn newest_version(api: ApiKey) -> i16 {
+pub fn max_request_version(api: ApiKey) -> i16 {
     match api {
         ApiKey::Produce | ApiKey::Fetch => 12,
         ApiKey::OffsetCommit | ApiKey::OffsetFetch => 9,

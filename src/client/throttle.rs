@@ -10,7 +10,7 @@ pub struct ThrottleDeadlines(BTreeMap<BrokerId, u64>);
 
 impl ThrottleDeadlines {
     /// Records the throttle time in a broker's response.
-    pub fn record(&mut self, now_ms: u64, broker: BrokerId, response: &Response) {
+    pub fn on_response(&mut self, now_ms: u64, broker: BrokerId, response: &Response) {
         if let wait_ms @ 1.. = response.throttled_ms() {
             self.0.insert(broker, now_ms + wait_ms);
         }

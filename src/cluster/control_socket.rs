@@ -84,7 +84,7 @@ struct ControlServerState {
 }
 
 impl ControlServerState {
-    fn connections(&self) -> MutexGuard<'_, BTreeMap<u64, UnixStream>> {
+    fn lock_connections(&self) -> MutexGuard<'_, BTreeMap<u64, UnixStream>> {
         // The map is consistent after every operation, even if a thread panicked.
         self.connections.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -127,7 +127,7 @@ impl Drop for ControlSocketServer {
         if woken && let Some(accepting) = self.accept_thread.take() {
             let _ = accepting.join();
         }
-        for stream in self.shared.connections().values() {
+        for stream in self.shared.lock_connections().values() {
             let _ = stream.shutdown(Shutdown::Both);
         }
         if std::fs::symlink_metadata(&self.path).is_ok_and(|file| file.ino() == self.inode) {
@@ -188,7 +188,7 @@ fn accept_loop(listener: &UnixListener, shared: &Arc<ControlServerState>) {
             continue;
         };
         {
-            let mut connections = shared.connections();
+            let mut connections = shared.lock_connections();
             if connections.len() >= MAX_CONNECTIONS {
                 continue;
             }
@@ -198,10 +198,10 @@ fn accept_loop(listener: &UnixListener, shared: &Arc<ControlServerState>) {
         let serving = move || {
             // The peer sees the connection end, whatever the reason. No other program needs the error.
             let _ = serve_connection(stream, &*shared_by_connection.api);
-            shared_by_connection.connections().remove(&number);
+            shared_by_connection.lock_connections().remove(&number);
         };
         if thread::Builder::new().name("control connection".to_owned()).spawn(serving).is_err() {
-            shared.connections().remove(&number);
+            shared.lock_connections().remove(&number);
         }
     }
 }
@@ -219,7 +219,7 @@ fn serve_connection(stream: UnixStream, api: &dyn ClusterApi) -> io::Result<()> 
         let is_complete = line.last() == Some(&b'\n');
         let reply = match serde_json::from_slice::<ControlRequest>(&line) {
             Ok(request) => handle_request(&request, api),
-            Err(error) => Reply::failed_with(Reply::USAGE, format!("no request: {error}")),
+            Err(error) => Reply::failed_with_code(Reply::USAGE, format!("no request: {error}")),
         };
         write_line(&mut responses, &CommandReplyJson::from(reply))?;
         if !is_complete {

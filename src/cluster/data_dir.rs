@@ -126,8 +126,8 @@ impl DataDir {
     /// Locks the folder of a location, and creates it if it is missing.
     pub fn open(location: &DataDirLocation) -> Result<DataDir, DataDirError> {
         match location {
-            DataDirLocation::Default => DataDir::acquire(&default_folder()?, false),
-            DataDirLocation::Folder(folder) => DataDir::acquire(folder, false),
+            DataDirLocation::Default => DataDir::lock_folder(&default_folder()?, false),
+            DataDirLocation::Folder(folder) => DataDir::lock_folder(folder, false),
             DataDirLocation::Ephemeral => {
                 let runtime = runtime_folder();
                 remove_stale_folders(&runtime);
@@ -136,12 +136,12 @@ impl DataDir {
                 // A process may start several in one microsecond.
                 let number = EPHEMERAL_COUNT.fetch_add(1, Ordering::Relaxed);
                 let name = format!("{}-{:x}-{number}", std::process::id(), now.as_micros());
-                DataDir::acquire(&runtime.join(name), true)
+                DataDir::lock_folder(&runtime.join(name), true)
             }
         }
     }
 
-    fn acquire(folder: &Path, ephemeral: bool) -> Result<DataDir, DataDirError> {
+    fn lock_folder(folder: &Path, ephemeral: bool) -> Result<DataDir, DataDirError> {
         files::create_folder(folder).map_err(io_error(folder))?;
         let folder = folder.canonicalize().map_err(io_error(folder))?;
         check_marker(&folder)?;
@@ -184,7 +184,7 @@ impl DataDir {
         self.write_lock_file()
     }
 
-    /// Writes the cluster's id there, for [`socket_of_cluster`].
+    /// Writes the cluster's id there, for [`socket_by_cluster_id`].
     pub fn record_cluster_id(&mut self, cluster_id: &str) -> Result<(), DataDirError> {
         self.holder.cluster_id = Some(cluster_id.to_owned());
         self.write_lock_file()
@@ -255,7 +255,7 @@ impl Drop for DataDir {
 
 fn check_marker(folder: &Path) -> Result<(), DataDirError> {
     let path = folder.join(MARKER_FILE);
-    match durable_file::read_json::<DataDirMarker>(&path) {
+    match durable_file::read_json_or_backup::<DataDirMarker>(&path) {
         Ok(Some(DataDirMarker { format, written_by })) if format > JBOD_FORMAT => {
             Err(DataDirError::NewerFormat { folder: folder.to_owned(), format, written_by })
         }
@@ -283,7 +283,7 @@ fn has_foreign_files(folder: &Path) -> Result<bool, DataDirError> {
 /// Marks a folder with its layout, unless it is. With several log directories, or if there are some, the mark never falls.
 fn ensure_marker(folder: &Path, has_log_dirs: bool) -> Result<(), DataDirError> {
     let path = folder.join(MARKER_FILE);
-    let known = durable_file::read_json::<DataDirMarker>(&path).ok().flatten().map(|marker| marker.format);
+    let known = durable_file::read_json_or_backup::<DataDirMarker>(&path).ok().flatten().map(|marker| marker.format);
     let has_log_dirs = has_log_dirs || known == Some(JBOD_FORMAT) || known.is_none() && has_multiple_log_dirs(folder);
     let format = if has_log_dirs { JBOD_FORMAT } else { FORMAT };
     if known == Some(format) && durable_file::matches_backup(&path) {
@@ -295,7 +295,7 @@ fn ensure_marker(folder: &Path, has_log_dirs: bool) -> Result<(), DataDirError> 
 fn write_marker(folder: &Path, format: u32) -> Result<(), DataDirError> {
     let path = folder.join(MARKER_FILE);
     let marker = DataDirMarker { format, written_by: Some(env!("CARGO_PKG_VERSION").to_owned()) };
-    durable_file::write_json(&path, &marker).map_err(io_error(&path))
+    durable_file::write_json_with_backup(&path, &marker).map_err(io_error(&path))
 }
 
 /// Whether a broker has more than one log directory.
@@ -337,7 +337,7 @@ fn candidate_folders() -> BTreeSet<PathBuf> {
 }
 
 /// The control socket of this user's kafkarium that hosts the cluster with an id. Only files are read; no process is asked.
-pub fn socket_of_cluster(cluster_id: &str) -> Option<PathBuf> {
+pub fn socket_by_cluster_id(cluster_id: &str) -> Option<PathBuf> {
     let held = candidate_folders();
     let mut holders = held.iter().filter_map(|folder| Some((folder, lock_owner(folder)?)));
     let (folder, holder) = holders.find(|(_, holder)| holder.cluster_id.as_deref() == Some(cluster_id))?;
@@ -417,7 +417,7 @@ mod tests {
         assert_eq!(running_sockets().iter().filter(|socket| **socket == folder.join(SOCKET_FILE)).count(), 1);
         held.record_cluster_id("somebody's").expect("told");
         assert_eq!(
-            (socket_of_cluster("somebody's"), socket_of_cluster("nobody's")),
+            (socket_by_cluster_id("somebody's"), socket_by_cluster_id("nobody's")),
             (Some(folder.join(SOCKET_FILE)), None)
         );
         fs::remove_file(other).expect("made just now");
@@ -457,7 +457,7 @@ mod tests {
         assert!(matches!(in_folder(temporary.path()), Err(DataDirError::ForeignFiles { .. })));
         fs::write(temporary.path().join(ROSTER_FILE), "{}").expect("written");
         drop(in_folder(temporary.path()).expect("ours"));
-        let marker = durable_file::read_json::<DataDirMarker>(&temporary.path().join(MARKER_FILE))
+        let marker = durable_file::read_json_or_backup::<DataDirMarker>(&temporary.path().join(MARKER_FILE))
             .expect("readable")
             .expect("written anew");
         assert_eq!(marker.format, FORMAT);
@@ -476,7 +476,7 @@ mod tests {
     fn only_several_log_directories_raise_the_mark_and_a_reset_lowers_it() {
         let temporary = tempfile::tempdir().expect("a temporary folder");
         let format = || {
-            durable_file::read_json::<DataDirMarker>(&temporary.path().join(MARKER_FILE))
+            durable_file::read_json_or_backup::<DataDirMarker>(&temporary.path().join(MARKER_FILE))
                 .ok()
                 .flatten()
                 .map(|marker| marker.format)
@@ -539,7 +539,7 @@ mod tests {
     #[test]
     fn an_ephemeral_folder_is_removed_on_drop() {
         let temporary = tempfile::tempdir().expect("a temporary folder");
-        let held = DataDir::acquire(&temporary.path().join("x"), true).expect("taken");
+        let held = DataDir::lock_folder(&temporary.path().join("x"), true).expect("taken");
         let folder = held.folder().to_owned();
         assert!(folder.exists());
         drop(held);

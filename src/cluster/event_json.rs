@@ -74,7 +74,7 @@ pub fn name_and_fields<'n>(kind: &EventKind, topic_name: &dyn Fn(TopicId) -> Opt
             ("log_dir_changed", json!({"partition": name(partition), "from": from, "to": to}))
         }
         LogStartMoved { partition, to } => ("log_start_moved", json!({"partition": name(partition), "to": to})),
-        LogCleaned { partition, end, stats } => cleaned_event_json(&name(partition), *end, stats),
+        LogCleaned { partition, end, stats } => log_cleaned_json(&name(partition), *end, stats),
         NotEnoughReplicas { partition } => ("not_enough_replicas", json!({"partition": name(partition)})),
         Appended { partition, leader_epoch, first, last, .. } => (
             "appended",
@@ -142,7 +142,7 @@ fn damage_event_json(kind: &EventKind, name: impl Fn(&PartitionId) -> String) ->
     }
 }
 
-fn cleaned_event_json(partition: &str, end: i64, done: &CleanerStats) -> (&'static str, Value) {
+fn log_cleaned_json(partition: &str, end: i64, done: &CleanerStats) -> (&'static str, Value) {
     let fields = json!({
         "partition": partition, "end": end, "records_before": done.records_before, "records_after": done.records_after,
         "bytes_before": done.bytes_before, "bytes_after": done.bytes_after,

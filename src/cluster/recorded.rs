@@ -81,7 +81,7 @@ impl ConsoleBackend for PlaybackBackend {
         None
     }
 
-    fn complete(&self, line: &str) -> LineCompletion {
+    fn complete_line(&self, line: &str) -> LineCompletion {
         complete(line, &self.present)
     }
 

@@ -88,7 +88,7 @@ impl ConsoleTasks {
             return self.reply_now(&line, CommandOutcome::Failed { reason, hint: String::new() });
         }
         let (id, sender) = (self.next_id(), self.replies.0.clone());
-        workload.produce_form_input(draft, move |sent| {
+        workload.produce_from_form(draft, move |sent| {
             let outcome = match sent {
                 Ok(summary) => CommandOutcome::Done { summary, output: Vec::new() },
                 Err(reason) => CommandOutcome::Failed { reason, hint: String::new() },
@@ -124,7 +124,7 @@ impl ConsoleTasks {
     }
 
     /// Ends all readers: the console is gone.
-    pub(super) fn close(&mut self, workload: &Workload) {
+    pub(super) fn close_all_tails(&mut self, workload: &Workload) {
         std::mem::take(&mut self.tails).into_iter().for_each(|tail| workload.close_tail(tail));
     }
 
@@ -146,7 +146,7 @@ impl ConsoleTasks {
     }
 
     /// Repeats an SQL query, with at least `interval` between two results. `None` ends it.
-    pub(super) fn set_sql_query(
+    pub(super) fn set_repeating_query(
         &mut self,
         workload: &Workload,
         query: Option<&str>,

@@ -39,17 +39,17 @@ use kafka_protocol::messages::ApiKey;
 /// Provides the names that exist in a cluster, for completion.
 pub trait CompletionSource {
     /// Brokers: `2`, `already dead`.
-    fn brokers(&self) -> Vec<CompletionCandidate>;
+    fn broker_candidates(&self) -> Vec<CompletionCandidate>;
     /// Topics with this prefix.
-    fn topics(&self, prefix: &str) -> Vec<CompletionCandidate>;
+    fn topic_candidates(&self, prefix: &str) -> Vec<CompletionCandidate>;
     /// Partitions with this prefix: `orders-0`.
-    fn partitions(&self, prefix: &str) -> Vec<CompletionCandidate>;
+    fn partition_candidates(&self, prefix: &str) -> Vec<CompletionCandidate>;
     /// Consumer groups with this prefix.
-    fn groups(&self, prefix: &str) -> Vec<CompletionCandidate>;
+    fn group_candidates(&self, prefix: &str) -> Vec<CompletionCandidate>;
     /// Transactional ids with this prefix.
-    fn transactional_ids(&self, prefix: &str) -> Vec<CompletionCandidate>;
+    fn transactional_id_candidates(&self, prefix: &str) -> Vec<CompletionCandidate>;
     /// Kafka's settings with this prefix: `retention.ms`.
-    fn settings(&self, prefix: &str) -> Vec<CompletionCandidate>;
+    fn setting_candidates(&self, prefix: &str) -> Vec<CompletionCandidate>;
 }
 
 /// Completes the last word of a line.
@@ -121,7 +121,7 @@ fn complete_last_argument(
         && let Some(flag) = flags().find(|argument| argument.get_long() == Some(&flag))
         && flag.get_action().takes_values()
     {
-        let name = value_name(flag);
+        let name = argument_placeholder(flag);
         return (
             format!("--{}", flag.get_long().unwrap_or_default()),
             argument_candidates(&name, flag, &[], typed, names),
@@ -141,7 +141,7 @@ fn complete_last_argument(
     });
     match argument {
         Some(argument) => {
-            let name = value_name(argument);
+            let name = argument_placeholder(argument);
             let typed_words = if takes_many(argument) { &typed_words[index..] } else { &typed_words };
             let values = argument_candidates(&name, argument, typed_words, typed, names);
             (name, values)
@@ -150,7 +150,7 @@ fn complete_last_argument(
     }
 }
 
-fn value_name(argument: &clap::Arg) -> String {
+fn argument_placeholder(argument: &clap::Arg) -> String {
     match argument.get_value_names() {
         Some([name, ..]) => name.to_string(),
         _ => argument.get_id().as_str().to_uppercase(),
@@ -175,19 +175,19 @@ fn argument_candidates(
     let words = |words: &[&str]| words.iter().map(|word| plain_candidate(word)).collect::<Vec<_>>();
     match (name, typed_words) {
         ("BROKER", []) => {
-            let mut values = names.brokers();
+            let mut values = names.broker_candidates();
             values.extend(words(&["leader", "controller", "coordinator", "killed"]));
             values
         }
         ("BROKER", ["coordinator"]) => words(&["of"]),
-        ("BROKER", ["coordinator", "of"]) => names.groups(typed),
+        ("BROKER", ["coordinator", "of"]) => names.group_candidates(typed),
         ("BROKER", ["leader"]) => words(&["of"]),
-        ("BROKER", ["leader", "of"]) => names.partitions(typed),
+        ("BROKER", ["leader", "of"]) => names.partition_candidates(typed),
         ("BROKER", ["leader" | "coordinator" | "controller" | "killed", ..]) => Vec::new(),
-        ("BROKER" | "ID" | "IDS", _) => names.brokers(),
+        ("BROKER" | "ID" | "IDS", _) => names.broker_candidates(),
         ("BUG", _) => MutantArg::names().map(plain_candidate).collect(),
         ("LINK", _) => {
-            let mut values = names.brokers();
+            let mut values = names.broker_candidates();
             values.push(plain_candidate(CLIENTS_KEYWORD));
             values
         }
@@ -196,19 +196,19 @@ fn argument_candidates(
         ("MESSAGE", [_]) => words(&["of"]),
         ("MESSAGE", [_, "of"]) => ApiKey::iter().map(|key| plain_candidate(&format!("{key:?}"))).collect(),
         ("ENTITY", []) => words(&["topic", "group", "broker", "brokers", "client-metrics"]),
-        ("ENTITY", ["topic"]) => names.topics(typed),
-        ("ENTITY", ["group"]) => names.groups(typed),
-        ("ENTITY", ["broker"]) => names.brokers(),
+        ("ENTITY", ["topic"]) => names.topic_candidates(typed),
+        ("ENTITY", ["group"]) => names.group_candidates(typed),
+        ("ENTITY", ["broker"]) => names.broker_candidates(),
         ("RESOURCE", []) => ResourceType::ALL.iter().map(|kind| plain_candidate(resource_type_name(*kind))).collect(),
-        ("RESOURCE", ["topic"]) => names.topics(typed),
-        ("RESOURCE", ["group"]) => names.groups(typed),
-        ("RESOURCE", ["transactional-id"]) => names.transactional_ids(typed),
+        ("RESOURCE", ["topic"]) => names.topic_candidates(typed),
+        ("RESOURCE", ["group"]) => names.group_candidates(typed),
+        ("RESOURCE", ["transactional-id"]) => names.transactional_id_candidates(typed),
         ("OPERATION", _) => Operation::ALL.iter().map(|operation| plain_candidate(operation.name())).collect(),
-        ("TOPIC", _) => names.topics(typed),
-        ("GROUP", _) => names.groups(typed),
-        ("PARTITION", _) => names.partitions(typed),
-        ("TRANSACTIONAL-ID", _) => names.transactional_ids(typed),
-        ("KEY" | "KEY=VALUE", _) => names.settings(typed),
+        ("TOPIC", _) => names.topic_candidates(typed),
+        ("GROUP", _) => names.group_candidates(typed),
+        ("PARTITION", _) => names.partition_candidates(typed),
+        ("TRANSACTIONAL-ID", _) => names.transactional_id_candidates(typed),
+        ("KEY" | "KEY=VALUE", _) => names.setting_candidates(typed),
         ("ACKS", _) => words(&["all", "1", "0"]),
         ("WHERE", _) => words(&["earliest", "latest"]),
         ("SPEED", _) => words(&["1", "0.5", "0.25", "0.1"]),
@@ -225,19 +225,19 @@ fn condition_candidates(typed_words: &[&str], typed: &str, names: &dyn Completio
     match typed_words {
         [] => words(&SUBJECTS),
         ["leader" | "isr" | "replicas" | "epoch" | "high-watermark" | "log-end" | "log-start"] => {
-            names.partitions(typed)
+            names.partition_candidates(typed)
         }
-        ["state" | "committed"] => names.groups(typed),
-        [count] if is_group_metric(count) => names.groups(typed),
-        ["reads" | "writes"] => names.topics(typed),
+        ["state" | "committed"] => names.group_candidates(typed),
+        [count] if is_group_metric(count) => names.group_candidates(typed),
+        ["reads" | "writes"] => names.topic_candidates(typed),
         ["reads" | "writes", _] => words(&["=", "!="]),
-        ["reads" | "writes", _, _] => names.groups(typed),
-        ["committed", _] => names.partitions(typed),
+        ["reads" | "writes", _, _] => names.group_candidates(typed),
+        ["committed", _] => names.partition_candidates(typed),
         ["state", _] => words(&["=", "!="]),
         ["state", _, _] => words(&["stable", "rebalancing", "empty"]),
         ["leader" | "isr" | "replicas", _] | ["controller"] => words(&["=", "!="]),
         ["leader" | "isr" | "replicas", _, _] | ["controller", _] => {
-            let mut values = names.brokers();
+            let mut values = names.broker_candidates();
             values.push(plain_candidate("none"));
             values
         }
@@ -254,22 +254,22 @@ mod tests {
     struct FakeCompletionSource;
 
     impl CompletionSource for FakeCompletionSource {
-        fn brokers(&self) -> Vec<CompletionCandidate> {
+        fn broker_candidates(&self) -> Vec<CompletionCandidate> {
             vec![plain_candidate("1"), plain_candidate("2"), plain_candidate("3")]
         }
-        fn topics(&self, _: &str) -> Vec<CompletionCandidate> {
+        fn topic_candidates(&self, _: &str) -> Vec<CompletionCandidate> {
             vec![plain_candidate("__consumer_offsets"), plain_candidate("clicks"), plain_candidate("orders")]
         }
-        fn partitions(&self, _: &str) -> Vec<CompletionCandidate> {
+        fn partition_candidates(&self, _: &str) -> Vec<CompletionCandidate> {
             vec![plain_candidate("orders-0"), plain_candidate("orders-1")]
         }
-        fn groups(&self, prefix: &str) -> Vec<CompletionCandidate> {
+        fn group_candidates(&self, prefix: &str) -> Vec<CompletionCandidate> {
             vec![plain_candidate("orders-app")].into_iter().filter(|group| group.text.starts_with(prefix)).collect()
         }
-        fn transactional_ids(&self, _: &str) -> Vec<CompletionCandidate> {
+        fn transactional_id_candidates(&self, _: &str) -> Vec<CompletionCandidate> {
             vec![plain_candidate("transfers")]
         }
-        fn settings(&self, _: &str) -> Vec<CompletionCandidate> {
+        fn setting_candidates(&self, _: &str) -> Vec<CompletionCandidate> {
             vec![plain_candidate("retention.ms")]
         }
     }

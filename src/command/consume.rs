@@ -240,8 +240,8 @@ impl ConsumeCommand {
 
     pub(super) fn to_line(&self) -> CommandLine {
         match self {
-            ConsumeCommand::Records(consume) => super::display::consume_line(consume),
-            ConsumeCommand::Join(join) => super::display::consume_line(&join.consume)
+            ConsumeCommand::Records(consume) => super::display::format_consume_command(consume),
+            ConsumeCommand::Join(join) => super::display::format_consume_command(&join.consume)
                 .flag("--name", &join.name)
                 .optional_flag("--rate", join.rate),
             ConsumeCommand::Stop { name } => {

@@ -12,7 +12,7 @@ pub struct Decimal(Box<str>);
 impl Decimal {
     /// Reads a text that is a number and nothing else: `-12.50`, `3e8`.
     pub fn parse(text: &str) -> Option<Decimal> {
-        (number_length(text) == Some(text.len())).then(|| Decimal(text.into()))
+        (number_prefix_len(text) == Some(text.len())).then(|| Decimal(text.into()))
     }
 
     /// Parses a number as people write it: also `+5`, `.5` and `007`.
@@ -30,7 +30,7 @@ impl Decimal {
 
     /// The number at the beginning of a text, if there is one.
     pub fn parse_prefix(text: &str) -> Option<Decimal> {
-        number_length(text).map(|number_length| Decimal(text[..number_length].into()))
+        number_prefix_len(text).map(|number_length| Decimal(text[..number_length].into()))
     }
 
     /// As it is written.
@@ -50,14 +50,14 @@ impl Decimal {
 
     /// Whether nothing but zeros stands behind the point.
     pub fn is_integer(&self) -> bool {
-        let digits = self.digits();
+        let digits = self.split_digits();
         let behind = usize::try_from(digits.first_exponent).map_or(0, |first| first.saturating_add(1));
         digits.significant().skip(behind).all(|digit| digit == b'0')
     }
 
     /// Which of two is larger, to the last digit.
     pub fn compare(&self, other: &Decimal) -> Ordering {
-        let (one, two) = (self.digits(), other.digits());
+        let (one, two) = (self.split_digits(), other.split_digits());
         let signs = one.sign().cmp(&two.sign());
         if signs.is_ne() || one.sign() == 0 {
             return signs;
@@ -72,7 +72,7 @@ impl Decimal {
 
     /// Whether it is a whole multiple of another one. `None`: they have too many digits to say it for sure.
     pub fn is_multiple_of(&self, step: &Decimal) -> Option<bool> {
-        let (value, step) = (self.digits(), step.digits());
+        let (value, step) = (self.split_digits(), step.split_digits());
         let lowest = value.last_exponent().min(step.last_exponent());
         let scaled = |digits: &DecimalDigits<'_>| {
             let zeros = u32::try_from(digits.last_exponent().checked_sub(lowest)?).ok()?;
@@ -84,7 +84,7 @@ impl Decimal {
         Some(value.count == 0 || scaled(&value)?.checked_rem(scaled(&step)?)? == 0)
     }
 
-    fn digits(&self) -> DecimalDigits<'_> {
+    fn split_digits(&self) -> DecimalDigits<'_> {
         let (is_negative, text) = self.0.strip_prefix('-').map_or((false, &*self.0), |text| (true, text));
         let (digits, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
         // An exponent beyond 64 bits is as good as the largest one.
@@ -137,7 +137,7 @@ impl DecimalDigits<'_> {
 }
 
 /// The length of the number at the start of a text.
-fn number_length(text: &str) -> Option<usize> {
+fn number_prefix_len(text: &str) -> Option<usize> {
     let digits = |at: usize| text.as_bytes()[at..].iter().take_while(|sign| sign.is_ascii_digit()).count();
     let mut at = usize::from(text.starts_with('-'));
     let integer = digits(at);

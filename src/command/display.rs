@@ -44,7 +44,7 @@ impl CommandLine {
     }
 
     /// Words of a value that is written without quotes.
-    pub(super) fn raw_args(mut self, words: impl fmt::Display) -> CommandLine {
+    pub(super) fn with_words(mut self, words: impl fmt::Display) -> CommandLine {
         self.raw_args.extend(words.to_string().split_whitespace().map(str::to_owned));
         self
     }
@@ -79,20 +79,20 @@ impl CommandLine {
         values.iter().fold(self, |line, value| line.flag(flag, value))
     }
 
-    pub(super) fn switch(mut self, flag: &str, on: bool) -> CommandLine {
+    pub(super) fn flag_if(mut self, flag: &str, on: bool) -> CommandLine {
         if on {
             self.flags.push(flag.to_owned());
         }
         self
     }
 
-    fn partition_args(self, partitions: &[PartitionArg]) -> CommandLine {
+    fn with_partitions(self, partitions: &[PartitionArg]) -> CommandLine {
         partitions.iter().fold(self, |line, partition| line.arg(&partition.to_string()))
     }
 
-    fn reassign_flags(self, options: &ReassignOptions) -> CommandLine {
+    fn with_reassign_flags(self, options: &ReassignOptions) -> CommandLine {
         let ReassignOptions { plan, throttle, batch } = options;
-        self.switch("--plan", *plan).optional_flag("--throttle", *throttle).optional_flag("--batch", *batch)
+        self.flag_if("--plan", *plan).optional_flag("--throttle", *throttle).optional_flag("--batch", *batch)
     }
 
     /// The line. Words that look like flags go last, behind `--`.
@@ -111,77 +111,77 @@ impl CommandLine {
 
 impl fmt::Display for Command {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&command_line(self).finish())
+        f.write_str(&build_command_line(self).finish())
     }
 }
 
-fn command_line(command: &Command) -> CommandLine {
+fn build_command_line(command: &Command) -> CommandLine {
     match command {
-        Command::Stop { who } => CommandLine::new("stop").raw_args(who),
-        Command::Kill { who } => CommandLine::new("kill").raw_args(who),
-        Command::Powerloss { who } => CommandLine::new("powerloss").raw_args(who),
-        Command::Wipe { who } => CommandLine::new("wipe").raw_args(who),
-        Command::Suspend { who } => CommandLine::new("suspend").raw_args(who),
-        Command::Resume { who } => CommandLine::new("resume").raw_args(who),
-        Command::Start { who } => CommandLine::new("start").raw_args(who),
-        Command::Restart { who } => CommandLine::new("restart").raw_args(who),
-        Command::Broker(command) => broker_line(command),
+        Command::Stop { who } => CommandLine::new("stop").with_words(who),
+        Command::Kill { who } => CommandLine::new("kill").with_words(who),
+        Command::Powerloss { who } => CommandLine::new("powerloss").with_words(who),
+        Command::Wipe { who } => CommandLine::new("wipe").with_words(who),
+        Command::Suspend { who } => CommandLine::new("suspend").with_words(who),
+        Command::Resume { who } => CommandLine::new("resume").with_words(who),
+        Command::Start { who } => CommandLine::new("start").with_words(who),
+        Command::Restart { who } => CommandLine::new("restart").with_words(who),
+        Command::Broker(command) => format_broker_command(command),
         Command::Pause => CommandLine::new("pause"),
-        Command::Run { far } => CommandLine::new("run").raw_args(far),
-        Command::Step { count, back, message } => step_line(*count, *back, message.as_deref()),
-        Command::Rewind { by, to, violation, end } => rewind_line(*by, *to, *violation, *end),
+        Command::Run { far } => CommandLine::new("run").with_words(far),
+        Command::Step { count, back, message } => format_step_command(*count, *back, message.as_deref()),
+        Command::Rewind { by, to, violation, end } => format_rewind_command(*by, *to, *violation, *end),
         Command::Branch => CommandLine::new("branch"),
-        Command::Speed { speed } => CommandLine::new("speed").raw_args(speed),
-        Command::Link(command) => link_line(command),
+        Command::Speed { speed } => CommandLine::new("speed").with_words(speed),
+        Command::Link(command) => format_link_command(command),
         Command::Drop(DropMessageCommand::Next { traffic, broker, count }) => {
-            let line = CommandLine::new("drop next").raw_args(traffic).optional_flag("--broker", *broker);
+            let line = CommandLine::new("drop next").with_words(traffic).optional_flag("--broker", *broker);
             if *count == 1 { line } else { line.flag("--count", count) }
         }
-        Command::Message(command) => message_line(command),
-        Command::Break { api: Some(api), off } => CommandLine::new("break").raw_args(api).switch("--off", *off),
-        Command::Break { api: None, off } => CommandLine::new("break").switch("--off", *off),
-        Command::Disk(command) => disk_line(command),
+        Command::Message(command) => format_message_command(command),
+        Command::Break { api: Some(api), off } => CommandLine::new("break").with_words(api).flag_if("--off", *off),
+        Command::Break { api: None, off } => CommandLine::new("break").flag_if("--off", *off),
+        Command::Disk(command) => format_disk_command(command),
         Command::Clock(ClockCommand::Skew(ClockSkew { brokers, skew })) => {
-            CommandLine::new("clock skew").raw_args(brokers).raw_args(skew)
+            CommandLine::new("clock skew").with_words(brokers).with_words(skew)
         }
         Command::Cert(command) => command.to_line(),
         Command::User(command) => command.to_line(),
-        Command::Plant { bug } => CommandLine::new("plant").raw_args(bug),
+        Command::Plant { bug } => CommandLine::new("plant").with_words(bug),
         Command::Chaos { seed, lasts } => {
             CommandLine::new("chaos").optional_flag("--seed", *seed).flag("--for", format_duration_arg(*lasts))
         }
         Command::Heal => CommandLine::new("heal"),
         Command::Demo => CommandLine::new("demo"),
         Command::Undo => CommandLine::new("undo"),
-        Command::Topic(command) => topic_line(command),
-        Command::Config(command) => config_line(command),
-        Command::Reassign(command) => reassign_line(command),
+        Command::Topic(command) => format_topic_command(command),
+        Command::Config(command) => format_config_command(command),
+        Command::Reassign(command) => format_reassign_command(command),
         Command::Drain { who, leaders, moving } => {
-            CommandLine::new("drain").raw_args(who).switch("--leaders", *leaders).reassign_flags(moving)
+            CommandLine::new("drain").with_words(who).flag_if("--leaders", *leaders).with_reassign_flags(moving)
         }
         Command::Spread { topics, moving } => {
-            topics.iter().fold(CommandLine::new("spread"), |line, topic| line.arg(topic)).reassign_flags(moving)
+            topics.iter().fold(CommandLine::new("spread"), |line, topic| line.arg(topic)).with_reassign_flags(moving)
         }
-        Command::Elect(command) => elect_line(command),
-        Command::Group(command) => group_line(command),
-        Command::Transaction(command) => transaction_line(command),
+        Command::Elect(command) => format_elect_command(command),
+        Command::Group(command) => format_group_command(command),
+        Command::Transaction(command) => format_transaction_command(command),
         Command::Acl(command) => command.to_line(),
         Command::Quota(command) => command.to_line(),
         Command::Quorum(QuorumCommand::Describe) => CommandLine::new("quorum describe"),
         Command::Produce(ProduceCommand::Stop { name }) => {
             with_optional_arg(CommandLine::new("produce stop"), name.as_deref())
         }
-        Command::Produce(ProduceCommand::Records(records)) => produce_line(records),
+        Command::Produce(ProduceCommand::Records(records)) => format_produce_command(records),
         Command::Consume(command) => command.to_line(),
         Command::Wait { predicate, within } => {
-            CommandLine::new("wait").raw_args(predicate).flag("--within", format_duration_arg(*within))
+            CommandLine::new("wait").with_words(predicate).flag("--within", format_duration_arg(*within))
         }
         Command::Status => CommandLine::new("status"),
         Command::Pipelines { name, tapping } => {
             tapping.append_args(name.iter().fold(CommandLine::new("pipelines"), |line, name| line.arg(name)))
         }
-        Command::Expect { predicate } => CommandLine::new("expect").raw_args(predicate),
-        Command::Console(command) => console_line(command),
+        Command::Expect { predicate } => CommandLine::new("expect").with_words(predicate),
+        Command::Console(command) => format_console_command(command),
     }
 }
 
@@ -190,83 +190,85 @@ fn with_optional_arg(line: CommandLine, word: Option<&str>) -> CommandLine {
     word.into_iter().fold(line, CommandLine::arg)
 }
 
-fn elect_line(command: &ElectCommand) -> CommandLine {
+fn format_elect_command(command: &ElectCommand) -> CommandLine {
     match command {
-        ElectCommand::Preferred { partitions } => CommandLine::new("elect preferred").partition_args(partitions),
+        ElectCommand::Preferred { partitions } => CommandLine::new("elect preferred").with_partitions(partitions),
         ElectCommand::Align => CommandLine::new("elect align"),
-        ElectCommand::Unclean { partitions } => CommandLine::new("elect unclean").partition_args(partitions),
+        ElectCommand::Unclean { partitions } => CommandLine::new("elect unclean").with_partitions(partitions),
     }
 }
 
-fn rewind_line(by: Option<Duration>, to: Option<Duration>, violation: bool, end: bool) -> CommandLine {
+fn format_rewind_command(by: Option<Duration>, to: Option<Duration>, violation: bool, end: bool) -> CommandLine {
     let line = by.map_or_else(
         || CommandLine::new("rewind"),
         |by| CommandLine::new("rewind").arg(&values::format_duration_arg(by)),
     );
     line.optional_flag("--to", to.map(values::format_duration_arg))
-        .switch("--violation", violation)
-        .switch("--end", end)
+        .flag_if("--violation", violation)
+        .flag_if("--end", end)
 }
 
-fn broker_line(command: &BrokerCommand) -> CommandLine {
+fn format_broker_command(command: &BrokerCommand) -> CommandLine {
     match command {
         BrokerCommand::Add => CommandLine::new("broker add"),
-        BrokerCommand::Remove { who } => CommandLine::new("broker remove").raw_args(who),
+        BrokerCommand::Remove { who } => CommandLine::new("broker remove").with_words(who),
         BrokerCommand::List => CommandLine::new("broker list"),
     }
 }
 
-fn step_line(count: u64, back: bool, message: Option<&str>) -> CommandLine {
+fn format_step_command(count: u64, back: bool, message: Option<&str>) -> CommandLine {
     let line = if count == 1 { CommandLine::new("step") } else { CommandLine::new("step").arg(&count.to_string()) };
-    let line = line.switch("--back", back);
+    let line = line.flag_if("--back", back);
     match message {
-        Some("") => line.switch("--message", true),
+        Some("") => line.flag_if("--message", true),
         words => line.optional_flag("--message", words),
     }
 }
 
-fn message_line(command: &MessageCommand) -> CommandLine {
+fn format_message_command(command: &MessageCommand) -> CommandLine {
     match command {
-        MessageCommand::Deliver { id } => CommandLine::new("message deliver").raw_args(id),
-        MessageCommand::Drop { id } => CommandLine::new("message drop").raw_args(id),
+        MessageCommand::Deliver { id } => CommandLine::new("message deliver").with_words(id),
+        MessageCommand::Drop { id } => CommandLine::new("message drop").with_words(id),
         MessageCommand::Delay { id, by } => {
-            CommandLine::new("message delay").raw_args(id).arg(&values::format_duration_arg(*by))
+            CommandLine::new("message delay").with_words(id).arg(&values::format_duration_arg(*by))
         }
     }
 }
 
-fn link_line(command: &LinkCommand) -> CommandLine {
-    let line = |verb: &str, link: &LinkSelector| CommandLine::new("link").raw_args(verb).raw_args(link);
+fn format_link_command(command: &LinkCommand) -> CommandLine {
+    let line = |verb: &str, link: &LinkSelector| CommandLine::new("link").with_words(verb).with_words(link);
     match command {
         LinkCommand::Cut { link } => line("cut", link),
         LinkCommand::Delay { link, by, jitter } => line("delay", link)
-            .raw_args(format_duration_arg(*by))
+            .with_words(format_duration_arg(*by))
             .optional_flag("--jitter", jitter.map(format_duration_arg)),
-        LinkCommand::Lose { link, share } => line("lose", link).raw_args(share),
-        LinkCommand::Reorder { link, share } => line("reorder", link).raw_args(share),
+        LinkCommand::Lose { link, share } => line("lose", link).with_words(share),
+        LinkCommand::Reorder { link, share } => line("reorder", link).with_words(share),
         LinkCommand::Hold { link } => line("hold", link),
         LinkCommand::Release { link } => line("release", link),
-        LinkCommand::Throttle { link, rate } => line("throttle", link).raw_args(rate),
+        LinkCommand::Throttle { link, rate } => line("throttle", link).with_words(rate),
         LinkCommand::Heal { link } => line("heal", link),
     }
 }
 
-fn disk_line(command: &DiskCommand) -> CommandLine {
+fn format_disk_command(command: &DiskCommand) -> CommandLine {
     match command {
-        DiskCommand::Slow { who, by } => CommandLine::new("disk slow").raw_args(who).raw_args(format_duration_arg(*by)),
-        DiskCommand::Full { who } => CommandLine::new("disk full").raw_args(who),
-        DiskCommand::Fail { who } => CommandLine::new("disk fail").raw_args(who),
+        DiskCommand::Slow { who, by } => {
+            CommandLine::new("disk slow").with_words(who).with_words(format_duration_arg(*by))
+        }
+        DiskCommand::Full { who } => CommandLine::new("disk full").with_words(who),
+        DiskCommand::Fail { who } => CommandLine::new("disk fail").with_words(who),
         DiskCommand::Corrupt { who, partition, offset } => CommandLine::new("disk corrupt")
-            .raw_args(who)
+            .with_words(who)
             .optional_flag("--partition", partition.as_ref())
             .optional_flag("--offset", *offset),
-        DiskCommand::Heal { who } => CommandLine::new("disk heal").raw_args(who),
+        DiskCommand::Heal { who } => CommandLine::new("disk heal").with_words(who),
     }
 }
 
-fn topic_line(command: &TopicCommand) -> CommandLine {
+fn format_topic_command(command: &TopicCommand) -> CommandLine {
     match command {
-        TopicCommand::List { internal } => CommandLine::new("topic list").switch("--internal", *internal),
+        TopicCommand::List { internal } => CommandLine::new("topic list").flag_if("--internal", *internal),
         TopicCommand::Describe { name } => CommandLine::new("topic describe").arg(name),
         TopicCommand::Create { name, partitions, replicas, assignment, config } => CommandLine::new("topic create")
             .arg(name)
@@ -279,7 +281,7 @@ fn topic_line(command: &TopicCommand) -> CommandLine {
             .optional_flag("--partitions", *partitions)
             .repeated_flag("--config", config),
         TopicCommand::Replicate { name, replicas, moving } => {
-            CommandLine::new("topic replicate").arg(name).raw_args(replicas).reassign_flags(moving)
+            CommandLine::new("topic replicate").arg(name).with_words(replicas).with_reassign_flags(moving)
         }
         TopicCommand::Delete { name } => CommandLine::new("topic delete").arg(name),
         TopicCommand::DeleteRecords { partition, before } => {
@@ -288,33 +290,33 @@ fn topic_line(command: &TopicCommand) -> CommandLine {
     }
 }
 
-fn reassign_line(command: &ReassignCommand) -> CommandLine {
+fn format_reassign_command(command: &ReassignCommand) -> CommandLine {
     match command {
         ReassignCommand::Start { partitions, to, moving } => CommandLine::new("reassign start")
-            .partition_args(partitions)
+            .with_partitions(partitions)
             .flag("--to", values::join_ids(to))
-            .reassign_flags(moving),
+            .with_reassign_flags(moving),
         ReassignCommand::Topic { topics, to, moving } => {
             let line = topics.iter().fold(CommandLine::new("reassign topic"), |line, topic| line.arg(topic));
-            line.flag("--to", values::join_ids(to)).reassign_flags(moving)
+            line.flag("--to", values::join_ids(to)).with_reassign_flags(moving)
         }
         ReassignCommand::List => CommandLine::new("reassign list"),
-        ReassignCommand::Cancel { partitions } => CommandLine::new("reassign cancel").partition_args(partitions),
+        ReassignCommand::Cancel { partitions } => CommandLine::new("reassign cancel").with_partitions(partitions),
     }
 }
 
-fn group_line(command: &GroupCommand) -> CommandLine {
+fn format_group_command(command: &GroupCommand) -> CommandLine {
     match command {
         GroupCommand::List => CommandLine::new("group list"),
         GroupCommand::Describe { name } => CommandLine::new("group describe").arg(name),
         GroupCommand::Reset { name, topic, to, execute } => {
-            CommandLine::new("group reset").arg(name).arg(topic).flag("--to", to).switch("--execute", *execute)
+            CommandLine::new("group reset").arg(name).arg(topic).flag("--to", to).flag_if("--execute", *execute)
         }
         GroupCommand::Delete { name } => CommandLine::new("group delete").arg(name),
     }
 }
 
-fn transaction_line(command: &TransactionCommand) -> CommandLine {
+fn format_transaction_command(command: &TransactionCommand) -> CommandLine {
     match command {
         TransactionCommand::List => CommandLine::new("transaction list"),
         TransactionCommand::Describe { name } => CommandLine::new("transaction describe").arg(name),
@@ -325,19 +327,19 @@ fn transaction_line(command: &TransactionCommand) -> CommandLine {
     }
 }
 
-fn config_line(command: &ConfigCommand) -> CommandLine {
+fn format_config_command(command: &ConfigCommand) -> CommandLine {
     match command {
         ConfigCommand::Describe { entity, all } => {
-            CommandLine::new("config describe").raw_args(entity).switch("--all", *all)
+            CommandLine::new("config describe").with_words(entity).flag_if("--all", *all)
         }
         ConfigCommand::Alter { entity, set, delete } => CommandLine::new("config alter")
-            .raw_args(entity)
+            .with_words(entity)
             .repeated_flag("--set", set)
             .repeated_flag("--delete", delete),
     }
 }
 
-fn produce_line(records: &ProduceOptions) -> CommandLine {
+fn format_produce_command(records: &ProduceOptions) -> CommandLine {
     let ProduceOptions { topic, value, tombstone, key, header, partition, acks, open_transaction, load } = records;
     let acks: Option<&str> = match acks {
         Acks::All => None,
@@ -348,7 +350,7 @@ fn produce_line(records: &ProduceOptions) -> CommandLine {
         .arg(topic)
         .optional_flag("--key", key.as_ref())
         .optional_flag("--value", value.as_ref())
-        .switch("--tombstone", *tombstone)
+        .flag_if("--tombstone", *tombstone)
         .repeated_flag::<KeyValueArg>("--header", header)
         .optional_flag("--partition", *partition)
         .optional_flag("--rate", load.rate)
@@ -359,7 +361,7 @@ fn produce_line(records: &ProduceOptions) -> CommandLine {
         .optional_flag("--name", load.name.as_ref())
 }
 
-pub(super) fn consume_line(command: &ConsumeOptions) -> CommandLine {
+pub(super) fn format_consume_command(command: &ConsumeOptions) -> CommandLine {
     let ConsumeOptions { topic, from, partition, max, follow, read_committed, rack, membership } = command;
     let from = (*from != values::StartPosition::Earliest).then_some(from);
     let line = CommandLine::new("consume")
@@ -367,8 +369,8 @@ pub(super) fn consume_line(command: &ConsumeOptions) -> CommandLine {
         .optional_flag("--from", from)
         .repeated_flag("--partition", partition)
         .optional_flag("--max", *max)
-        .switch("--follow", *follow)
-        .switch("--read-committed", *read_committed)
+        .flag_if("--follow", *follow)
+        .flag_if("--read-committed", *read_committed)
         .optional_flag("--rack", rack.as_ref());
     let GroupMemberOptions { group: Some(group), reset, instance_id, session_timeout, protocol } = membership else {
         return line;
@@ -393,7 +395,7 @@ pub(super) fn consume_line(command: &ConsumeOptions) -> CommandLine {
         .optional_flag("--protocol", protocol)
 }
 
-fn console_line(command: &ConsoleCommand) -> CommandLine {
+fn format_console_command(command: &ConsoleCommand) -> CommandLine {
     let switch = |verb: &str, state: &OnOff| CommandLine::new(verb).arg(if *state == OnOff::On { "on" } else { "off" });
     match command {
         ConsoleCommand::Theme { name } => CommandLine::new("theme").arg(name),
@@ -402,7 +404,7 @@ fn console_line(command: &ConsoleCommand) -> CommandLine {
         ConsoleCommand::Record { file } => CommandLine::new("record").arg(&file.to_string_lossy()),
         ConsoleCommand::Keep { file } => CommandLine::new("keep").arg(&file.to_string_lossy()),
         ConsoleCommand::Save { name, force } => {
-            name.iter().fold(CommandLine::new("save"), |line, word| line.arg(word)).switch("--force", *force)
+            name.iter().fold(CommandLine::new("save"), |line, word| line.arg(word)).flag_if("--force", *force)
         }
         ConsoleCommand::Filter { text } => with_optional_arg(CommandLine::new("filter"), text.as_deref()),
         ConsoleCommand::Sort { order } => {

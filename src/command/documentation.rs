@@ -42,7 +42,7 @@ pub(super) struct CommandHelp {
     pub see_also: &'static [&'static str],
 }
 
-pub(super) const fn help_entry(
+pub(super) const fn define_help(
     name: &'static str,
     effect: &'static str,
     examples: &'static [&'static str],

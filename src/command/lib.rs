@@ -436,7 +436,7 @@ impl Command {
     }
 
     /// Whether this command does everything that the pending `undo` would do.
-    pub fn covers_undo(&self, undo: &Command) -> bool {
+    pub fn supersedes_undo(&self, undo: &Command) -> bool {
         match (self, undo) {
             (
                 Command::Start { who: BrokerSelector::Ids(done) },
@@ -475,7 +475,7 @@ impl Command {
             Command::Link(link) => match link {
                 LinkCommand::Heal { .. } => None,
                 LinkCommand::Hold { link } => Some(Command::Link(LinkCommand::Release { link: link.clone() })),
-                other => Some(Command::Link(LinkCommand::Heal { link: other.link().clone() })),
+                other => Some(Command::Link(LinkCommand::Heal { link: other.link_selector().clone() })),
             },
             Command::Disk(
                 DiskCommand::Slow { who: brokers, .. }

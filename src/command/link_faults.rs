@@ -163,7 +163,7 @@ impl LinkFaultTable {
     }
 
     /// The messages that are still to be lost.
-    pub fn drop_rules(&self) -> &[MessageDropRule] {
+    pub fn pending_drop_rules(&self) -> &[MessageDropRule] {
         &self.drop_rules
     }
 
@@ -194,7 +194,7 @@ impl LinkFaultTable {
     }
 
     /// Resets a broker's connections: messages in transit are lost.
-    pub fn reset_broker(&mut self, broker: BrokerId) {
+    pub fn reset_broker_connections(&mut self, broker: BrokerId) {
         for ((from, to), state) in &mut self.states {
             if *from == broker || *to == broker {
                 state.held.clear();
@@ -226,16 +226,16 @@ impl LinkFaultTable {
         if let Some(late) = faults.sample_reorder_delay(rng) {
             return LinkDelivery::Overtaken(now + late, message);
         }
-        let at = state.arrival_time(estimated_size(&message), now, rng).max(state.not_before);
+        let at = state.reserve_arrival(estimated_size(&message), now, rng).max(state.not_before);
         state.not_before = at;
         if at <= now { LinkDelivery::Now(message) } else { LinkDelivery::At(at, message) }
     }
 
     /// The arrival of a frame with this many bytes on a client's connection. Cuts and holds are ignored here: the
     /// connection keeps its bytes.
-    pub fn arrival_time(&mut self, link: Link, bytes: u64, now: Instant, rng: &mut Prng) -> Instant {
+    pub fn reserve_arrival(&mut self, link: Link, bytes: u64, now: Instant, rng: &mut Prng) -> Instant {
         let Some(state) = self.states.get_mut(&link) else { return now };
-        let mut at = state.arrival_time(bytes, now, rng);
+        let mut at = state.reserve_arrival(bytes, now, rng);
         let share = u64::from(state.faults.loss_per_million);
         for losses in 0..MAX_LOSSES {
             if share == 0 || rng.next_below(1_000_000) >= share {
@@ -250,7 +250,7 @@ impl LinkFaultTable {
 
 impl LinkQueue {
     /// When a message arrives that is not lost, without regard to the order.
-    fn arrival_time(&mut self, bytes: u64, now: Instant, rng: &mut Prng) -> Instant {
+    fn reserve_arrival(&mut self, bytes: u64, now: Instant, rng: &mut Prng) -> Instant {
         let mut at = now + self.faults.delay;
         let jitter_ns = u64::try_from(self.faults.jitter.as_nanos()).unwrap_or(u64::MAX);
         if jitter_ns > 0 {
@@ -337,13 +337,13 @@ mod tests {
     fn clients_frames_come_late_and_none_is_lost() {
         let (mut links, mut rng) = (LinkFaultTable::default(), Prng::new(1));
         let link = (CLIENTS, BrokerId(1));
-        assert_eq!(links.arrival_time(link, 1_000, at(5), &mut rng), at(5));
+        assert_eq!(links.reserve_arrival(link, 1_000, at(5), &mut rng), at(5));
         links.update_faults(link, |faults| faults.loss_per_million = 1_000_000);
         let late = Duration::from_millis(200 * 127);
-        assert_eq!(links.arrival_time(link, 1_000, at(5), &mut rng), at(5) + late, "seven times lost, sent again");
+        assert_eq!(links.reserve_arrival(link, 1_000, at(5), &mut rng), at(5) + late, "seven times lost, sent again");
         links.update_faults(link, |faults| *faults = LinkFaults { bytes_per_s: Some(1_000), ..LinkFaults::default() });
-        assert_eq!(links.arrival_time(link, 500, at(5), &mut rng), at(505));
-        assert_eq!(links.arrival_time(link, 500, at(5), &mut rng), at(1_005), "behind the messages in flight");
+        assert_eq!(links.reserve_arrival(link, 500, at(5), &mut rng), at(505));
+        assert_eq!(links.reserve_arrival(link, 500, at(5), &mut rng), at(1_005), "behind the messages in flight");
     }
 
     #[test]
@@ -359,7 +359,7 @@ mod tests {
         assert_eq!(links.decide_delivery(LINK, message(2), at(1), &mut rng), LinkDelivery::Now(message(2)));
         let link = (CLIENTS, BrokerId(1));
         links.update_faults(link, |faults| faults.reordered_per_million = 1_000_000);
-        assert!(links.arrival_time(link, 10, at(5), &mut rng) >= at(5 + OVERTAKEN_MS_MIN));
+        assert!(links.reserve_arrival(link, 10, at(5), &mut rng) >= at(5 + OVERTAKEN_MS_MIN));
     }
 
     #[test]
@@ -372,6 +372,6 @@ mod tests {
         links.add_drop_rule(MessageDropRule { drops_responses: false, api, sender: Some(BrokerId(1)), remaining: 1 });
         assert!(!links.consume_drop(BrokerId(2), false, "BeginQuorumEpoch"));
         assert_eq!(links.decide_delivery(LINK, message(3), at(0), &mut rng), LinkDelivery::Lost);
-        assert!(links.drop_rules().is_empty());
+        assert!(links.pending_drop_rules().is_empty());
     }
 }

@@ -34,7 +34,7 @@ impl PipelineRecordsArgs {
         if !self.records {
             return line;
         }
-        let line = self.reads.iter().fold(line.switch("--records", true), |line, topic| line.flag("--reads", topic));
+        let line = self.reads.iter().fold(line.flag_if("--records", true), |line, topic| line.flag("--reads", topic));
         let line = self.writes.iter().fold(line, |line, topic| line.flag("--writes", topic));
         line.optional_flag("--max", Some(self.max).filter(|max| *max != DEFAULT_MAX))
     }

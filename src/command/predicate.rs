@@ -1,6 +1,6 @@
 //! CONDITION, for `wait` and `expect`.
 //!
-//! Invariants: `FromStr` and `Display` are inverse. All hosts use the same evaluation ([`ClusterPredicate::check`]) of a few
+//! Invariants: `FromStr` and `Display` are inverse. All hosts use the same evaluation ([`ClusterPredicate::evaluate_on`]) of a few
 //! values ([`ClusterStateSource`]). A condition on an unknown value is false, also with `!=`.
 //!
 //! Not here: waiting, and the source of the values.
@@ -388,11 +388,11 @@ impl ClusterPredicate {
     }
 
     /// Evaluates the predicate on the current state of a cluster.
-    pub fn check(&self, source: &dyn ClusterStateSource) -> PredicateResult {
+    pub fn evaluate_on(&self, source: &dyn ClusterStateSource) -> PredicateResult {
         match self {
             ClusterPredicate::Leader { partition, negated, broker } => {
                 let observed = source.leader(partition);
-                evaluate(
+                build_result(
                     format!("leader {partition}"),
                     observed,
                     |observed| (observed == broker) != *negated,
@@ -401,7 +401,7 @@ impl ClusterPredicate {
             }
             ClusterPredicate::Controller { negated, broker } => {
                 let observed = source.controller();
-                evaluate(
+                build_result(
                     "controller".to_owned(),
                     observed,
                     |observed| (observed == broker) != *negated,
@@ -415,28 +415,28 @@ impl ClusterPredicate {
                     ReplicaListKind::Isr => sorted(observed) == sorted(brokers),
                 };
                 let subject_text = format!("{} {partition}", list.name());
-                evaluate(subject_text, observed, |observed| same(observed) != *negated, |ids| format_ids(ids))
+                build_result(subject_text, observed, |observed| same(observed) != *negated, |ids| format_ids(ids))
             }
             ClusterPredicate::PartitionMetric { metric, partition, on, comparison, value } => {
                 let observed = source.partition_metric(*metric, partition, *on);
-                let subject_text = format!("{} {partition}{}", metric.name(), format_on_broker(*on));
-                evaluate(subject_text, observed, |observed| comparison.holds(observed, value), ToString::to_string)
+                let subject_text = format!("{} {partition}{}", metric.name(), format_broker_suffix(*on));
+                build_result(subject_text, observed, |observed| comparison.holds(observed, value), ToString::to_string)
             }
             ClusterPredicate::GroupMetric { metric, group, comparison, value } => {
                 let observed = source.group_metrics(group).and_then(|source| metric.value_in(&source));
                 let subject_text = format!("{} {group}", metric.name());
-                evaluate(subject_text, observed, |observed| comparison.holds(observed, value), ToString::to_string)
+                build_result(subject_text, observed, |observed| comparison.holds(observed, value), ToString::to_string)
             }
             ClusterPredicate::GroupState { group, negated, phase } => {
                 let observed = source.group_metrics(group).map(|source| source.phase);
                 let word = |observed: &GroupPhase| observed.name().to_owned();
-                evaluate(format!("state {group}"), observed, |observed| (observed == phase) != *negated, word)
+                build_result(format!("state {group}"), observed, |observed| (observed == phase) != *negated, word)
             }
             ClusterPredicate::Committed { group, partition, comparison, value } => {
                 let all = source.group_metrics(group).map(|source| source.committed).unwrap_or_default();
                 let observed = all.into_iter().find(|(one, _)| one == partition).map(|(_, offset)| offset);
                 let subject_text = format!("committed {group} {partition}");
-                evaluate(subject_text, observed, |observed| comparison.holds(observed, value), ToString::to_string)
+                build_result(subject_text, observed, |observed| comparison.holds(observed, value), ToString::to_string)
             }
             ClusterPredicate::Applications { access, topic, negated, names } => {
                 let observed = source.topic_applications(*access, topic);
@@ -444,18 +444,18 @@ impl ClusterPredicate {
                     observed.len() == names.len() && observed.iter().all(|name| names.contains(name))
                 };
                 let subject_text = format!("{} {topic}", access.name());
-                evaluate(subject_text, observed, |observed| same(observed) != *negated, |names| format_names(names))
+                build_result(subject_text, observed, |observed| same(observed) != *negated, |names| format_names(names))
             }
             ClusterPredicate::ClusterMetric { count, comparison, value } => {
                 let observed = source.cluster_metric(*count);
                 let holds = |observed: &u64| comparison.holds(observed, value);
-                evaluate(count.name().to_owned(), observed, holds, ToString::to_string)
+                build_result(count.name().to_owned(), observed, holds, ToString::to_string)
             }
         }
     }
 }
 
-fn evaluate<T>(
+fn build_result<T>(
     subject_text: String,
     observed: Option<T>,
     holds: impl Fn(&T) -> bool,
@@ -469,7 +469,7 @@ fn evaluate<T>(
     }
 }
 
-fn format_on_broker(on: Option<BrokerId>) -> String {
+fn format_broker_suffix(on: Option<BrokerId>) -> String {
     on.map_or_else(String::new, |broker| format!(" on {broker}"))
 }
 
@@ -552,27 +552,27 @@ impl FromStr for ClusterPredicate {
         match words.as_slice() {
             ["leader", partition] => Ok(ClusterPredicate::Leader {
                 partition: partition.parse()?,
-                negated: is_negation(comparison, text)?,
+                negated: parse_negation(comparison, text)?,
                 broker: one_id()?,
             }),
             ["controller"] => {
-                Ok(ClusterPredicate::Controller { negated: is_negation(comparison, text)?, broker: one_id()? })
+                Ok(ClusterPredicate::Controller { negated: parse_negation(comparison, text)?, broker: one_id()? })
             }
             [word @ ("isr" | "replicas"), partition] => Ok(ClusterPredicate::ReplicaList {
                 list: if *word == "isr" { ReplicaListKind::Isr } else { ReplicaListKind::Replicas },
                 partition: partition.parse()?,
-                negated: is_negation(comparison, text)?,
+                negated: parse_negation(comparison, text)?,
                 brokers: if value == "none" { Vec::new() } else { parse_broker_ids(value)? },
             }),
             ["state", group] => Ok(ClusterPredicate::GroupState {
                 group: (*group).to_owned(),
-                negated: is_negation(comparison, text)?,
+                negated: parse_negation(comparison, text)?,
                 phase: parse_phase(value)?,
             }),
             [word @ ("reads" | "writes"), topic] => Ok(ClusterPredicate::Applications {
                 access: if *word == "reads" { TopicAccessKind::Read } else { TopicAccessKind::Write },
                 topic: (*topic).to_owned(),
-                negated: is_negation(comparison, text).map_err(|error| error.replace("brokers", "applications"))?,
+                negated: parse_negation(comparison, text).map_err(|error| error.replace("brokers", "applications"))?,
                 names: parse_names(value)?,
             }),
             ["committed", group, partition] => {
@@ -627,7 +627,7 @@ fn split_comparison(text: &str) -> Result<(String, ComparisonOp, &str), String> 
     Ok((text[..at].trim().to_owned(), comparison, value))
 }
 
-fn is_negation(comparison: ComparisonOp, text: &str) -> Result<bool, String> {
+fn parse_negation(comparison: ComparisonOp, text: &str) -> Result<bool, String> {
     match comparison {
         ComparisonOp::Equal => Ok(false),
         ComparisonOp::NotEqual => Ok(true),
@@ -664,7 +664,7 @@ impl fmt::Display for ClusterPredicate {
                 write!(f, "{} {partition} {} {}", list.name(), sign(negated), format_ids(brokers))
             }
             ClusterPredicate::PartitionMetric { metric, partition, on, comparison, value } => {
-                write!(f, "{} {partition}{} {comparison} {value}", metric.name(), format_on_broker(*on))
+                write!(f, "{} {partition}{} {comparison} {value}", metric.name(), format_broker_suffix(*on))
             }
             ClusterPredicate::GroupMetric { metric, group, comparison, value } => {
                 write!(f, "{} {group} {comparison} {value}", metric.name())

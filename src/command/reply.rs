@@ -67,22 +67,22 @@ impl Reply {
     }
 
     /// A failure with one of the exit codes above.
-    pub fn failed_with(exit_code: u8, reason: impl Into<String>) -> Reply {
+    pub fn failed_with_code(exit_code: u8, reason: impl Into<String>) -> Reply {
         Reply::Failed { reason: reason.into(), exit_code, error_code: None }
     }
 
     pub fn failed(reason: impl Into<String>) -> Reply {
-        Reply::failed_with(Reply::FAILED, reason)
+        Reply::failed_with_code(Reply::FAILED, reason)
     }
 
     /// Not something this cluster can do.
     pub fn unavailable(reason: impl Into<String>) -> Reply {
-        Reply::failed_with(Reply::UNAVAILABLE, reason)
+        Reply::failed_with_code(Reply::UNAVAILABLE, reason)
     }
 
     /// Not done in time.
     pub fn timed_out(reason: impl Into<String>) -> Reply {
-        Reply::failed_with(Reply::TIMED_OUT, reason)
+        Reply::failed_with_code(Reply::TIMED_OUT, reason)
     }
 
     /// As a console shows it: one line is a sentence, several are output.

@@ -71,8 +71,8 @@ impl CertCommand {
 
     pub(super) fn to_line(&self) -> CommandLine {
         match self {
-            CertCommand::Expire { who } => CommandLine::new("cert expire").raw_args(who),
-            CertCommand::Renew { who } => CommandLine::new("cert renew").raw_args(who),
+            CertCommand::Expire { who } => CommandLine::new("cert expire").with_words(who),
+            CertCommand::Renew { who } => CommandLine::new("cert renew").with_words(who),
             CertCommand::Rotate => CommandLine::new("cert rotate"),
         }
     }

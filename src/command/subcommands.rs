@@ -106,7 +106,7 @@ pub enum LinkCommand {
 
 impl LinkCommand {
     /// The links it is about.
-    pub fn link(&self) -> &LinkSelector {
+    pub fn link_selector(&self) -> &LinkSelector {
         match self {
             LinkCommand::Cut { link }
             | LinkCommand::Delay { link, .. }
@@ -598,7 +598,7 @@ impl ProduceOptions {
     }
 
     /// The name of the load that these options start.
-    pub fn load_name(&self) -> &str {
+    pub fn workload_name(&self) -> &str {
         self.load.name.as_deref().unwrap_or(&self.topic)
     }
 }

@@ -191,7 +191,7 @@ fn predicate_results_name_the_observed_value() {
         ("writes nothing = none", false, "writes nothing is not known"),
     ] {
         let verdict =
-            predicate.parse::<ClusterPredicate>().unwrap_or_else(|error| panic!("{error}")).check(&FakeCluster);
+            predicate.parse::<ClusterPredicate>().unwrap_or_else(|error| panic!("{error}")).evaluate_on(&FakeCluster);
         assert_eq!(verdict, PredicateResult { holds, observed: observed.to_owned() }, "{predicate}");
     }
 }

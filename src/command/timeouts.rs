@@ -5,8 +5,8 @@
 use kafkarium_engine::config::{ClusterConfig, Timing};
 
 /// Kafka's defaults.
-pub fn kafka_defaults() -> ClusterConfig {
-    ClusterConfig::preset(Timing::Kafka, "", 3)
+pub fn kafka_default_config() -> ClusterConfig {
+    ClusterConfig::for_timing(Timing::Kafka, "", 3)
 }
 
 /// Formats a round duration: `0.6 s`, `9 s`, `5 min`.

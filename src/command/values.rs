@@ -64,7 +64,7 @@ pub fn join_ids(ids: &[BrokerId]) -> String {
 }
 
 /// `1 partition`, `3 partitions`.
-pub fn pluralize(number: usize, noun: &str) -> String {
+pub fn format_counted_noun(number: usize, noun: &str) -> String {
     format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }
 

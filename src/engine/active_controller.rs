@@ -70,22 +70,25 @@ impl ActiveController {
         image: MetadataImage,
         config: &ClusterConfig,
     ) -> ActiveController {
-        let (controller, decision) = Controller::activate(image, &mut controller_env(cx, quorum, config));
+        let (controller, decision) = Controller::activate(image, &mut build_controller_env(cx, quorum, config));
         let mut active = ActiveController { controller, waiting: BTreeMap::new(), next_sequence: 0 };
         active.apply_decision(cx, quorum, decision, None);
         active
     }
 
     /// The metadata log has lost records permanently: creates topics again whose logs this broker still has.
-    pub(crate) fn restore_orphan_topics(
+    pub(crate) fn recreate_orphan_topics(
         &mut self,
         cx: &mut Ctx,
         quorum: &mut Quorum,
         config: &BrokerConfig,
         orphans: &[OrphanLog],
     ) {
-        let decision =
-            self.controller.restore_topics(&mut controller_env(cx, quorum, &config.cluster), config.broker, orphans);
+        let decision = self.controller.restore_topics(
+            &mut build_controller_env(cx, quorum, &config.cluster),
+            config.broker,
+            orphans,
+        );
         self.apply_decision(cx, quorum, decision, None);
     }
 
@@ -98,7 +101,7 @@ impl ActiveController {
         origin: RequestOrigin,
         request: &ControllerRequest,
     ) {
-        let decision = self.controller.handle_broker_request(&mut controller_env(cx, quorum, config), request);
+        let decision = self.controller.handle_broker_request(&mut build_controller_env(cx, quorum, config), request);
         self.apply_decision(cx, quorum, decision, Some(origin));
     }
 
@@ -113,14 +116,14 @@ impl ActiveController {
         request: &dyn ControllerHandler,
     ) {
         let decision =
-            self.controller.handle_admin_request(&mut controller_env(cx, quorum, config), requester, request);
+            self.controller.handle_admin_request(&mut build_controller_env(cx, quorum, config), requester, request);
         self.apply_decision(cx, quorum, decision, Some(origin));
     }
 
     /// Makes decisions that depend on time: expired sessions, and the balance of leaders.
     pub fn on_wake(&mut self, cx: &mut Ctx, quorum: &mut Quorum, config: &ClusterConfig) {
         if self.controller.next_wake().is_some_and(|wake| wake.at <= cx.now) {
-            let decision = self.controller.tick(&mut controller_env(cx, quorum, config));
+            let decision = self.controller.tick(&mut build_controller_env(cx, quorum, config));
             self.apply_decision(cx, quorum, decision, None);
         }
     }
@@ -179,7 +182,7 @@ impl ActiveController {
 
     /// The unfenced brokers, each with the expiry of its session.
     pub fn broker_sessions(&self) -> Vec<(BrokerId, Instant)> {
-        self.controller.broker_sessions().collect()
+        self.controller.session_expiries().collect()
     }
 
     /// The number of responses that wait for the metadata log.
@@ -193,7 +196,7 @@ impl ActiveController {
     }
 }
 
-fn controller_env<'a>(cx: &'a mut Ctx, quorum: &Quorum, config: &'a ClusterConfig) -> ControllerEnv<'a> {
+fn build_controller_env<'a>(cx: &'a mut Ctx, quorum: &Quorum, config: &'a ClusterConfig) -> ControllerEnv<'a> {
     ControllerEnv {
         now: cx.now,
         wall_ms: cx.wall.0,

@@ -174,7 +174,7 @@ impl Broker {
             Input::ProviderKeys(keys) => self.config.cluster.clients.jwt_validator = Some(keys),
             Input::Peer { from, message } => self.on_peer_message(&mut cx, from, message),
             Input::LinkDown { peer } => {
-                for result in self.rpc.fail_peer(peer) {
+                for result in self.rpc.fail_requests_to(peer) {
                     self.on_rpc_result(&mut cx, result);
                 }
             }
@@ -221,7 +221,7 @@ impl Broker {
         };
         if let Some((caller, mut request)) = admitted {
             if let Some(quotas) = &mut self.quotas {
-                let user = user_of(self.access.as_deref(), caller.connection);
+                let user = user_name_of(self.access.as_deref(), caller.connection);
                 quotas.on_request(cx.now, (caller.token, caller.connection), user, &caller.header, &mut request);
             }
             self.on_request(cx, caller, request);
@@ -251,7 +251,7 @@ impl Broker {
     }
 
     /// Writes what the next start needs, before the host closes the store cleanly.
-    pub fn close(&mut self, mut cx: Ctx) {
+    pub fn prepare_clean_shutdown(&mut self, mut cx: Ctx) {
         cx.mutant = self.config.cluster.mutant;
         self.replicas.on_shutdown(&mut cx);
         cx.finish();
@@ -333,8 +333,8 @@ impl Broker {
     }
 
     /// The log of a partition that this broker leads.
-    pub fn leader_log(&self, id: PartitionId) -> Option<LeaderLogStatus> {
-        self.replicas.leader_log(id)
+    pub fn leader_log_status(&self, id: PartitionId) -> Option<LeaderLogStatus> {
+        self.replicas.leader_log_status(id)
     }
 
     /// Sets the end of the election timer, if there is one. Only for simulated clusters.
@@ -374,11 +374,11 @@ impl Broker {
 
     /// Whether a member of a share group has a session on a connection.
     pub fn has_share_session(&self, connection: ConnectionId) -> bool {
-        self.shares.has_session(connection)
+        self.shares.has_session_on(connection)
     }
 
     /// The replicas on this broker.
-    pub fn replicas(&self) -> &ReplicaManager {
+    pub fn replica_manager(&self) -> &ReplicaManager {
         &self.replicas
     }
 
@@ -487,7 +487,7 @@ impl Broker {
                 self.handle_admin_locally(cx, origin, &forward);
             }
             PeerRequest::AddPartitionsToTxn(request) => {
-                self.add_partitions(cx, AddPartitionsRequester::Peer(from, correlation_id), request);
+                self.add_partitions_to_txn(cx, AddPartitionsRequester::Peer(from, correlation_id), request);
             }
             PeerRequest::WriteTxnMarkers(request) => {
                 self.write_markers(cx, TxnMarkerRequester::Peer(from, correlation_id), request.markers);
@@ -508,7 +508,7 @@ impl Broker {
         if let Some(controller) = &mut self.controller {
             controller.on_broker_request(cx, &mut self.quorum, &self.config.cluster, origin, request);
         } else if let RequestOrigin::Peer { broker, correlation_id } = origin {
-            RpcTracker::respond(cx, broker, correlation_id, request.error_response(ErrorCode::NotController));
+            RpcTracker::send_response(cx, broker, correlation_id, request.error_response(ErrorCode::NotController));
         }
     }
 
@@ -551,8 +551,8 @@ impl Broker {
         if self.lifecycle.may_stop() && !self.is_stopped {
             self.is_stopped = true;
             self.replicas.on_shutdown(cx);
-            self.quorum.snapshot_for_shutdown(cx, &self.image);
-            self.quorum.resign(cx, &mut self.rpc);
+            self.quorum.write_shutdown_snapshot(cx, &self.image);
+            self.quorum.resign_for_shutdown(cx, &mut self.rpc);
             cx.push_effect(Effect::ShutdownComplete);
         }
     }
@@ -629,9 +629,9 @@ impl Broker {
         if should_be_active && self.controller.is_none() && self.image.end_offset >= self.quorum.high_watermark() {
             let image = MetadataImage::clone(&self.image);
             let mut active = ActiveController::activate(cx, &mut self.quorum, image, &self.config.cluster);
-            if self.quorum.take_led_with_loss() {
+            if self.quorum.take_elected_with_loss() {
                 let unknown = self.replicas.orphan_logs(&self.image);
-                active.restore_orphan_topics(cx, &mut self.quorum, &self.config, &unknown);
+                active.recreate_orphan_topics(cx, &mut self.quorum, &self.config, &unknown);
             }
             self.controller = Some(active);
             self.lifecycle.retry_now_if_waiting(cx.now);
@@ -654,7 +654,7 @@ impl Broker {
     pub(crate) fn deliver_controller_response(&mut self, cx: &mut Ctx, ready: ReadyControllerReply) {
         match (ready.origin, ready.reply) {
             (RequestOrigin::Peer { broker, correlation_id }, Some(ControllerReply::Peer(response))) => {
-                RpcTracker::respond(cx, broker, correlation_id, response);
+                RpcTracker::send_response(cx, broker, correlation_id, response);
             }
             (RequestOrigin::PeerForward { broker, correlation_id }, reply) => {
                 let response = match reply {
@@ -663,7 +663,7 @@ impl Broker {
                     }
                     _ => ForwardResponse { error: ErrorCode::NotController, response: None },
                 };
-                RpcTracker::respond(cx, broker, correlation_id, PeerResponse::Forward(response));
+                RpcTracker::send_response(cx, broker, correlation_id, PeerResponse::Forward(response));
             }
             (RequestOrigin::Client(token), Some(ControllerReply::Client(response))) => {
                 self.forwards.complete(token);
@@ -679,7 +679,7 @@ impl Broker {
             (RequestOrigin::AlterPartition, reply) => {
                 let ready = reply.and_then(ControllerReply::into_peer);
                 self.call_replica_manager(cx, |replicas, cx, rpc, env| {
-                    replicas.on_local_alter_partition(cx, rpc, env, ready);
+                    replicas.on_local_isr_response(cx, rpc, env, ready);
                 });
             }
             // Peers notice a missing response by timeout, or ask the next controller. An automatic topic creation needs none.
@@ -696,7 +696,7 @@ impl Broker {
         }
         let Some(controller) = controller else { return };
         let applied_end = self.replicas.applied_metadata_end(&self.image);
-        if let Some(request) = self.lifecycle.poll(cx.now, &self.config, applied_end, &self.replicas.damages) {
+        if let Some(request) = self.lifecycle.poll_request(cx.now, &self.config, applied_end, &self.replicas.damages) {
             self.send_to_controller(cx, controller, RpcPurpose::Lifecycle, RequestOrigin::Lifecycle, request);
         }
         if let Some(broker_epoch) = self.lifecycle.broker_epoch()
@@ -770,7 +770,7 @@ fn principal_of(access: Option<&AccessControl>, connection: ConnectionId) -> &st
 }
 
 /// The user name, which is the principal without `User:`.
-fn user_of(access: Option<&AccessControl>, connection: ConnectionId) -> &str {
+fn user_name_of(access: Option<&AccessControl>, connection: ConnectionId) -> &str {
     let principal = principal_of(access, connection);
     principal.split_once(':').map_or(principal, |(_, name)| name)
 }

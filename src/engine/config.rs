@@ -119,7 +119,7 @@ pub struct GroupTimeoutBounds {
 }
 
 impl GroupTimeoutBounds {
-    fn preset(timing: Timing) -> GroupTimeoutBounds {
+    fn for_timing(timing: Timing) -> GroupTimeoutBounds {
         GroupTimeoutBounds {
             max_heartbeat_interval_ms: 15_000,
             max_session_timeout_ms: 60_000,
@@ -131,7 +131,7 @@ impl GroupTimeoutBounds {
 
 impl Default for GroupTimeoutBounds {
     fn default() -> GroupTimeoutBounds {
-        GroupTimeoutBounds::preset(Timing::default())
+        GroupTimeoutBounds::for_timing(Timing::default())
     }
 }
 
@@ -166,9 +166,9 @@ pub struct ShareGroupConfig {
 }
 
 impl ShareGroupConfig {
-    fn preset(timing: Timing, brokers: usize) -> ShareGroupConfig {
+    fn for_timing(timing: Timing, brokers: usize) -> ShareGroupConfig {
         ShareGroupConfig {
-            bounds: GroupTimeoutBounds::preset(timing),
+            bounds: GroupTimeoutBounds::for_timing(timing),
             delivery_count_limit: 5,
             heartbeat_interval_ms: timing.pick(500, 5_000),
             max_sessions: 2_000,
@@ -186,7 +186,7 @@ impl ShareGroupConfig {
 
 impl Default for ShareGroupConfig {
     fn default() -> ShareGroupConfig {
-        ShareGroupConfig::preset(Timing::default(), 3)
+        ShareGroupConfig::for_timing(Timing::default(), 3)
     }
 }
 
@@ -213,10 +213,10 @@ pub struct StreamsGroupConfig {
 }
 
 impl StreamsGroupConfig {
-    fn preset(timing: Timing) -> StreamsGroupConfig {
+    fn for_timing(timing: Timing) -> StreamsGroupConfig {
         StreamsGroupConfig {
             is_on: false,
-            bounds: GroupTimeoutBounds::preset(timing),
+            bounds: GroupTimeoutBounds::for_timing(timing),
             heartbeat_interval_ms: timing.pick(500, 5_000),
             session_timeout_ms: timing.pick(10_000, 45_000),
             max_size: 2_147_483_647,
@@ -229,7 +229,7 @@ impl StreamsGroupConfig {
 
 impl Default for StreamsGroupConfig {
     fn default() -> StreamsGroupConfig {
-        StreamsGroupConfig::preset(Timing::default())
+        StreamsGroupConfig::for_timing(Timing::default())
     }
 }
 
@@ -345,12 +345,12 @@ pub struct ClusterConfig {
 /// The values for settings that a recording of an older version does not have.
 impl Default for ClusterConfig {
     fn default() -> ClusterConfig {
-        ClusterConfig::preset(Timing::default(), "", 3)
+        ClusterConfig::for_timing(Timing::default(), "", 3)
     }
 }
 
 impl ClusterConfig {
-    pub fn preset(timing: Timing, cluster_id: &str, brokers: usize) -> ClusterConfig {
+    pub fn for_timing(timing: Timing, cluster_id: &str, brokers: usize) -> ClusterConfig {
         ClusterConfig {
             cluster_id: cluster_id.to_owned(),
             broker_heartbeat_interval_ms: timing.pick(100, 2_000),
@@ -410,8 +410,8 @@ impl ClusterConfig {
             transaction_topic_replication_factor: i16::try_from(brokers.min(3)).expect("at most three"),
             transaction_topic_segment_bytes: 104_857_600,
             transactional_id_expiration_ms: 604_800_000,
-            share: ShareGroupConfig::preset(timing, brokers),
-            streams: StreamsGroupConfig::preset(timing),
+            share: ShareGroupConfig::for_timing(timing, brokers),
+            streams: StreamsGroupConfig::for_timing(timing),
             clients: ClientFacingConfig::default(),
             properties: std::collections::BTreeMap::new(),
             has_authorizer: false,

@@ -160,7 +160,7 @@ pub enum StorageOp {
 
 impl StorageOp {
     /// The log that it changes; `None` for a named value.
-    pub fn log(&self) -> Option<LogId> {
+    pub fn log_id(&self) -> Option<LogId> {
         match self {
             StorageOp::CreateLog { log, .. }
             | StorageOp::DeleteLog { log }
@@ -177,7 +177,7 @@ impl StorageOp {
     pub fn dir(&self) -> Option<LogDirNumber> {
         match self {
             StorageOp::PutMeta { key, .. } | StorageOp::DeleteMeta { key } => dir_of_meta_key(key),
-            _ => self.log().map(LogId::dir),
+            _ => self.log_id().map(LogId::dir),
         }
     }
 }
@@ -265,7 +265,7 @@ pub trait LogReader {
     fn was_closed_cleanly(&self) -> bool;
     /// The size of records above the store's limit (`--memory-limit`), in bytes: retention deletes the oldest at once,
     /// whatever the topics' settings are. Zero without a limit.
-    fn excess_bytes(&self) -> u64 {
+    fn bytes_over_limit(&self) -> u64 {
         0
     }
 }

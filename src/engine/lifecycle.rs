@@ -108,7 +108,7 @@ impl BrokerLifecycle {
     }
 
     /// The next request to the controller, if one is due. `applied_end` is the end of the applied metadata.
-    pub(crate) fn poll(
+    pub(crate) fn poll_request(
         &mut self,
         now: Instant,
         config: &BrokerConfig,
@@ -130,7 +130,7 @@ impl BrokerLifecycle {
                 rack: config.rack.clone(),
                 previous_broker_epoch: self.previous_broker_epoch,
                 is_controller: config.initial_voters.contains_key(&config.broker),
-                damage: damages.all(),
+                damage: damages.all_losses(),
             }),
             RegistrationState::Registered { broker_epoch } => ControllerRequest::Heartbeat(BrokerHeartbeatRequest {
                 broker: config.broker,
@@ -138,7 +138,7 @@ impl BrokerLifecycle {
                 current_metadata_offset: applied_end - 1,
                 want_fence: false,
                 want_shut_down: self.is_shutdown_requested,
-                damaged: damages.unreported(),
+                damaged: damages.unreported_losses(),
             }),
         })
     }

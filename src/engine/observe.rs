@@ -415,7 +415,7 @@ impl BatchSummary {
             last_offset: header.last_offset(),
             leader_epoch: header.leader_epoch,
             records: header.record_count,
-            size_bytes: header.size() as u64,
+            size_bytes: header.batch_size() as u64,
             producer_id: header.producer_id,
             base_sequence: header.base_sequence,
             is_transactional: header.is_transactional(),

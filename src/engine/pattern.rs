@@ -13,7 +13,7 @@ const SIZE_LIMIT: usize = 256 * 1024;
 /// # Errors
 /// The error message.
 pub fn compile(expression: &str) -> Result<Regex, String> {
-    let expression = &escape_quoted(expression);
+    let expression = &escape_literal_sections(expression);
     // Compiled alone first: "a)(b" must not become valid inside the parentheses.
     let build = |text: &str| RegexBuilder::new(text).size_limit(SIZE_LIMIT).build().map_err(|error| error.to_string());
     build(expression)?;
@@ -21,7 +21,7 @@ pub fn compile(expression: &str) -> Result<Regex, String> {
 }
 
 /// The expression with the text between `\Q` and `\E` (or the end) escaped, because the library does not know these.
-fn escape_quoted(expression: &str) -> String {
+fn escape_literal_sections(expression: &str) -> String {
     let (mut result, mut rest) = (String::with_capacity(expression.len()), expression);
     while let Some(at) = rest.find('\\') {
         let (before, escaped) = rest.split_at(at);

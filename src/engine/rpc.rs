@@ -92,7 +92,7 @@ impl RpcTracker {
     }
 
     /// Responds to another broker's request.
-    pub fn respond(cx: &mut Ctx, to: BrokerId, correlation_id: u64, response: PeerResponse) {
+    pub fn send_response(cx: &mut Ctx, to: BrokerId, correlation_id: u64, response: PeerResponse) {
         cx.send(to, PeerMessage { correlation_id, cause: None, body: PeerMessageBody::Response(response) });
     }
 
@@ -121,7 +121,7 @@ impl RpcTracker {
     }
 
     /// Removes and returns requests to a peer whose connection was reset.
-    pub fn fail_peer(&mut self, peer: BrokerId) -> Vec<RpcResult> {
+    pub fn fail_requests_to(&mut self, peer: BrokerId) -> Vec<RpcResult> {
         self.fail_matching(peer, |_| true)
     }
 

@@ -202,7 +202,7 @@ fn directory(id: BrokerId, generation: u64) -> DirectoryId {
 pub fn rpc_results(rpc: &mut RpcTracker, now: Instant, input: &Input) -> Vec<RpcResult> {
     match input {
         Input::Wake => rpc.expire(now),
-        Input::LinkDown { peer } => rpc.fail_peer(*peer),
+        Input::LinkDown { peer } => rpc.fail_requests_to(*peer),
         Input::Peer {
             from,
             message: PeerMessage { correlation_id, body: PeerMessageBody::Response(response), .. },
@@ -230,7 +230,7 @@ impl<F: Fixture> TestCluster<F> {
         };
         TestCluster {
             fixture: F::default(),
-            config: ClusterConfig::preset(Timing::Lab, "test", usize::try_from(voters).expect("a few")),
+            config: ClusterConfig::for_timing(Timing::Lab, "test", usize::try_from(voters).expect("a few")),
             nodes: (1..=voters + observers).map(BrokerId).map(|id| (id, node(id))).collect(),
             initial_voters: (1..=voters).map(BrokerId).map(|id| (id, directory(id, 0))).collect(),
             now: Instant::ZERO,

@@ -79,22 +79,22 @@ impl Default for EventBroadcaster {
 }
 
 impl EventBroadcaster {
-    fn ring(&self) -> MutexGuard<'_, SseFrameRing> {
+    fn lock_ring(&self) -> MutexGuard<'_, SseFrameRing> {
         self.ring.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn event_id(&self, number: u64) -> String {
+    fn format_event_id(&self, number: u64) -> String {
         format!("{:x}-{number}", self.run_id)
     }
 
     /// The bytes of an event in a response.
     fn frame_len(&self, event: &EncodedEvent) -> usize {
-        "id: \ndata: \n\n".len() + self.event_id(event.number).len() + event.data.len()
+        "id: \ndata: \n\n".len() + self.format_event_id(event.number).len() + event.data.len()
     }
 
     /// Adds new events.
     fn add(&self, page: EventPage) {
-        let mut ring = self.ring();
+        let mut ring = self.lock_ring();
         let gap = page.has_gap.then(|| (ring.events.back().map_or(0, |event| event.at_ms), json!({ "event": "gap" })));
         for (at_ms, line) in gap.into_iter().chain(page.events.into_iter().map(|event| (event.at_ms, event.json))) {
             let event = EncodedEvent { number: ring.events.last_number() + 1, at_ms, data: line.to_string().into() };
@@ -112,7 +112,7 @@ impl EventBroadcaster {
 
     /// The number after which a reader starts.
     fn start_position(&self, from: EventStreamStart) -> u64 {
-        let events = &self.ring().events;
+        let events = &self.lock_ring().events;
         match from {
             EventStreamStart::Now => events.last_number(),
             EventStreamStart::After(number) => number,
@@ -126,9 +126,9 @@ impl EventBroadcaster {
 
     /// The next event after a number, with its own number. Dropped events are reported as one event.
     fn next_after(&self, after: u64) -> Option<(u64, Event)> {
-        let events = &self.ring().events;
-        let frame = |number, data: &str| (number, Event::default().id(self.event_id(number)).data(data));
-        match events.missed_after(after) {
+        let events = &self.lock_ring().events;
+        let frame = |number, data: &str| (number, Event::default().id(self.format_event_id(number)).data(data));
+        match events.missed_count_after(after) {
             0 => events.after(after).next().map(|event| frame(event.number, &event.data)),
             missed => Some(frame(after + missed, &json!({ "event": "gap", "missed": missed }).to_string())),
         }
@@ -219,7 +219,7 @@ mod tests {
         events.add(page(0..RING_EVENTS_MAX as u64 + 5));
         let lines = read(&events, EventStreamStart::After(2), 2).await;
         assert_eq!(lines, ["{\"event\":\"gap\",\"missed\":3}", "{\"at_ms\":5}"]);
-        assert_eq!(events.ring().events.len(), RING_EVENTS_MAX);
+        assert_eq!(events.lock_ring().events.len(), RING_EVENTS_MAX);
     }
 
     #[test]

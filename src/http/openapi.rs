@@ -13,8 +13,9 @@ use utoipa::openapi::{ObjectBuilder, OpenApi, Ref, Type};
 use utoipa::{Modify, ToResponse, ToSchema};
 
 /// An error: 400 for an invalid request, 401 without the token, 403 for requests from pages of other sites, 503 if the cluster does not respond in time
+// The OpenAPI document publishes this name.
 #[derive(ToResponse)]
-struct ErrorResponseSchema(HttpErrorBody);
+struct Refused(HttpErrorBody);
 
 /// Adds the token, and the error response of each endpoint that needs it.
 pub(super) struct AuthAndErrorDocs;
@@ -24,7 +25,7 @@ impl Modify for AuthAndErrorDocs {
         let token = HttpBuilder::new().scheme(HttpAuthScheme::Bearer).description(Some(
             "The token of `--http-token`. Without a token, only programs on the same machine get responses.",
         ));
-        let (name, response) = ErrorResponseSchema::response();
+        let (name, response) = Refused::response();
         let components = document.components.get_or_insert_default();
         components.add_security_scheme("token", SecurityScheme::Http(token.build()));
         components.responses.insert(name.to_owned(), response);

@@ -43,7 +43,7 @@ fn to_response(result: HandlerResult<String>) -> Response {
         Err(RegistryError { code, message }) => {
             let status = u16::try_from(if code < 1_000 { code } else { code / 100 }).unwrap_or(500);
             let code = i32::try_from(code).unwrap_or(i32::MAX);
-            let body = Json::object([("error_code", code.into()), ("message", message.into())]);
+            let body = Json::from_fields([("error_code", code.into()), ("message", message.into())]);
             (StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR), body.to_string())
         }
     };
@@ -132,7 +132,7 @@ impl SchemaRegistryRequest {
     /// The requested part of a list.
     fn paginate<T: Into<Json>>(&self, items: impl Iterator<Item = T>) -> Json {
         let number = |name| self.query_param(name).and_then(|text| text.parse::<usize>().ok());
-        Json::list(items.skip(number("offset").unwrap_or(0)).take(number("limit").unwrap_or(usize::MAX)))
+        Json::from_items(items.skip(number("offset").unwrap_or(0)).take(number("limit").unwrap_or(usize::MAX)))
     }
 }
 
@@ -160,7 +160,7 @@ fn version_json(subject: &str, version: i32, entry: &SchemaVersion) -> Json {
 
 fn list_subjects(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
     let prefix = request.query_param("subjectPrefix").filter(|prefix| *prefix != ":*:").unwrap_or_default();
-    registry.query(|state| Ok(request.paginate(state.subjects(prefix, request.deleted_filter()))))
+    registry.query(|state| Ok(request.paginate(state.subjects_with_prefix(prefix, request.deleted_filter()))))
 }
 
 fn lookup_schema(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
@@ -170,8 +170,8 @@ fn lookup_schema(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> 
         state.versions(subject, request.deleted_filter())?;
         let sorts = registration.normalize || state.effective_config(subject).normalize;
         let find = |mut registration: RegisterSchemaRequest| {
-            state.parse_schema(&mut registration.source, sorts)?;
-            Ok(state.find_version(subject, &registration.source, request.bool_param("deleted")))
+            state.parse_and_canonicalize(&mut registration.source, sorts)?;
+            Ok(state.version_with_schema(subject, &registration.source, request.bool_param("deleted")))
         };
         // A schema without metadata of its own has that of the version before.
         let last = state.version(subject, None, false).ok().map(|(_, entry)| &*entry.source);
@@ -187,7 +187,7 @@ fn lookup_schema(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> 
 fn delete_subject(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
     registry
         .update(|state| state.plan_delete_subject(request.subject(), request.bool_param("permanent")))
-        .map(Json::list)
+        .map(Json::from_items)
 }
 
 fn list_versions(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
@@ -219,7 +219,7 @@ fn get_version(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> Ha
     })
 }
 
-fn get_version_text(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult<String> {
+fn get_version_schema_text(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult<String> {
     let version = request.version()?;
     registry.query(|state| {
         Ok(state.version(request.subject(), version, request.bool_param("deleted"))?.1.source.schema.clone())
@@ -256,7 +256,7 @@ fn list_schemas(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> H
     let (deleted, prefix) = (request.deleted_filter(), request.query_param("subjectPrefix").unwrap_or_default());
     registry.query(|state| {
         let mut found = Vec::new();
-        for subject in state.subjects(prefix, deleted) {
+        for subject in state.subjects_with_prefix(prefix, deleted) {
             let versions = state.versions(subject, deleted)?;
             let first = if request.bool_param("latestOnly") { versions.len().saturating_sub(1) } else { 0 };
             found.extend(versions[first..].iter().map(|(version, entry)| version_json(subject, *version, entry)));
@@ -266,7 +266,7 @@ fn list_schemas(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> H
 }
 
 fn list_schema_types(_: &SchemaRegistry, _: &SchemaRegistryRequest) -> HandlerResult {
-    Ok(Json::list(SchemaType::ALL.map(SchemaType::name)))
+    Ok(Json::from_items(SchemaType::ALL.map(SchemaType::name)))
 }
 
 fn get_schema(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
@@ -300,8 +300,9 @@ fn list_schema_versions(registry: &SchemaRegistry, request: &SchemaRegistryReque
     let id = request.schema_id()?;
     registry.query(|state| {
         state.schema(id)?;
-        let to_json =
-            |(subject, version): (&str, i32)| Json::object([("subject", subject.into()), ("version", version.into())]);
+        let to_json = |(subject, version): (&str, i32)| {
+            Json::from_fields([("subject", subject.into()), ("version", version.into())])
+        };
         Ok(request.paginate(state.versions_by_id(id, request.bool_param("deleted")).map(to_json)))
     })
 }
@@ -319,8 +320,8 @@ fn check_compatibility(registry: &SchemaRegistry, request: &SchemaRegistryReques
             Some(Some(version)) => Some(state.version(subject, Some(version), false)?.0),
             None => None,
         };
-        let new = state.parse_schema(&mut registration.source, registration.normalize)?;
-        state.check_compatibility(subject, &new, only)
+        let new = state.parse_and_canonicalize(&mut registration.source, registration.normalize)?;
+        state.find_incompatibilities(subject, &new, only)
     });
     let (is_verbose, against) = (
         request.bool_param("verbose"),
@@ -331,7 +332,7 @@ fn check_compatibility(registry: &SchemaRegistry, request: &SchemaRegistryReques
     );
     let mut fields = vec![("is_compatible".to_owned(), Json::from(against.is_empty()))];
     if is_verbose {
-        fields.push(("messages".to_owned(), Json::list(against)));
+        fields.push(("messages".to_owned(), Json::from_items(against)));
     }
     Ok(Json::Object(fields))
 }
@@ -407,7 +408,7 @@ fn delete_config(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> 
 }
 
 fn mode_json(mode: RegistryMode) -> Json {
-    Json::object([("mode", mode.name().into())])
+    Json::from_fields([("mode", mode.name().into())])
 }
 
 fn get_mode(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> HandlerResult {
@@ -432,23 +433,23 @@ fn delete_mode(registry: &SchemaRegistry, request: &SchemaRegistryRequest) -> Ha
 }
 
 fn index(_: &SchemaRegistry, _: &SchemaRegistryRequest) -> HandlerResult {
-    Ok(Json::object([]))
+    Ok(Json::from_fields([]))
 }
 
 /// Which program answers, and for which cluster.
 fn get_server_id(registry: &SchemaRegistry, _: &SchemaRegistryRequest) -> HandlerResult {
     let clusters =
         [("kafka-cluster", registry.cluster_id()?.into()), ("schema-registry-cluster", "schema-registry".into())];
-    let scope = Json::object([("path", Json::List(Vec::new())), ("clusters", Json::object(clusters))]);
-    Ok(Json::object([("scope", scope), ("id", "".into())]))
+    let scope = Json::from_fields([("path", Json::List(Vec::new())), ("clusters", Json::from_fields(clusters))]);
+    Ok(Json::from_fields([("scope", scope), ("id", "".into())]))
 }
 
 fn get_server_version(_: &SchemaRegistry, _: &SchemaRegistryRequest) -> HandlerResult {
-    Ok(Json::object([("version", env!("CARGO_PKG_VERSION").into()), ("commitId", "".into())]))
+    Ok(Json::from_fields([("version", env!("CARGO_PKG_VERSION").into()), ("commitId", "".into())]))
 }
 
 fn list_contexts(_: &SchemaRegistry, _: &SchemaRegistryRequest) -> HandlerResult {
-    Ok(Json::list(["."]))
+    Ok(Json::from_items(["."]))
 }
 
 /// Makes a handler that runs `work` on a thread of its own, because it may wait for brokers.
@@ -491,7 +492,7 @@ pub(super) fn router(registry: Arc<SchemaRegistry>, guard: HttpAccessGuard) -> R
             "/subjects/{subject}/versions/{version}",
             get(blocking_handler(get_version)).delete(blocking_handler(delete_version)),
         )
-        .route("/subjects/{subject}/versions/{version}/schema", get(blocking_handler(get_version_text)))
+        .route("/subjects/{subject}/versions/{version}/schema", get(blocking_handler(get_version_schema_text)))
         .route("/subjects/{subject}/versions/{version}/referencedby", get(blocking_handler(list_referencing_ids)))
         .route("/schemas", get(blocking_handler(list_schemas)))
         .route("/schemas/types", get(blocking_handler(list_schema_types)))

@@ -156,7 +156,7 @@ fn serve(runtime: Runtime, listener: TcpListener, acceptor: &HttpAcceptor, shutd
     runtime.block_on(async {
         let Ok(listener) = tokio::net::TcpListener::from_std(listener) else { return };
         tokio::select! {
-            () = accept(&listener, acceptor) => {}
+            () = accept_connections(&listener, acceptor) => {}
             _ = shutdown_receiver => {}
         }
     });
@@ -164,7 +164,7 @@ fn serve(runtime: Runtime, listener: TcpListener, acceptor: &HttpAcceptor, shutd
     runtime.shutdown_background();
 }
 
-async fn accept(listener: &tokio::net::TcpListener, acceptor: &HttpAcceptor) {
+async fn accept_connections(listener: &tokio::net::TcpListener, acceptor: &HttpAcceptor) {
     loop {
         let Ok((stream, _)) = listener.accept().await else {
             // One connection failed, or too many files are open: retrying at once would keep a core busy.

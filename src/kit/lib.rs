@@ -241,7 +241,7 @@ impl Builder {
         // The test needs none, and the path of its folder may be too long for one.
         let control = ControlSocketServer::bind(&socket, live.control_api()).ok();
         let start_event = live.events_after(0).0.last().map_or(0, |event| event.number);
-        let (bootstrap, api) = (live.bootstrap_servers(), live.open_api());
+        let (bootstrap, api) = (live.bootstrap_servers(), live.observed_api());
         let running = Some(RunningCluster { control, api, live });
         Ok(Cluster { bootstrap, start_event, has_error: AtomicBool::new(false), seeds: Mutex::default(), running })
     }
@@ -270,7 +270,7 @@ impl Cluster {
     /// The bootstrap servers with TLS, and the folder with client configurations for the users `admin`, `app` and `reader`. `None` without
     /// [`Builder::secure`].
     pub fn secured(&self) -> Option<(String, PathBuf)> {
-        self.running().live.secure_endpoint()
+        self.running_cluster().live.secure_servers_and_folder()
     }
 
     /// Creates a topic. Each partition has a replica on every broker, up to three.
@@ -288,8 +288,8 @@ impl Cluster {
     /// # Errors
     /// [`Error::Refused`] if there is no such broker.
     pub fn killed(&self, brokers_spec: impl Display) -> Result<Fault<'_>, Error> {
-        let brokers = self.run_returning_brokers(&format!("kill {brokers_spec}"))?;
-        Ok(self.fault_ended_by(format!("start {brokers}")))
+        let brokers = self.run_broker_command(&format!("kill {brokers_spec}"))?;
+        Ok(self.new_fault_guard(format!("start {brokers}")))
     }
 
     /// Suspends brokers, like `SIGSTOP`, until the fault ends: their connections stay open, and they do not respond. `brokers_spec` is as in
@@ -298,8 +298,8 @@ impl Cluster {
     /// # Errors
     /// [`Error::Refused`] if there is no such broker.
     pub fn suspended(&self, brokers_spec: impl Display) -> Result<Fault<'_>, Error> {
-        let brokers = self.run_returning_brokers(&format!("suspend {brokers_spec}"))?;
-        Ok(self.fault_ended_by(format!("resume {brokers}")))
+        let brokers = self.run_broker_command(&format!("suspend {brokers_spec}"))?;
+        Ok(self.new_fault_guard(format!("resume {brokers}")))
     }
 
     /// Drops everything that is sent over a link, until the fault ends. The end removes every fault of that link.
@@ -310,7 +310,7 @@ impl Cluster {
     /// [`Error::Refused`] if there is no such link.
     pub fn cut(&self, link: &str) -> Result<Fault<'_>, Error> {
         self.run(&format!("link cut {link}"))?;
-        Ok(self.fault_ended_by(format!("link heal {link}")))
+        Ok(self.new_fault_guard(format!("link heal {link}")))
     }
 
     /// Delays everything that is sent over a link, in whole milliseconds, until the fault ends. `link` and the end are as in [`Cluster::cut`].
@@ -319,7 +319,7 @@ impl Cluster {
     /// [`Error::Refused`] if there is no such link.
     pub fn delayed(&self, link: &str, by: Duration) -> Result<Fault<'_>, Error> {
         self.run(&format!("link delay {link} {}ms", by.as_millis()))?;
-        Ok(self.fault_ended_by(format!("link heal {link}")))
+        Ok(self.new_fault_guard(format!("link heal {link}")))
     }
 
     /// Drops the next message of a kind: `"response of Produce"`, `"request of OffsetCommit"`. A request whose response is dropped has been executed.
@@ -353,7 +353,7 @@ impl Cluster {
         let seed = seed.into().unwrap_or_else(|| RandomState::new().hash_one(self.start_event) % RANDOM_SEED_MAX);
         self.seeds.lock().unwrap_or_else(PoisonError::into_inner).push(seed);
         let line = format!("chaos --seed {seed} --for {CHAOS_MAX}");
-        let (live, command) = (self.running().live.clone(), parse_line(&line).expect("a line of ours"));
+        let (live, command) = (self.running_cluster().live.clone(), parse_line(&line).expect("a line of ours"));
         Chaos { cluster: self, line, chaos_thread: Some(thread::spawn(move || live.execute(command))) }
     }
 
@@ -379,15 +379,15 @@ impl Cluster {
     /// [`Error::Refused`] if the line is invalid or the command fails, and [`Error::TimedOut`] if it waits in vain.
     pub fn run(&self, line: &str) -> Result<Answer, Error> {
         let reply = match parse_line(line) {
-            Ok(command) => on_own_thread(|| self.running().live.execute(command)),
+            Ok(command) => on_own_thread(|| self.running_cluster().live.execute(command)),
             Err(error) => Reply::failed(error.to_string()),
         };
-        self.flag_if_error(to_result(line, reply))
+        self.flag_if_error(reply_to_result(line, reply))
     }
 
     /// The seeds of [`Cluster::chaos`], then the last 40 events since the cluster was ready, as lines of text with their time in seconds.
     pub fn facts(&self) -> Vec<String> {
-        let facts = on_own_thread(|| self.running().api.events_after(self.start_event, Duration::ZERO)).events;
+        let facts = on_own_thread(|| self.running_cluster().api.events_after(self.start_event, Duration::ZERO)).events;
         let seeds = self.seeds.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let last = facts[facts.len().saturating_sub(EVENTS_SHOWN)..].iter().map(|event| format_event(&event.json));
         seeds.iter().map(|seed| format!("chaos with seed {seed}")).chain(last).collect()
@@ -403,32 +403,32 @@ impl Cluster {
         let named = std::env::var_os(RECORDINGS_ENV).filter(|folder| !folder.is_empty());
         let folder = named.map_or_else(|| std::env::temp_dir().join("kafkarium"), PathBuf::from);
         let failed = |path: &Path, reason| Error::Keep { path: path.to_owned(), reason };
-        let recording = on_own_thread(|| self.running().api.recording())
+        let recording = on_own_thread(|| self.running_cluster().api.recording())
             .map_err(|message| failed(&folder, io::Error::other(message)))?;
         fs::create_dir_all(&folder).map_err(|error| failed(&folder, error))?;
-        let path = folder.join(recording_name(name));
+        let path = folder.join(unique_recording_name(name));
         let file = OpenOptions::new().write(true).create_new(true).open(&path);
         file.and_then(|mut file| file.write_all(&recording)).map_err(|error| failed(&path, error))?;
         Ok(path)
     }
 
-    fn running(&self) -> &RunningCluster {
+    fn running_cluster(&self) -> &RunningCluster {
         self.running.as_ref().expect("it runs until it is dropped")
     }
 
     /// Runs a command, and returns the ids of the brokers that it affected.
-    fn run_returning_brokers(&self, line: &str) -> Result<String, Error> {
+    fn run_broker_command(&self, line: &str) -> Result<String, Error> {
         let output = self.run(line)?;
         let brokers = output.data["brokers"].as_array().expect("a command about brokers names them");
         Ok(brokers.iter().map(Value::to_string).collect::<Vec<_>>().join(" "))
     }
 
-    fn fault_ended_by(&self, end: String) -> Fault<'_> {
+    fn new_fault_guard(&self, end: String) -> Fault<'_> {
         Fault { cluster: self, end: Some(end) }
     }
 
     fn count_acked_records(&self, topic: &str, until: Instant) -> Result<Ledger, Error> {
-        let RunningCluster { live, api, .. } = self.running();
+        let RunningCluster { live, api, .. } = self.running_cluster();
         let scope = ReportScope { partitions: NameFilter::One(topic.to_owned()), groups: NameFilter::None };
         if api.report(&scope).partitions.is_empty() {
             return Err(Error::NoTopic(topic.to_owned()));
@@ -517,11 +517,11 @@ impl Chaos<'_> {
         let chaos_thread = self.chaos_thread.take().expect("it ends once");
         while !chaos_thread.is_finished() {
             // It may not have begun yet, and then continues after the first.
-            let _ = self.cluster.running().live.execute(parse_line("heal").expect("a command"));
+            let _ = self.cluster.running_cluster().live.execute(parse_line("heal").expect("a command"));
             thread::sleep(POLL_INTERVAL);
         }
         let reply = chaos_thread.join().unwrap_or_else(|panic| resume_unwind(panic));
-        self.cluster.flag_if_error(to_result(&self.line, reply)).map(drop)
+        self.cluster.flag_if_error(reply_to_result(&self.line, reply)).map(drop)
     }
 }
 
@@ -534,7 +534,7 @@ impl Drop for Chaos<'_> {
     }
 }
 
-fn to_result(line: &str, reply: Reply) -> Result<Answer, Error> {
+fn reply_to_result(line: &str, reply: Reply) -> Result<Answer, Error> {
     match reply {
         Reply::Done { text, data } => Ok(Answer { text, data }),
         Reply::Failed { reason, exit_code: Reply::TIMED_OUT, .. } => {
@@ -545,7 +545,7 @@ fn to_result(line: &str, reply: Reply) -> Result<Answer, Error> {
 }
 
 /// A name that no other recording has, with nothing in it that a folder or a shell takes for something else.
-fn recording_name(test_name: &str) -> String {
+fn unique_recording_name(test_name: &str) -> String {
     static COUNT: AtomicU32 = AtomicU32::new(0);
     let is_plain = |character: char| character.is_alphanumeric() || ['_', '.', '-'].contains(&character);
     let plain: String =

@@ -39,11 +39,11 @@ pub enum CourseItemKind {
     Other(&'static str),
 }
 
-const fn lesson_item(minutes: usize, name: &'static str, question: usize, common_answer: usize) -> CourseItem {
+const fn define_lesson_item(minutes: usize, name: &'static str, question: usize, common_answer: usize) -> CourseItem {
     CourseItem { minutes, content: CourseItemKind::Lesson { name, question, common_answer } }
 }
 
-const fn other_item(minutes: usize, text: &'static str) -> CourseItem {
+const fn define_text_item(minutes: usize, text: &'static str) -> CourseItem {
     CourseItem { minutes, content: CourseItemKind::Other(text) }
 }
 
@@ -53,33 +53,33 @@ pub const COURSES: [Course; 2] = [
         name: "45m",
         minutes: 45,
         items: &[
-            lesson_item(7, "what-kafka-is-for", 0, 0),
-            lesson_item(12, "leader-failover", 1, 1),
-            lesson_item(10, "acks-all-is-not-enough", 0, 1),
-            lesson_item(11, "one-to-four-consumers", 0, 0),
-            other_item(5, "Questions"),
+            define_lesson_item(7, "what-kafka-is-for", 0, 0),
+            define_lesson_item(12, "leader-failover", 1, 1),
+            define_lesson_item(10, "acks-all-is-not-enough", 0, 1),
+            define_lesson_item(11, "one-to-four-consumers", 0, 0),
+            define_text_item(5, "Questions"),
         ],
     },
     Course {
         name: "3h",
         minutes: 180,
         items: &[
-            lesson_item(10, "what-kafka-is-for", 0, 0),
-            lesson_item(14, "follow-one-record", 0, 0),
-            lesson_item(10, "keys-and-partitions", 0, 0),
-            lesson_item(16, "leader-failover", 1, 1),
-            other_item(10, "Break"),
-            lesson_item(15, "price-of-acks", 0, 0),
-            lesson_item(12, "acks-all-is-not-enough", 0, 1),
-            lesson_item(10, "power-cut", 0, 0),
-            lesson_item(13, "rolling-restart", 0, 0),
-            other_item(10, "Break"),
-            lesson_item(14, "one-to-four-consumers", 0, 0),
-            lesson_item(10, "consumer-dies", 0, 0),
-            lesson_item(10, "at-most-at-least", 1, 1),
-            lesson_item(10, "unreadable-record", 0, 0),
-            lesson_item(8, "five-alarms", 0, 0),
-            other_item(8, "Questions"),
+            define_lesson_item(10, "what-kafka-is-for", 0, 0),
+            define_lesson_item(14, "follow-one-record", 0, 0),
+            define_lesson_item(10, "keys-and-partitions", 0, 0),
+            define_lesson_item(16, "leader-failover", 1, 1),
+            define_text_item(10, "Break"),
+            define_lesson_item(15, "price-of-acks", 0, 0),
+            define_lesson_item(12, "acks-all-is-not-enough", 0, 1),
+            define_lesson_item(10, "power-cut", 0, 0),
+            define_lesson_item(13, "rolling-restart", 0, 0),
+            define_text_item(10, "Break"),
+            define_lesson_item(14, "one-to-four-consumers", 0, 0),
+            define_lesson_item(10, "consumer-dies", 0, 0),
+            define_lesson_item(10, "at-most-at-least", 1, 1),
+            define_lesson_item(10, "unreadable-record", 0, 0),
+            define_lesson_item(8, "five-alarms", 0, 0),
+            define_text_item(8, "Questions"),
         ],
     },
 ];
@@ -95,7 +95,7 @@ impl CourseItem {
     ///
     /// # Panics
     /// If there is no such lesson or question, which a test prevents.
-    pub fn lesson(&self) -> Option<(&'static Lesson, &'static QuizQuestion, usize)> {
+    pub fn lesson_and_question(&self) -> Option<(&'static Lesson, &'static QuizQuestion, usize)> {
         let CourseItemKind::Lesson { name, question, common_answer } = self.content else { return None };
         let found = lesson(name).expect("it ships");
         let mut question_parts = found.scenes.iter().flat_map(|scene| &scene.parts).filter_map(|part| match part {
@@ -115,7 +115,7 @@ mod tests {
         for course in &COURSES {
             assert_eq!(course.items.iter().map(|item| item.minutes).sum::<usize>(), course.minutes, "{}", course.name);
             for item in course.items {
-                let Some((found, question, common_answer)) = item.lesson() else { continue };
+                let Some((found, question, common_answer)) = item.lesson_and_question() else { continue };
                 let choice = question.choices.get(common_answer).expect("a choice");
                 assert!(!choice.is_right, "{}: {} is right", found.name, choice.text);
                 assert!(

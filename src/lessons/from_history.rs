@@ -124,7 +124,7 @@ fn command_topics(command: &Command) -> Vec<String> {
 }
 
 /// Commands that create topics of other clients: those that these commands need, and a few others.
-fn external_topic_commands(entries: &[&HistoryEntry], existing: &[TopicCommand]) -> Vec<HistoryEntry> {
+fn external_topic_creations(entries: &[&HistoryEntry], existing: &[TopicCommand]) -> Vec<HistoryEntry> {
     let name_of = |command: &TopicCommand| match command {
         TopicCommand::Create { name, .. } => Some(name.clone()),
         _ => None,
@@ -161,7 +161,7 @@ fn external_topic_commands(entries: &[&HistoryEntry], existing: &[TopicCommand])
 }
 
 /// The brokers that are down after these commands, each with the command that stopped it.
-fn brokers_down(entries: &[HistoryEntry]) -> Vec<HistoryEntry> {
+fn outstanding_stop_entries(entries: &[HistoryEntry]) -> Vec<HistoryEntry> {
     let mut down: Vec<(BrokerId, HistoryEntry)> = Vec::new();
     for entry in entries {
         let (selector, goes_down) = match &entry.command {
@@ -234,7 +234,7 @@ pub fn lesson_from_history(history: &CommandHistory, name: &str) -> Result<Strin
     let first = since.iter().position(|entry| command_kind(&entry.command) == LessonCommandKind::Fault).unwrap_or(0);
     let mut set_up: Vec<HistoryEntry> =
         before.iter().filter(|entry| command_kind(&entry.command) == LessonCommandKind::SetUp).cloned().collect();
-    set_up.extend(brokers_down(before));
+    set_up.extend(outstanding_stop_entries(before));
     set_up.sort_by_key(|entry| entry.started_at);
     set_up.extend(
         since[..first].iter().filter(|entry| command_kind(&entry.command) == LessonCommandKind::SetUp).cloned(),
@@ -242,10 +242,10 @@ pub fn lesson_from_history(history: &CommandHistory, name: &str) -> Result<Strin
     let done: Vec<&HistoryEntry> =
         since[first..].iter().filter(|entry| command_kind(&entry.command) != LessonCommandKind::Ignored).collect();
     let included: Vec<&HistoryEntry> = set_up.iter().chain(done.iter().copied()).collect();
-    let mut made = external_topic_commands(&included, &history.topics);
+    let mut made = external_topic_creations(&included, &history.topics);
     made.append(&mut set_up);
     let lines: Vec<String> = done.iter().map(|entry| entry.command.to_string()).take(3).collect();
-    let mut text = lesson_header(history, name, &lines.join(", "));
+    let mut text = format_lesson_header(history, name, &lines.join(", "));
     write_set_up(&mut text, &made, done[0].started_at);
     let mut until = done[0].started_at;
     text.push_str("\n## What was done\n");
@@ -267,7 +267,7 @@ pub fn lesson_duration(history: &CommandHistory) -> Duration {
     history.now.saturating_sub(first.map_or(Duration::ZERO, |entry| entry.started_at))
 }
 
-fn lesson_header(history: &CommandHistory, name: &str, lines: &str) -> String {
+fn format_lesson_header(history: &CommandHistory, name: &str, lines: &str) -> String {
     let title = name.replace(['-', '_'], " ");
     let (seed, live) = (history.seed.unwrap_or(1), if history.seed.is_none() { "live: true\n" } else { "" });
     let brokers = history.brokers;

@@ -19,5 +19,5 @@ mod summary;
 pub use builtin::{BUILTIN_LESSONS, LESSON_ALIASES, lesson, lessons, next_lesson, parse_builtin};
 pub use from_history::{OUTPUT_PLACEHOLDER, lesson_duration, lesson_from_history};
 pub use glossary::{GLOSSARY, GlossaryTerm};
-pub use parse::{FaultPlanValidator, LessonParseError, parse_lesson, parse_lesson_with};
+pub use parse::{FaultPlanValidator, LessonParseError, parse_lesson, parse_lesson_with_plan};
 pub use summary::{duration_minutes, takeaway};

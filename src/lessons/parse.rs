@@ -55,14 +55,18 @@ pub type FaultPlanValidator = fn(&str) -> Result<(u64, u8), String>;
 /// # Errors
 /// The first error. A fault plan is one.
 pub fn parse_lesson(file: &str, source: &str) -> Result<Lesson, LessonParseError> {
-    parse_lesson_with(file, source, |_| Err("only the simulator reads it".to_owned()))
+    parse_lesson_with_plan(file, source, |_| Err("only the simulator reads it".to_owned()))
 }
 
 /// Parses a lesson. `file` is its name in errors; its last part without `.md` is the name of the lesson.
 ///
 /// # Errors
 /// The first error.
-pub fn parse_lesson_with(file: &str, source: &str, read_plan: FaultPlanValidator) -> Result<Lesson, LessonParseError> {
+pub fn parse_lesson_with_plan(
+    file: &str,
+    source: &str,
+    read_plan: FaultPlanValidator,
+) -> Result<Lesson, LessonParseError> {
     let name = file.rsplit(['/', '\\']).next().unwrap_or(file);
     let lesson = Lesson {
         name: name.strip_suffix(".md").unwrap_or(name).to_owned(),
@@ -135,7 +139,7 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
                 Event::End(TagEnd::Item) => item_depth -= 1,
                 Event::End(_) => {}
                 Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(tag))) if tag.as_ref() == COMMAND_BLOCK_TAG => {
-                    let block = self.parse_block(&range)?;
+                    let block = self.parse_command_block(&range)?;
                     self.push(LessonPart::Commands(block));
                 }
                 Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(tag))) if tag.as_ref() == PLAN_BLOCK_TAG => {
@@ -254,7 +258,7 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
     }
 
     /// Parses commands and their output.
-    fn parse_block(&mut self, outer: &Range<usize>) -> Result<CommandBlock, ParseErrorAtOffset> {
+    fn parse_command_block(&mut self, outer: &Range<usize>) -> Result<CommandBlock, ParseErrorAtOffset> {
         let mut end = outer.start;
         for (event, range) in self.events.by_ref() {
             match event {
@@ -424,7 +428,7 @@ fn parse_header_line(lesson: &mut Lesson, line: &str) -> Result<(), String> {
 
 /// Settings of the brokers, separated by spaces: each as for `--set`.
 fn parse_settings(text: &str) -> Result<Vec<KeyValueArg>, String> {
-    let mut config = ClusterConfig::preset(Timing::Lab, "", 3);
+    let mut config = ClusterConfig::for_timing(Timing::Lab, "", 3);
     let setting = |text: &str| {
         let setting = KeyValueArg::from_str(text)?;
         set_static(&mut config, &setting.key, &setting.value).map_err(|error| error.to_string())?;

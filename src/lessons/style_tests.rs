@@ -2,7 +2,7 @@
 
 use super::lessons;
 use kafkarium_client::member::MemberOptions;
-use kafkarium_command::timeouts::{format_with_kafka_default, kafka_defaults};
+use kafkarium_command::timeouts::{format_with_kafka_default, kafka_default_config};
 use kafkarium_command::{Command, ConsumeCommand};
 use kafkarium_engine::config::{ClusterConfig, Timing};
 use kafkarium_observer::lesson_model::{Lesson, LessonLineAction, LessonPart};
@@ -61,7 +61,7 @@ fn sentences_are_short() {
 
 /// The times that may be shorter here than in Kafka: the brokers', and those of the lesson's own consumers.
 fn known_times(lesson: &Lesson) -> Vec<String> {
-    let (here, kafka) = (ClusterConfig::preset(Timing::Lab, "", 3), kafka_defaults());
+    let (here, kafka) = (ClusterConfig::for_timing(Timing::Lab, "", 3), kafka_default_config());
     let mut known = vec![
         format_with_kafka_default(here.broker_session_timeout_ms, kafka.broker_session_timeout_ms),
         format_with_kafka_default(here.replica_lag_time_max_ms, kafka.replica_lag_time_max_ms),

@@ -144,7 +144,7 @@ impl ConnectionConfig {
     }
 
     /// Whether an attacker on the network could impersonate the cluster, because its certificate is not checked.
-    pub fn is_insecure(&self) -> bool {
+    pub fn skips_certificate_check(&self) -> bool {
         self.tls.as_ref().is_some_and(|tls| tls.verification() == CertVerification::Disabled)
     }
 

@@ -14,7 +14,7 @@ use kafka_protocol::messages::ApiVersionsRequest;
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::consumer::validation;
 use kafkarium_client::login::{LoginError, LoginSession, SaslLogin};
-use kafkarium_client::{RequestError, RequestErrorKind, RequestResult, newest_version};
+use kafkarium_client::{RequestError, RequestErrorKind, RequestResult, max_request_version};
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{self, Request, RequestHeader, Response};
 use kafkarium_protocol::ids::BrokerId;
@@ -122,7 +122,7 @@ impl ConnectError {
     }
 
     fn from_io(step: ConnectStep, error: &io::Error) -> ConnectError {
-        let kind = if tls::rejects_client_certificate(error) {
+        let kind = if tls::is_client_certificate_rejection(error) {
             ConnectErrorKind::ClientCertRejected
         } else {
             ConnectErrorKind::Other
@@ -200,7 +200,7 @@ pub struct ActivityTracker {
 
 impl ActivityTracker {
     /// A tracker that no driver reads.
-    pub fn detached() -> ActivityTracker {
+    pub fn without_driver() -> ActivityTracker {
         ActivityTracker { activity: Arc::default(), started_at: Instant::now() }
     }
 
@@ -260,7 +260,7 @@ async fn with_step_timeout<T>(step: ConnectStep, work: impl Future<Output = io::
 
 impl BrokerStream {
     /// Wraps a TCP stream, with TLS if the cluster requires it.
-    pub async fn establish(
+    pub async fn from_tcp_stream(
         stream: TcpStream,
         address: &BrokerAddress,
         config: &ConnectionConfig,
@@ -406,7 +406,7 @@ async fn open(
     let addresses = resolve(address).await?;
     prefetch_token(config).await?;
     let stream = connect(&addresses).await?;
-    let mut broker_stream = BrokerStream::establish(stream, address, config, tracker)
+    let mut broker_stream = BrokerStream::from_tcp_stream(stream, address, config, tracker)
         .await
         .map_err(|failure| failure.clarify_cert_error(config))?;
     let versions =
@@ -537,7 +537,7 @@ impl RequestWriter<'_> {
     async fn send(&mut self, queued: QueuedRequest) -> io::Result<()> {
         let api = queued.request.api();
         let version = self.versions.get(&api.key()).and_then(|&(min, max)| {
-            let version = max.min(newest_version(api));
+            let version = max.min(max_request_version(api));
             (version >= min.max(api.min_version())).then_some(version)
         });
         let encoded = match version {
@@ -574,7 +574,7 @@ impl RequestWriter<'_> {
                 let result = match &queued.request {
                     // Consumers continue without it.
                     Request::OffsetForLeaderEpoch(request) => {
-                        RequestResult::Response(Box::new(validation::unsupported_response(request)))
+                        RequestResult::Response(Box::new(validation::build_unsupported_response(request)))
                     }
                     _ => RequestResult::Failed(reason),
                 };

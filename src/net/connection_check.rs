@@ -134,11 +134,11 @@ async fn run_steps(
     let started_at = Instant::now();
     let stream = connect(&found).await?;
     done(ConnectStep::Connect, format!("{} answers after {} ms", address.port, started_at.elapsed().as_millis()));
-    let mut line = BrokerStream::establish(stream, address, config, ActivityTracker::detached()).await?;
+    let mut line = BrokerStream::from_tcp_stream(stream, address, config, ActivityTracker::without_driver()).await?;
     done(
         ConnectStep::Tls,
         match &line.encryption {
-            Some(encryption) if config.is_insecure() => {
+            Some(encryption) if config.skips_certificate_check() => {
                 format!("{encryption}; the certificate was not checked")
             }
             Some(encryption) => format!("{encryption}; its certificate is good"),
@@ -162,7 +162,7 @@ async fn run_steps(
 
 /// What the cluster reports: its version, our rights, its brokers.
 fn check_cluster(config: &ConnectionConfig, checks: &mut Vec<ConnectionCheckResult>) -> io::Result<()> {
-    let mut transport = TcpTransport::open(config.clone())?;
+    let mut transport = TcpTransport::from_config(config.clone())?;
     let mut record = |step, outcome: Result<String, String>| {
         let ok = outcome.is_ok();
         let text = outcome.unwrap_or_else(|reason| reason);

@@ -68,11 +68,11 @@ impl<M: Client> TcpDriver<M> {
         let config = ConnectionConfig::plaintext(bootstrap, client_id).unwrap_or_else(|_| {
             ConnectionConfig::from_addresses(vec![BrokerAddress { host: bootstrap.to_owned(), port: 0 }], client_id)
         });
-        TcpDriver::open(client, config)
+        TcpDriver::from_config(client, config)
     }
 
     /// A driver with this connection configuration. It does not connect yet.
-    pub fn open(client: M, config: ConnectionConfig) -> TcpDriver<M> {
+    pub fn from_config(client: M, config: ConnectionConfig) -> TcpDriver<M> {
         let (event_sender, event) = mpsc::unbounded_channel();
         TcpDriver {
             client,
@@ -277,13 +277,13 @@ impl<M: Client> TcpDriver<M> {
                     .is_some_and(|connection| connection.connection_id == connection_id)
                 {
                     self.was_unreachable = !was_open;
-                    self.close(&destination, error);
+                    self.close_connection(&destination, error);
                 }
             }
         }
     }
 
-    fn close(&mut self, destination: &ConnectionTarget, error: RequestError) {
+    fn close_connection(&mut self, destination: &ConnectionTarget, error: RequestError) {
         let Some(connection) = self.connections.remove(destination) else { return };
         connection.task.abort();
         self.received_bytes += connection.activity.received_bytes();
@@ -314,7 +314,7 @@ impl<M: Client> TcpDriver<M> {
             }
         }
         for destination in expired {
-            self.close(&destination, RequestError::connection_failed("no answer in time"));
+            self.close_connection(&destination, RequestError::connection_failed("no answer in time"));
         }
     }
 }

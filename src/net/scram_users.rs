@@ -140,7 +140,7 @@ pub(crate) fn run_set_password(new: &NewPassword, iterations: NonZeroU32, config
 }
 
 /// Runs a command about SCRAM users.
-pub(crate) fn run_user_command(command: &CredentialCommand, config: ConnectionConfig) -> Reply {
+pub(crate) fn run_credential_command(command: &CredentialCommand, config: ConnectionConfig) -> Reply {
     let reply = BlockingConnection::open(config).and_then(|mut connection| match command {
         CredentialCommand::List => list_users(&mut connection),
         CredentialCommand::Remove { name } => remove_user(name, &mut connection),

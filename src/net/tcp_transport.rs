@@ -141,11 +141,11 @@ impl TcpTransport {
     }
 
     /// A transport with this connection configuration. It does not connect yet.
-    pub fn open(config: ConnectionConfig) -> io::Result<TcpTransport> {
+    pub fn from_config(config: ConnectionConfig) -> io::Result<TcpTransport> {
         let may_change = !config.is_read_only;
         Ok(TcpTransport {
             may_change,
-            ..TcpTransport::from_driver(TcpDriver::open(SingleRequestClient::default(), config))?
+            ..TcpTransport::from_driver(TcpDriver::from_config(SingleRequestClient::default(), config))?
         })
     }
 
@@ -181,7 +181,7 @@ impl TcpTransport {
     }
 
     /// Sets a user's password, hashed `iterations` times.
-    pub fn set_password(&self, new: &NewPassword, iterations: NonZeroU32) -> Reply {
+    pub fn set_scram_password(&self, new: &NewPassword, iterations: NonZeroU32) -> Reply {
         scram_users::run_set_password(new, iterations, self.connection_config())
     }
 
@@ -256,7 +256,7 @@ impl TcpTransport {
 
 impl Transport for TcpTransport {
     fn run_scram_command(&mut self, command: &CredentialCommand) -> Reply {
-        scram_users::run_user_command(command, self.connection_config())
+        scram_users::run_credential_command(command, self.connection_config())
     }
 
     fn wall_ms(&self) -> Option<i64> {

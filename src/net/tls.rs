@@ -300,7 +300,7 @@ fn explain_handshake_error(error: io::Error, host: &str) -> io::Error {
         return io::Error::other("it closed the connection while TLS began: it may speak plain text there");
     }
     let explanation = tls_cause(&error).and_then(|cause| explain_tls_error(cause, host));
-    let rejects_client_certificate = rejects_client_certificate(&error);
+    let rejects_client_certificate = is_client_certificate_rejection(&error);
     explanation.map_or(error, |message| io::Error::other(HandshakeError { message, rejects_client_certificate }))
 }
 
@@ -313,7 +313,7 @@ struct HandshakeError {
 }
 
 /// Whether the other side ended the connection because of our certificate.
-pub(crate) fn rejects_client_certificate(error: &io::Error) -> bool {
+pub(crate) fn is_client_certificate_rejection(error: &io::Error) -> bool {
     match error.get_ref().and_then(|cause| cause.downcast_ref::<HandshakeError>()) {
         Some(handshake) => handshake.rejects_client_certificate,
         None => matches!(tls_cause(error), Some(Error::AlertReceived(alert)) if CERTIFICATE_ALERTS.contains(alert)),

@@ -182,7 +182,7 @@ async fn run_token_command(command: &str) -> Result<String, String> {
 /// Requests a token, as Kafka's clients do (KIP-768): the client's id and secret in the header, the rest as a form.
 fn request_token(endpoint: &TokenEndpoint) -> Result<String, String> {
     let agent = http::build_agent(&endpoint.url, endpoint.trusted.as_deref(), ENDPOINT_TIMEOUT)?;
-    let shown = |text: &str| if endpoint.is_url_encoded { form_encoded(text) } else { text.to_owned() };
+    let shown = |text: &str| if endpoint.is_url_encoded { form_encode(text) } else { text.to_owned() };
     let account = [shown(&endpoint.client_id), shown(endpoint.client_secret.reveal())].join(":");
     let account = BASE64_STANDARD.encode(account);
     let mut form = vec![("grant_type", "client_credentials")];
@@ -204,7 +204,7 @@ fn request_token(endpoint: &TokenEndpoint) -> Result<String, String> {
 }
 
 /// Text in the encoding of forms (`application/x-www-form-urlencoded`).
-fn form_encoded(text: &str) -> String {
+fn form_encode(text: &str) -> String {
     let mut encoded = String::with_capacity(text.len());
     for byte in text.bytes() {
         match byte {
@@ -222,7 +222,7 @@ mod tests {
 
     #[test]
     fn an_id_is_encoded_as_in_a_form() {
-        assert_eq!(form_encoded("shop:a b/ü*"), "shop%3Aa+b%2F%C3%BC*");
+        assert_eq!(form_encode("shop:a b/ü*"), "shop%3Aa+b%2F%C3%BC*");
     }
 
     #[tokio::test]

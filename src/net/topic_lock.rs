@@ -29,18 +29,18 @@ struct TopicLockShared {
 }
 
 impl TopicLockShared {
-    fn state(&self) -> MutexGuard<'_, TopicLockState> {
+    fn lock_state(&self) -> MutexGuard<'_, TopicLockState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn set_status(&self, status: TopicLockStatus) {
-        self.state().status = status;
+        self.lock_state().status = status;
         self.changed.notify_all();
     }
 
     /// Waits; true if the lock is being released.
     fn wait_for_release(&self, pause: Duration) -> bool {
-        let waited = self.changed.wait_timeout_while(self.state(), pause, |state| !state.is_leaving);
+        let waited = self.changed.wait_timeout_while(self.lock_state(), pause, |state| !state.is_leaving);
         waited.unwrap_or_else(PoisonError::into_inner).0.is_leaving
     }
 }
@@ -80,7 +80,7 @@ impl TopicLock {
         let thread = thread.map_err(|error| TopicLockError::Other(error.to_string()))?;
         let lock = TopicLock { shared, thread: Some(thread) };
         let is_open = |state: &mut TopicLockState| state.status == TopicLockStatus::Pending;
-        let waited = lock.shared.changed.wait_while(lock.shared.state(), is_open);
+        let waited = lock.shared.changed.wait_while(lock.shared.lock_state(), is_open);
         let status = waited.unwrap_or_else(PoisonError::into_inner).status.clone();
         match status {
             TopicLockStatus::Pending | TopicLockStatus::Held(_) => Ok(lock),
@@ -91,12 +91,12 @@ impl TopicLock {
 
     /// Whether it is held, as far as is known.
     pub fn is_held(&self) -> bool {
-        matches!(self.shared.state().status, TopicLockStatus::Held(_))
+        matches!(self.shared.lock_state().status, TopicLockStatus::Held(_))
     }
 
     /// The identity for commits. After the lock is lost, the coordinator refuses it.
     pub fn member_generation(&self) -> MemberGeneration {
-        match &self.shared.state().status {
+        match &self.shared.lock_state().status {
             TopicLockStatus::Held(membership) | TopicLockStatus::Ended(membership, _) => membership.clone(),
             TopicLockStatus::Pending | TopicLockStatus::HeldByOthers => MemberGeneration::default(),
         }
@@ -105,7 +105,7 @@ impl TopicLock {
 
 impl Drop for TopicLock {
     fn drop(&mut self) {
-        self.shared.state().is_leaving = true;
+        self.shared.lock_state().is_leaving = true;
         self.shared.changed.notify_all();
         // The next process does not have to wait for the timeout.
         self.thread.take().map(JoinHandle::join);
@@ -116,7 +116,7 @@ impl Drop for TopicLock {
 fn hold_lock(mut member: LockGroupMember, access: &ConnectionConfig, shared: &TopicLockShared) {
     let began = Instant::now();
     loop {
-        let mut transport = match TcpTransport::open(access.clone()) {
+        let mut transport = match TcpTransport::from_config(access.clone()) {
             Ok(transport) => transport,
             Err(error) => return shared.set_status(TopicLockStatus::Ended(member.membership, error.to_string())),
         };

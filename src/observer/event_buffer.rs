@@ -82,7 +82,7 @@ impl<T: NumberedEvent, const CAPACITY: usize> EventBuffer<T, CAPACITY> {
     }
 
     /// How many events after the one with this number were dropped.
-    pub fn missed_after(&self, number: u64) -> u64 {
+    pub fn missed_count_after(&self, number: u64) -> u64 {
         self.0.front().map_or(0, |oldest| oldest.number().saturating_sub(number).saturating_sub(1))
     }
 }
@@ -101,7 +101,7 @@ mod tests {
     fn a_reader_gets_the_retained_events_and_the_number_of_missed_ones() {
         let mut buffer = EventBuffer::<u64, 3>::default();
         assert_eq!((1..=5).filter_map(|number| buffer.push(number)).collect::<Vec<_>>(), [1, 2]);
-        let read = |number| (buffer.missed_after(number), buffer.after(number).copied().collect::<Vec<_>>());
+        let read = |number| (buffer.missed_count_after(number), buffer.after(number).copied().collect::<Vec<_>>());
         assert_eq!([read(0), read(2), read(4)], [(2, vec![3, 4, 5]), (0, vec![3, 4, 5]), (0, vec![5])]);
         assert_eq!([read(5), read(u64::MAX)], [(0, vec![]), (0, vec![])]);
         assert_eq!([2, 3, 6].map(|number| buffer.by_number(number)), [None, Some(&3), None]);

@@ -101,7 +101,7 @@ impl<T: Copy + Default> TimeSeriesRing<T> {
     }
 
     /// The newest `count` samples, oldest first; fewer at the start.
-    pub(crate) fn newest(&self, count: usize) -> Vec<T> {
+    pub(crate) fn newest_samples(&self, count: usize) -> Vec<T> {
         self.range(self.len().saturating_sub(count), self.len()).collect()
     }
 
@@ -155,7 +155,7 @@ impl<T: Copy + Default> TimeSeriesRing<T> {
     }
 
     /// The same up to the newest sample.
-    pub(crate) fn downsample(&self, window_ms: u64, columns: usize, fold: impl Fn(&[T]) -> T) -> Vec<T> {
+    pub(crate) fn downsample_latest(&self, window_ms: u64, columns: usize, fold: impl Fn(&[T]) -> T) -> Vec<T> {
         self.downsample_until(u64::MAX, window_ms, columns, fold)
     }
 }
@@ -195,10 +195,10 @@ mod tests {
         samples.push(0, 1_u32);
         samples.push(50, 2);
         samples.push(300, 3);
-        assert_eq!(samples.newest(10), [2, 3, 3, 3]);
+        assert_eq!(samples.newest_samples(10), [2, 3, 3, 3]);
         samples.push(10_000, 4);
-        assert_eq!(samples.newest(10), [4; 5]);
-        assert_eq!(samples.newest(2), [4, 4]);
+        assert_eq!(samples.newest_samples(10), [4; 5]);
+        assert_eq!(samples.newest_samples(2), [4, 4]);
     }
 
     #[test]
@@ -206,9 +206,9 @@ mod tests {
         let mut samples = TimeSeriesRing::new(250, 100);
         (0..40_u32).for_each(|slot| samples.push(u64::from(slot) * 250, slot));
         let most = |samples: &[u32]| samples.iter().copied().max().unwrap_or(0);
-        assert_eq!(samples.downsample(2_000, 4, most), [33, 35, 37, 39]);
-        assert_eq!(samples.downsample(1_000, 8, most), [36, 36, 37, 37, 38, 38, 39, 39]);
-        let long = samples.downsample(20_000, 8, most);
+        assert_eq!(samples.downsample_latest(2_000, 4, most), [33, 35, 37, 39]);
+        assert_eq!(samples.downsample_latest(1_000, 8, most), [36, 36, 37, 37, 38, 38, 39, 39]);
+        let long = samples.downsample_latest(20_000, 8, most);
         assert_eq!(long, [0, 0, 0, 0, 9, 19, 29, 39]);
         assert_eq!(samples.downsample_until(7_400, 2_000, 4, most), [23, 25, 27, 29], "as it was then");
     }

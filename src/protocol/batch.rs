@@ -136,7 +136,7 @@ impl BatchHeader {
         if self.magic != 2 {
             return Err(BatchError::UnsupportedMagic(self.magic));
         }
-        if self.size() < HEADER_SIZE {
+        if self.batch_size() < HEADER_SIZE {
             return Err(BatchError::BadLength);
         }
         if self.last_offset_delta < 0 || self.record_count < 0 {
@@ -150,7 +150,7 @@ impl BatchHeader {
     }
 
     /// The size of the complete batch, in bytes.
-    pub fn size(&self) -> usize {
+    pub fn batch_size(&self) -> usize {
         usize::try_from(self.length).unwrap_or(0).saturating_add(LENGTH_OVERHEAD)
     }
 
@@ -258,7 +258,7 @@ impl Batch {
         let header_bytes: &[u8; HEADER_SIZE] = rest[..HEADER_SIZE].try_into().expect("as long as a header");
         let header = BatchHeader::parse(header_bytes);
         header.validate()?;
-        let size = header.size();
+        let size = header.batch_size();
         if rest.len() < size {
             return Err(BatchError::Truncated);
         }
@@ -271,7 +271,7 @@ impl Batch {
     ///
     /// # Errors
     /// If the header is invalid.
-    pub fn without_body(head: &[u8; HEADER_SIZE]) -> Result<Batch, BatchError> {
+    pub fn from_header_only(head: &[u8; HEADER_SIZE]) -> Result<Batch, BatchError> {
         let header = BatchHeader::parse(head);
         header.validate()?;
         Ok(Batch { header, header_bytes: Bytes::copy_from_slice(head), body: Bytes::new(), crc: CachedCrc(None) })
@@ -366,7 +366,7 @@ impl Batch {
     }
 
     /// The batch as part of a producer's transaction: the CRC changes, the body does not.
-    pub fn with_transaction(&self, producer_id: i64, producer_epoch: i16, base_sequence: i32) -> Batch {
+    pub fn with_transactional_producer(&self, producer_id: i64, producer_epoch: i16, base_sequence: i32) -> Batch {
         let mut header = self.header;
         (header.base_offset, header.leader_epoch) = (0, -1);
         header.attributes |= TRANSACTIONAL_BIT;
@@ -387,7 +387,7 @@ impl Batch {
 
     /// Its size, in bytes.
     pub fn size(&self) -> usize {
-        self.header.size()
+        self.header.batch_size()
     }
 
     /// The bytes of header and body.

@@ -256,20 +256,20 @@ pub fn decode_request(mut frame: Bytes) -> Result<(RequestHeader, Request), Deco
         Err(error) => return Err(malformed(error.to_string())),
     }
     let (mut body, library_version) =
-        to_library_version(api, version, schema::request(api), frame).map_err(malformed)?;
+        downgrade_for_library(api, version, schema::request(api), frame).map_err(malformed)?;
     let request = Request::decode(api, library_version, &mut body).map_err(malformed)?;
     Ok((header, request))
 }
 
 /// Converts a body to a version that `kafka-protocol` can read, and returns that version.
-fn to_library_version(api: ApiKey, version: i16, schema: &Schema, body: Bytes) -> Result<(Bytes, i16), String> {
+fn downgrade_for_library(api: ApiKey, version: i16, schema: &Schema, body: Bytes) -> Result<(Bytes, i16), String> {
     if let Some(library_version) = newer_versions::fallback_version(api, version) {
         return Ok((
             newer_versions::to_fallback_version(&body, schema, version).map_err(|error| error.to_string())?,
             library_version,
         ));
     }
-    if !topic_ids::uses_topic_ids(api, version) {
+    if !topic_ids::needs_id_conversion(api, version) {
         return Ok((body, version));
     }
     let named = topic_ids::ids_to_names(&body, schema, version).map_err(|error| error.to_string())?;
@@ -289,7 +289,7 @@ fn encode_versioned(
                 .map_err(|error| error.to_string())?,
         ]);
     }
-    if !topic_ids::uses_topic_ids(api, version) {
+    if !topic_ids::needs_id_conversion(api, version) {
         return encode(version);
     }
     Ok(vec![topic_ids::names_to_ids(&encode(topic_ids::TOPIC_NAMES_UPTO)?.concat(), schema)?])
@@ -406,7 +406,7 @@ pub fn decode_response(api: ApiKey, version: i16, mut frame: Bytes) -> Result<(i
     walk::validate(&frame, schema::response(api), version, walk::MAX_RESPONSE_ELEMENTS)
         .map_err(|error| malformed(error.to_string()))?;
     let (mut body, library_version) =
-        to_library_version(api, version, schema::response(api), frame).map_err(malformed)?;
+        downgrade_for_library(api, version, schema::response(api), frame).map_err(malformed)?;
     Ok((correlation_id, Response::decode(api, library_version, &mut body).map_err(malformed)?))
 }
 

@@ -325,7 +325,7 @@ fn partition_from_wire(
             aborted.into_iter().map(one).collect()
         }),
         preferred_read_replica: broker(data.preferred_read_replica.0),
-        records: complete_batches(&data.records.unwrap_or_default())?,
+        records: parse_complete_batches(&data.records.unwrap_or_default())?,
         current_leader: (leader.leader_epoch >= 0)
             .then(|| CurrentLeaderHint { broker: broker(leader.leader_id.0), epoch: leader.leader_epoch }),
         diverging_epoch: (diverging.end_offset >= 0)
@@ -334,7 +334,7 @@ fn partition_from_wire(
 }
 
 /// The complete batches, because a broker may cut the last one at the size limit (Kafka's does).
-fn complete_batches(bytes: &Bytes) -> Result<Vec<Batch>, BatchError> {
+fn parse_complete_batches(bytes: &Bytes) -> Result<Vec<Batch>, BatchError> {
     let mut batches = Vec::new();
     let mut at = 0;
     while at < bytes.len() {

@@ -43,9 +43,9 @@ impl FrameField {
         match self.kind {
             FieldType::Struct(_) | FieldType::Array(_) => String::new(),
             FieldType::Bool => bytes.iter().any(|byte| *byte != 0).to_string(),
-            FieldType::Int8 => format_number(bytes, true),
-            FieldType::Int16 | FieldType::Int32 | FieldType::Int64 => format_number(bytes, true),
-            FieldType::Uint16 | FieldType::Uint32 => format_number(bytes, false),
+            FieldType::Int8 => format_big_endian(bytes, true),
+            FieldType::Int16 | FieldType::Int32 | FieldType::Int64 => format_big_endian(bytes, true),
+            FieldType::Uint16 | FieldType::Uint32 => format_big_endian(bytes, false),
             FieldType::Float64 => bytes.try_into().map(|bits| f64::from_be_bytes(bits).to_string()).unwrap_or_default(),
             FieldType::Uuid => uuid::Uuid::from_slice(bytes).map(|id| id.to_string()).unwrap_or_default(),
             FieldType::String => String::from_utf8_lossy(bytes).into_owned(),
@@ -54,7 +54,7 @@ impl FrameField {
     }
 }
 
-fn format_number(bytes: &[u8], is_signed: bool) -> String {
+fn format_big_endian(bytes: &[u8], is_signed: bool) -> String {
     let is_negative = is_signed && bytes.first().is_some_and(|byte| byte & 0x80 != 0);
     let start = if is_negative { -1_i64 } else { 0 };
     bytes.iter().fold(start, |value, byte| (value << 8) | i64::from(*byte)).to_string()

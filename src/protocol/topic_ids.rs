@@ -22,7 +22,7 @@ pub const TOPIC_IDS_FROM: i16 = 10;
 pub const TOPIC_NAMES_UPTO: i16 = 9;
 
 /// Whether this module encodes the version, and not `kafka-protocol`.
-pub(super) fn uses_topic_ids(api: ApiKey, version: i16) -> bool {
+pub(super) fn needs_id_conversion(api: ApiKey, version: i16) -> bool {
     matches!(api, ApiKey::OffsetCommit | ApiKey::OffsetFetch) && version >= TOPIC_IDS_FROM
 }
 

@@ -72,7 +72,7 @@ pub fn take_i64(from: &mut &[u8], bytes_max: usize) -> Result<i64, VarintError> 
 
 /// Applies one of the readers to shared bytes.
 #[inline]
-pub(crate) fn take_with<T>(from: &mut Bytes, take: impl FnOnce(&mut &[u8]) -> T) -> T {
+pub(crate) fn take_from_bytes<T>(from: &mut Bytes, take: impl FnOnce(&mut &[u8]) -> T) -> T {
     let mut rest = &from[..];
     let result = take(&mut rest);
     from.advance(from.len() - rest.len());

@@ -154,7 +154,7 @@ impl<V: WireFieldVisitor> MessageWalker<'_, V> {
         WireFormatError::Truncated { field, needed, remaining: self.remaining() }
     }
 
-    fn read_range(&mut self, field: &'static str, size: usize) -> Result<Range<usize>, WireFormatError> {
+    fn advance_by(&mut self, field: &'static str, size: usize) -> Result<Range<usize>, WireFormatError> {
         if size > self.remaining() {
             return Err(self.truncated_error(field, size));
         }
@@ -164,7 +164,7 @@ impl<V: WireFieldVisitor> MessageWalker<'_, V> {
     }
 
     fn read_fixed_bytes<const N: usize>(&mut self, field: &'static str) -> Result<[u8; N], WireFormatError> {
-        let range = self.read_range(field, N)?;
+        let range = self.advance_by(field, N)?;
         Ok(self.bytes[range].try_into().expect("N bytes"))
     }
 
@@ -195,7 +195,7 @@ impl<V: WireFieldVisitor> MessageWalker<'_, V> {
         }
     }
 
-    fn charge_elements(&mut self, elements: usize) -> Result<(), WireFormatError> {
+    fn consume_element_budget(&mut self, elements: usize) -> Result<(), WireFormatError> {
         let left = self.elements_left.checked_sub(elements);
         self.elements_left = left.ok_or(WireFormatError::TooManyElements(self.elements))?;
         Ok(())
@@ -215,7 +215,7 @@ impl<V: WireFieldVisitor> MessageWalker<'_, V> {
         if count > self.remaining() / 2 {
             return Err(self.truncated_error(name, count.saturating_mul(2)));
         }
-        self.charge_elements(count)?;
+        self.consume_element_budget(count)?;
         for _ in 0..count {
             let tag = self.read_varint(name)?;
             let size = usize::try_from(self.read_varint(name)?).expect("32 bits fit");
@@ -232,7 +232,7 @@ impl<V: WireFieldVisitor> MessageWalker<'_, V> {
                     }
                 }
                 None => {
-                    let range = self.read_range(name, size)?;
+                    let range = self.advance_by(name, size)?;
                     self.visit.visit_value("unknown tagged field", None, FieldType::Bytes, range.clone(), Some(range));
                 }
             }
@@ -249,7 +249,7 @@ impl<V: WireFieldVisitor> MessageWalker<'_, V> {
     ) -> Result<(), WireFormatError> {
         let start = self.at;
         if let Some(size) = kind.fixed_size() {
-            let range = self.read_range(field, size)?;
+            let range = self.advance_by(field, size)?;
             self.visit.visit_value(field, index, kind, range.clone(), Some(range));
             return Ok(());
         }
@@ -278,7 +278,7 @@ impl<V: WireFieldVisitor> MessageWalker<'_, V> {
                     return Err(WireFormatError::LongString { field, length });
                 }
                 Some(length) => {
-                    let content = self.read_range(field, length)?;
+                    let content = self.advance_by(field, length)?;
                     self.visit.visit_value(field, index, kind, start..content.end, Some(content));
                     true
                 }
@@ -308,7 +308,7 @@ impl<V: WireFieldVisitor> MessageWalker<'_, V> {
             return Err(self.truncated_error(field, needed));
         }
         if element.fixed_size().is_none() {
-            self.charge_elements(count)?;
+            self.consume_element_budget(count)?;
         }
         self.visit.enter_container(field, None, FieldType::Array(&FieldType::Bytes), start);
         for index in 0..count {

@@ -110,7 +110,7 @@ impl SchemaCache {
     }
 
     /// Replaces a record's key and value by their JSON. False if neither has a schema.
-    pub fn decode_record(&self, record: &mut ConsumerRecord) -> bool {
+    pub fn decode_in_place(&self, record: &mut ConsumerRecord) -> bool {
         let mut is_any = false;
         for part in [&mut record.record.key, &mut record.record.value] {
             if let Some(text) = part.as_deref().and_then(|bytes| self.decode_lossy(bytes)) {
@@ -177,7 +177,7 @@ mod tests {
 
     #[test]
     fn a_serializer_accepts_unquoted_text() {
-        let mut text = RawSchema::from_json(&Json::object([("schema", "\"string\"".into())])).expect("a schema");
+        let mut text = RawSchema::from_json(&Json::from_fields([("schema", "\"string\"".into())])).expect("a schema");
         let schema = Arc::new(ParsedSchema::parse(&mut text, &[], false).expect("a schema"));
         let serializer = SchemaSerializer { id: 1, schema };
         for (value, expected) in [("Bern", "Bern"), ("\"Bern\"", "Bern"), ("007", "007"), ("7", "7")] {

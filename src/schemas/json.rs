@@ -62,11 +62,11 @@ impl Json {
         self.fields().iter().find_map(|(name, _)| (!seen.insert(name.as_str())).then_some(name.as_str()))
     }
 
-    pub fn object<const N: usize>(fields: [(&str, Json); N]) -> Json {
+    pub fn from_fields<const N: usize>(fields: [(&str, Json); N]) -> Json {
         Json::Object(fields.into_iter().map(|(name, value)| (name.to_owned(), value)).collect())
     }
 
-    pub fn list<T: Into<Json>>(items: impl IntoIterator<Item = T>) -> Json {
+    pub fn from_items<T: Into<Json>>(items: impl IntoIterator<Item = T>) -> Json {
         Json::List(items.into_iter().map(Into::into).collect())
     }
 

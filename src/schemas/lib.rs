@@ -270,7 +270,7 @@ impl SchemaMismatchError {
     }
 
     /// The same error, inside a field or an item of this name.
-    fn in_field(mut self, name: &str) -> SchemaMismatchError {
+    fn with_parent_field(mut self, name: &str) -> SchemaMismatchError {
         self.path.push(name.to_owned());
         self
     }

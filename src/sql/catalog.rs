@@ -40,7 +40,7 @@ impl TableCatalog {
     ///
     /// # Errors
     /// If no broker returns them.
-    pub fn topics(&mut self) -> Result<&BTreeMap<String, TopicInfo>, QueryError> {
+    pub fn get_or_fetch_topics(&mut self) -> Result<&BTreeMap<String, TopicInfo>, QueryError> {
         if self.topics.is_none() {
             self.topics =
                 Some(topic_copy::describe_cluster(&mut self.transport).map_err(QueryError::Unreachable)?.topics);
@@ -49,7 +49,7 @@ impl TableCatalog {
     }
 
     /// Topics that are tables by now.
-    pub fn tables(&self) -> &BTreeSet<String> {
+    pub fn topic_tables(&self) -> &BTreeSet<String> {
         &self.tables
     }
 
@@ -62,23 +62,28 @@ impl TableCatalog {
     ///
     /// # Errors
     /// What is wrong with the statement, with a solution if there is one.
-    pub(crate) fn add_missing_table(&mut self, db: &Connection, sql: &str, error: &Error) -> Result<(), QueryError> {
+    pub(crate) fn resolve_missing_table(
+        &mut self,
+        db: &Connection,
+        sql: &str,
+        error: &Error,
+    ) -> Result<(), QueryError> {
         let message = sqlite_message(error);
         let Some(name) = message.strip_prefix(NO_SUCH_TABLE) else {
             return Err(self.add_quoting_hint(sql, message.clone()).into());
         };
         if system_tables::is_system_table(name) {
-            self.topics()?;
+            self.get_or_fetch_topics()?;
             return system_vtab::add_table(db, name).map_err(QueryError::from);
         }
         let is_file = Path::new(name).is_file();
-        if !is_file && self.topics()?.contains_key(name) {
-            return self.add_topic(db, sql, name);
+        if !is_file && self.get_or_fetch_topics()?.contains_key(name) {
+            return self.create_topic_table(db, sql, name);
         }
         if is_file {
             return csv_table::load_csv(db, name, Path::new(name)).map_err(|reason| format!("{name}: {reason}").into());
         }
-        let known = self.topics()?.keys().cloned().chain(system_tables::table_names().map(str::to_owned));
+        let known = self.get_or_fetch_topics()?.keys().cloned().chain(system_tables::table_names().map(str::to_owned));
         let nearest =
             known.map(|known| (strsim::jaro_winkler(name, &known), known)).max_by(|(a, _), (b, _)| a.total_cmp(b));
         let nearest = nearest.filter(|(similarity, _)| *similarity > TYPO_SIMILARITY_MIN);
@@ -87,14 +92,14 @@ impl TableCatalog {
         Err(format!("there is no {kind} {name}{hint}").into())
     }
 
-    fn add_topic(&mut self, db: &Connection, sql: &str, name: &str) -> Result<(), QueryError> {
+    fn create_topic_table(&mut self, db: &Connection, sql: &str, name: &str) -> Result<(), QueryError> {
         if self.tables.contains(name) {
             // It is a table already: the statement has named it in parts.
             return Err(format!("put a name with dots in double quotes: {}", quote_identifier(name)).into());
         }
         let is_same =
             |other: &&String| *other != name && other.eq_ignore_ascii_case(name) && sql.contains(other.as_str());
-        if let Some(other) = self.topics()?.keys().find(is_same) {
+        if let Some(other) = self.get_or_fetch_topics()?.keys().find(is_same) {
             return Err(format!("SQLite takes {name} and {other} for one name: ask for one at a time").into());
         }
         self.tables.insert(name.to_owned());
@@ -140,7 +145,10 @@ impl TableCatalog {
             let mut positions = sql.match_indices(name.as_str());
             !is_plain(name) && positions.any(|(at, _)| !sql[..at].ends_with(['"', '`', '[', '\'']))
         };
-        let longest = self.topics().ok().and_then(|topics| topics.keys().filter(is_bare).max_by_key(|name| name.len()));
+        let longest = self
+            .get_or_fetch_topics()
+            .ok()
+            .and_then(|topics| topics.keys().filter(is_bare).max_by_key(|name| name.len()));
         match longest {
             Some(name) => format!("{message}: put a name with dots or dashes in double quotes: \"{name}\""),
             None => self.add_field_hint(message),

@@ -10,7 +10,7 @@
 
 use super::statement::{quote_identifier, sqlite_message};
 use kafkarium_command::decimal::Decimal;
-use kafkarium_text::{ByteRecord, CsvRowReader, MixedSeparatorPolicy, as_utf8, column_name};
+use kafkarium_text::{ByteRecord, CsvRowReader, MixedSeparatorPolicy, column_name, decode_utf8};
 use rusqlite::types::Value;
 use rusqlite::{Connection, params_from_iter};
 use std::borrow::Cow;
@@ -210,7 +210,7 @@ fn for_each_cell(
         for column in 0..width.max(row.len()) {
             let with_position = |reason: String| format!("line {line}, column {}: {reason}", column + 1);
             // Spreadsheets leave empty cells at the end of a row out, and add some.
-            let cell = as_utf8(row.get(column).unwrap_or_default()).map_err(with_position)?;
+            let cell = decode_utf8(row.get(column).unwrap_or_default()).map_err(with_position)?;
             if column < width {
                 visit(CsvCellPosition { column, title: is_header.then_some(cell) }, cell).map_err(with_position)?;
             } else if !cell.is_empty() {

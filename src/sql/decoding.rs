@@ -119,9 +119,9 @@ pub(super) fn count_value_format(cell: &DecodedCell<'_>, monitor: &QueryMonitor)
         DecodedCell::Blob(bytes) => (false, *bytes),
     };
     if wire::split_header(bytes).is_some() {
-        monitor.count_schema_value();
+        monitor.count_undecoded_value();
     }
-    monitor.count_value(is_json);
+    monitor.count_json_check(is_json);
 }
 
 #[cfg(test)]

@@ -27,7 +27,7 @@ pub(super) fn register(db: &Connection, shared: &Arc<SqlContext>) -> Result<()> 
             .get(0)
             .map_err(|_| Error::UserFunctionError("ago takes a duration as text: ago('5 min')".into()))?;
         let ago = parse_duration(&text).map_err(|reason| Error::UserFunctionError(reason.into()))?;
-        Ok(clock.now_ms() - i64::try_from(ago.as_millis()).unwrap_or(i64::MAX))
+        Ok(clock.query_start_ms() - i64::try_from(ago.as_millis()).unwrap_or(i64::MAX))
     })?;
     for (operator, subtype) in [("->", Some(JSON_SUBTYPE)), ("->>", None)] {
         let builtin_db = Connection::open_in_memory()?;

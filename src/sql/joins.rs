@@ -93,12 +93,12 @@ fn create_indexed_table(db: &Connection, topic: &str, candidates: &[String]) -> 
     db.execute_batch(&format!("drop table temp.{table}; create temp table {table} ({COLUMNS})"))?;
     for (number, what) in candidates.iter().enumerate() {
         // What cannot have an index is left to SQLite.
-        let _ = db.execute_batch(&create_index_sql(topic, number, what));
+        let _ = db.execute_batch(&format_create_index(topic, number, what));
     }
     Ok(())
 }
 
-fn create_index_sql(topic: &str, number: usize, expression: &str) -> String {
+fn format_create_index(topic: &str, number: usize, expression: &str) -> String {
     format!(
         "create index temp.{} on {} ({expression})",
         quote_identifier(&format!("{INDEX_PREFIX}{number}_{topic}")),
@@ -196,7 +196,7 @@ impl MaterializedTopics {
             }
             fill_table(db, shared, topic)?;
             used.iter()
-                .try_for_each(|number| db.execute_batch(&create_index_sql(topic, *number, &candidates[*number])))?;
+                .try_for_each(|number| db.execute_batch(&format_create_index(topic, *number, &candidates[*number])))?;
         }
         Ok(())
     }

@@ -113,7 +113,7 @@ struct SqlContext {
 
 impl SqlContext {
     /// The moment at which the query began, in milliseconds since 1970.
-    fn now_ms(&self) -> i64 {
+    fn query_start_ms(&self) -> i64 {
         self.now_ms.load(Ordering::Relaxed)
     }
 
@@ -122,13 +122,13 @@ impl SqlContext {
         self.reads_json.load(Ordering::Relaxed)
     }
 
-    fn update_now(&self) {
+    fn reset_query_start(&self) {
         self.now_ms.store(wall_ms(), Ordering::Relaxed);
     }
 
     /// Prepares another statement.
     fn begin_statement(&self, sql: &str) {
-        self.update_now();
+        self.reset_query_start();
         let reads_json = ["->", "json_each", "json_tree"].iter().any(|name| sql.to_ascii_lowercase().contains(name));
         self.reads_json.store(reads_json, Ordering::Relaxed);
         let mut state = lock(&self.state);
@@ -152,7 +152,7 @@ impl SqlContext {
         self.offset_bounds(topic).values().map(|(first, end)| end - first).sum()
     }
 
-    fn overridden_records(&self, topic: &str) -> Option<TopicRecordsOverride> {
+    fn records_override(&self, topic: &str) -> Option<TopicRecordsOverride> {
         lock(&self.state).overrides.get(topic).cloned()
     }
 
@@ -185,7 +185,7 @@ impl SqlContext {
             state.insert_target = InsertTarget::Cluster(InsertWriter::open(&self.runtime, self.config.clone()));
         }
         let is_taken = match &mut state.insert_target {
-            InsertTarget::Cluster(writer) => writer.write(record),
+            InsertTarget::Cluster(writer) => writer.enqueue(record),
             InsertTarget::Collected(records) => {
                 records.push(record);
                 true
@@ -287,7 +287,7 @@ impl SqlSession {
         let failed = |error: io::Error| error.to_string();
         let runtime =
             tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().map_err(failed)?;
-        let transport = TcpTransport::open(config.clone()).map_err(failed)?;
+        let transport = TcpTransport::from_config(config.clone()).map_err(failed)?;
         let system_tables = Arc::new(SystemTableCache::new(config.clone()));
         let shared = Arc::new(SqlContext {
             config,
@@ -355,7 +355,7 @@ impl SqlSession {
         let mut batch = Batch::new(&self.db, sql);
         while !self.shared.monitor.is_partial() {
             self.system_tables.clear();
-            let Some(statement) = prepare(&mut batch, &self.db, sql, &mut self.catalog)? else { break };
+            let Some(statement) = prepare_next_statement(&mut batch, &self.db, sql, &mut self.catalog)? else { break };
             if !may_run(&statement) {
                 return Err(QueryError::Query(
                     "this query is read-only: `kafkarium sql` writes to topics and tables".to_owned(),
@@ -365,7 +365,7 @@ impl SqlSession {
             self.catalog.refresh_offsets().map_err(QueryError::Query)?;
             let text = statement.expanded_sql().unwrap_or_default();
             let mut materialized =
-                MaterializedTopics::for_statement(&self.db, &self.shared, self.catalog.tables(), &text)?;
+                MaterializedTopics::for_statement(&self.db, &self.shared, self.catalog.topic_tables(), &text)?;
             let result = execute(statement, rows);
             materialized.restore_virtual_tables(&self.db)?;
             if result.is_err() {
@@ -382,7 +382,7 @@ impl SqlSession {
 }
 
 /// The next statement, once every table that it names is there.
-fn prepare<'db>(
+fn prepare_next_statement<'db>(
     batch: &mut Batch<'db, '_>,
     db: &'db Connection,
     sql: &str,
@@ -391,7 +391,7 @@ fn prepare<'db>(
     loop {
         match batch.next() {
             Ok(statement) => return Ok(statement),
-            Err(error) => catalog.add_missing_table(db, sql, &error)?,
+            Err(error) => catalog.resolve_missing_table(db, sql, &error)?,
         }
     }
 }

@@ -57,7 +57,7 @@ impl QueryMonitor {
     }
 
     /// How many values were checked for JSON, and how many of those are none.
-    pub fn json_check_counts(&self) -> (u64, u64) {
+    pub fn checked_and_non_json_counts(&self) -> (u64, u64) {
         (self.values.load(Ordering::Relaxed), self.not_json.load(Ordering::Relaxed))
     }
 
@@ -83,12 +83,12 @@ impl QueryMonitor {
         self.done_offsets.fetch_add(offsets, Ordering::Relaxed);
     }
 
-    pub(super) fn count_value(&self, is_json: bool) {
+    pub(super) fn count_json_check(&self, is_json: bool) {
         self.values.fetch_add(1, Ordering::Relaxed);
         self.not_json.fetch_add(u64::from(!is_json), Ordering::Relaxed);
     }
 
-    pub(super) fn count_schema_value(&self) {
+    pub(super) fn count_undecoded_value(&self) {
         self.with_schema.fetch_add(1, Ordering::Relaxed);
     }
 

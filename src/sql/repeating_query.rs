@@ -96,7 +96,7 @@ impl RepeatingQueryShared {
     fn run(&self, session: &mut SqlSession, sql: &str, interval: Duration) {
         while !self.is_cancelled() {
             let started = Instant::now();
-            let not_json = self.monitor.json_check_counts().1;
+            let not_json = self.monitor.checked_and_non_json_counts().1;
             lock(&self.results).progress_at_start = Some(self.monitor.progress());
             let mut result = SqlResult::default();
             let problem = match session.run_read_only(sql, &mut result) {
@@ -107,7 +107,7 @@ impl RepeatingQueryShared {
             if self.is_cancelled() {
                 return;
             }
-            result.not_json = self.monitor.json_check_counts().1 - not_json;
+            result.not_json = self.monitor.checked_and_non_json_counts().1 - not_json;
             if !problem.is_empty() {
                 let last = lock(&self.results).result.as_deref().cloned();
                 result = SqlResult { problem, ..last.unwrap_or_default() };

@@ -35,7 +35,7 @@ pub(super) const TABLES: [SystemTable; 5] = [
         name: "kafkarium_topics",
         columns: &["name", "id", "partitions", "replicas", "internal"],
         filter_column: None,
-        fetch_rows: |from, _| topic_rows(from.transport),
+        fetch_rows: |from, _| fetch_topic_rows(from.transport),
     },
     SystemTable {
         name: "kafkarium_partitions",
@@ -51,7 +51,7 @@ pub(super) const TABLES: [SystemTable; 5] = [
             "high_watermark",
         ],
         filter_column: Some("topic"),
-        fetch_rows: |from, only| partition_rows(from.transport, only),
+        fetch_rows: |from, only| fetch_partition_rows(from.transport, only),
     },
     SystemTable {
         name: "kafkarium_groups",
@@ -67,19 +67,19 @@ pub(super) const TABLES: [SystemTable; 5] = [
             "member",
         ],
         filter_column: Some("name"),
-        fetch_rows: |from, only| consumer_group_rows(from.transport, only),
+        fetch_rows: |from, only| fetch_group_rows(from.transport, only),
     },
     SystemTable {
         name: "kafkarium_settings",
         columns: &["kind", "entity", "name", "value", "source", "read_only"],
         filter_column: Some("entity"),
-        fetch_rows: |from, only| config_rows(from.transport, only),
+        fetch_rows: |from, only| fetch_config_rows(from.transport, only),
     },
     SystemTable {
         name: "kafkarium_facts",
         columns: &["timestamp", "kind", "topic", "partition", "broker", "consumer_group", "text"],
         filter_column: None,
-        fetch_rows: |from, _| event_rows(from),
+        fetch_rows: |from, _| fetch_event_rows(from),
     },
 ];
 
@@ -101,7 +101,7 @@ fn run_admin_command(command: &Command, transport: &mut dyn Transport) -> Result
     }
 }
 
-fn admin_command_rows(command: &Command, transport: &mut dyn Transport) -> Result<Vec<Value>, String> {
+fn fetch_admin_rows(command: &Command, transport: &mut dyn Transport) -> Result<Vec<Value>, String> {
     match run_admin_command(command, transport)? {
         Value::Array(rows) => Ok(rows),
         _ => Ok(Vec::new()),
@@ -120,8 +120,8 @@ fn with_common_fields(rows: &Value, common: &Value) -> Vec<Value> {
     rows.as_array().into_iter().flatten().map(join).collect()
 }
 
-fn topic_rows(transport: &mut dyn Transport) -> Result<Vec<Value>, String> {
-    admin_command_rows(&Command::Topic(TopicCommand::List { internal: true }), transport)
+fn fetch_topic_rows(transport: &mut dyn Transport) -> Result<Vec<Value>, String> {
+    fetch_admin_rows(&Command::Topic(TopicCommand::List { internal: true }), transport)
 }
 
 /// The values of a field in all rows that have it.
@@ -134,19 +134,19 @@ fn matching_names(all: Vec<String>, filter: Option<&str>) -> Vec<String> {
     all.into_iter().filter(|name| filter.is_none_or(|filter| filter == name)).collect()
 }
 
-fn partition_rows(transport: &mut dyn Transport, filter: Option<&str>) -> Result<Vec<Value>, String> {
+fn fetch_partition_rows(transport: &mut dyn Transport, filter: Option<&str>) -> Result<Vec<Value>, String> {
     let mut rows = Vec::new();
-    for name in matching_names(field_values(&topic_rows(transport)?, "name"), filter) {
+    for name in matching_names(field_values(&fetch_topic_rows(transport)?, "name"), filter) {
         let topic = run_admin_command(&Command::Topic(TopicCommand::Describe { name: name.clone() }), transport)?;
         rows.extend(with_common_fields(&topic["partitions"], &json!({ "topic": name })));
     }
     Ok(rows)
 }
 
-fn consumer_group_rows(transport: &mut dyn Transport, filter: Option<&str>) -> Result<Vec<Value>, String> {
+fn fetch_group_rows(transport: &mut dyn Transport, filter: Option<&str>) -> Result<Vec<Value>, String> {
     let mut rows = Vec::new();
     for name in matching_names(
-        field_values(&admin_command_rows(&Command::Group(GroupCommand::List), transport)?, "group"),
+        field_values(&fetch_admin_rows(&Command::Group(GroupCommand::List), transport)?, "group"),
         filter,
     ) {
         let group = run_admin_command(&Command::Group(GroupCommand::Describe { name: name.clone() }), transport)?;
@@ -160,20 +160,20 @@ fn consumer_group_rows(transport: &mut dyn Transport, filter: Option<&str>) -> R
     Ok(rows)
 }
 
-fn event_rows(sources: &mut SystemTableSources<'_>) -> Result<Vec<Value>, String> {
+fn fetch_event_rows(sources: &mut SystemTableSources<'_>) -> Result<Vec<Value>, String> {
     let cluster = kafkarium_admin::topic_copy::describe_cluster(sources.transport)?;
     (sources.events)(cluster.id.as_deref())
 }
 
-fn config_rows(transport: &mut dyn Transport, filter: Option<&str>) -> Result<Vec<Value>, String> {
+fn fetch_config_rows(transport: &mut dyn Transport, filter: Option<&str>) -> Result<Vec<Value>, String> {
     let describe = |entity| Command::Config(ConfigCommand::Describe { entity, all: true });
     let mut rows = Vec::new();
-    let brokers = kafkarium_admin::topic_copy::broker_ids(transport)?;
+    let brokers = kafkarium_admin::topic_copy::fetch_broker_ids(transport)?;
     for broker in brokers.into_iter().filter(|broker| filter.is_none_or(|filter| filter == broker.to_string())) {
         let found = run_admin_command(&describe(ConfigEntity::Broker(broker)), transport)?;
         rows.extend(with_common_fields(&found, &json!({"kind": "broker", "entity": broker.to_string()})));
     }
-    for name in matching_names(field_values(&topic_rows(transport)?, "name"), filter) {
+    for name in matching_names(field_values(&fetch_topic_rows(transport)?, "name"), filter) {
         let found = run_admin_command(&describe(ConfigEntity::Topic(name.clone())), transport)?;
         rows.extend(with_common_fields(&found, &json!({"kind": "topic", "entity": name})));
     }

@@ -79,7 +79,7 @@ impl SystemTableCache {
         }
         let mut connection = lock(&self.connection);
         if connection.is_none() {
-            *connection = Some(TcpTransport::open(self.config.clone()).map_err(|error| error.to_string())?);
+            *connection = Some(TcpTransport::from_config(self.config.clone()).map_err(|error| error.to_string())?);
         }
         let transport = connection.as_mut().expect("just opened");
         let rows = Arc::new((table.fetch_rows)(

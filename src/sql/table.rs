@@ -232,7 +232,7 @@ unsafe impl VTabCursor for TopicTableCursor {
         self.needs_headers = flags & NEEDS_HEADERS != 0;
         self.scan_count += 1;
         self.rows.clear();
-        self.source = match self.shared.overridden_records(&self.topic) {
+        self.source = match self.shared.records_override(&self.topic) {
             Some(records) => {
                 let row = |(partition, record): &(i32, Record)| {
                     RecordRow::from_record(*partition, record.clone(), self.needs_headers)

@@ -81,7 +81,7 @@ impl TopicReader {
         monitor.add_total_offsets(scans.values().map(|scan| (scan.to - scan.from).unsigned_abs()).sum());
         let ends = scans.iter().map(|(partition, scan)| (partition.clone(), scan.to)).collect();
         let (sender, responses) = mpsc::channel(CHANNEL_CAPACITY);
-        let task = runtime.spawn(fetch_partitions(config, scans, sender, Arc::clone(monitor))).abort_handle();
+        let task = runtime.spawn(stream_partitions(config, scans, sender, Arc::clone(monitor))).abort_handle();
         TopicReader {
             responses,
             task,
@@ -125,7 +125,7 @@ impl TopicReader {
 }
 
 /// Reads every partition to its end, and waits while the channel is full.
-async fn fetch_partitions(
+async fn stream_partitions(
     config: ConnectionConfig,
     mut scans: BTreeMap<TopicPartition, PartitionScan>,
     sender: mpsc::Sender<Result<Vec<FetchedBatch>, String>>,
@@ -137,7 +137,7 @@ async fn fetch_partitions(
         max_bytes: FETCH_MAX_BYTES,
         ..ConsumerOptions::default()
     };
-    let mut driver = TcpDriver::open(Consumer::unassigned(options), config);
+    let mut driver = TcpDriver::from_config(Consumer::new_unassigned(options), config);
     scans.iter().for_each(|(partition, scan)| driver.client.assign(partition.clone(), scan.start, -1));
     let mut last_received = (0, Instant::now());
     while !scans.is_empty() && !monitor.should_stop() {

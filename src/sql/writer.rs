@@ -11,7 +11,9 @@ use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::{TcpDriver, wall_ms};
 use kafkarium_text::{OrderedJsonFields, from_hex};
 use kafkarium_workload::any_consumer::new_member_id;
-use kafkarium_workload::transfer::{TransferOutcome, abort_outcome_for_record, largest_record, new_transfer_producer};
+use kafkarium_workload::transfer::{
+    TransferOutcome, detailed_outcome_after_abort, find_largest_record, new_transfer_producer,
+};
 use rusqlite::types::ValueRef;
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
@@ -157,7 +159,7 @@ impl InsertWriter {
     }
 
     /// Queues a record; false if it can write no more, as [`finish`](InsertWriter::finish) reports.
-    pub fn write(&self, record: ProducerRecord) -> bool {
+    pub fn enqueue(&self, record: ProducerRecord) -> bool {
         self.commands.blocking_send(InsertWriterMessage::Write(record)).is_ok()
     }
 
@@ -176,7 +178,8 @@ async fn run_writer(
     config: ConnectionConfig,
     mut commands: mpsc::Receiver<InsertWriterMessage>,
 ) -> Result<u64, String> {
-    let mut driver = TcpDriver::open(new_transfer_producer(&format!("kafkarium-sql-{}", new_member_id())), config);
+    let mut driver =
+        TcpDriver::from_config(new_transfer_producer(&format!("kafkarium-sql-{}", new_member_id())), config);
     let (mut buffer, mut written) = (TransactionBuffer::default(), 0_u64);
     while let Some(command) = commands.recv().await {
         let (records, is_last) = match command {
@@ -218,10 +221,10 @@ async fn write_transaction(
                 return Err(format!("{error}: the last {} records may or may not be written", records.len()));
             }
             TransactionOutcome::Aborted => {
-                match abort_outcome_for_record(
-                    driver.client.abort_reason(),
+                match detailed_outcome_after_abort(
+                    driver.client.last_abort_reason(),
                     started_at.elapsed(),
-                    &largest_record(&records),
+                    &find_largest_record(&records),
                 ) {
                     TransferOutcome::Aborted(_) if attempts < ATTEMPTS_MAX => attempts += 1,
                     TransferOutcome::Aborted(reason) | TransferOutcome::Failed(reason) => return Err(reason),

@@ -14,7 +14,7 @@
 //! Not here: the threads (`storage_thread.rs`), and reading segments back (`full_segment.rs`).
 
 use crate::faults::DiskStoreShared;
-use crate::full_segment::{PendingFlush, SealedSegment, SegmentOpsSource, op_bytes};
+use crate::full_segment::{PendingFlush, SealedSegment, SegmentOpsSource, op_batch_size};
 use crate::journal::{JournalEncoder, JournalSegment, SegmentFile};
 use crate::load_meter::{LOAD_WINDOW, LoadLevel, LoadMeter};
 use crate::{StoreOptions, WriteSeq, files, lock_unpoisoned};
@@ -171,7 +171,7 @@ impl Journal {
         self.current.append(&ops, &mut self.encoder)?;
         shared.locations.add(self.current.first_op(), self.current.file(), self.encoder.payload_positions());
         self.last_op += ops.len() as u64;
-        let (bytes, now) = (ops.iter().map(op_bytes).sum::<u64>(), Instant::now());
+        let (bytes, now) = (ops.iter().map(op_batch_size).sum::<u64>(), Instant::now());
         self.load_meter.record(now, bytes);
         self.bytes += bytes;
         self.ops.extend(ops);
@@ -183,7 +183,7 @@ impl Journal {
     }
 
     /// Whether no unsynced write waits for a flush: the next one makes the flush due earlier.
-    pub fn may_idle(&self) -> bool {
+    pub fn is_empty_or_synced(&self) -> bool {
         self.is_empty() || self.is_synced()
     }
 
@@ -244,7 +244,7 @@ impl Journal {
         // A few records that stay must not keep many deleted ones on the disk. Their flushes leave half the time to syncs.
         let (ended, elapsed) = self.last_flush;
         let freeing = self
-            .is_mostly_deleted(self.full_segments.len() / 2, shared)
+            .is_segment_sparse(self.full_segments.len() / 2, shared)
             .then_some((ended + elapsed, JournalTaskKind::Flush));
         // Of two tasks that are due, the first one is returned.
         [removal, freeing, writes].into_iter().flatten().min_by_key(|(at, _)| now.max(*at))
@@ -265,7 +265,7 @@ impl Journal {
         let half = options.busy_interval / 2;
         let is_old = load != LoadLevel::Idle && now >= since + half;
         self.is_draining |= flush_requested || is_old || self.unflushed_bytes() >= options.backlog_bytes;
-        if flush_requested || self.is_mostly_deleted(0, shared) {
+        if flush_requested || self.is_segment_sparse(0, shared) {
             return Some((now, JournalTaskKind::Flush));
         }
         if shared.unsynced_bytes.load(Ordering::SeqCst) > options.unsynced_bytes / 8 * 7 {
@@ -292,7 +292,7 @@ impl Journal {
     }
 
     /// Whether most batches of a waiting segment are deleted. The oldest segment is at 0.
-    fn is_mostly_deleted(&mut self, at: usize, shared: &DiskStoreShared) -> bool {
+    fn is_segment_sparse(&mut self, at: usize, shared: &DiskStoreShared) -> bool {
         self.full_segments.get_mut(at).is_some_and(|waiting| waiting.sparse_flush_cost(&shared.start_offsets).is_some())
     }
 
@@ -402,7 +402,7 @@ impl Journal {
                 Some(synced) => self.synced_count = synced,
                 None => self.deduct_unsynced_bytes(&next, shared),
             }
-            flush.add(next, sparse.is_some());
+            flush.add_segment(next, sparse.is_some());
         }
         self.advance_synced(shared);
         self.full_bytes -= flush.bytes;
@@ -425,7 +425,7 @@ impl Journal {
         shared.unsynced_bytes.fetch_add(waiting.bytes, Ordering::SeqCst);
         self.full_segments.push_back(waiting);
         self.advance_synced(shared);
-        close_oldest_file(&self.full_segments);
+        limit_open_files(&self.full_segments);
         Ok(())
     }
 
@@ -437,7 +437,7 @@ impl Journal {
         shared: &DiskStoreShared,
     ) {
         for segment in segments {
-            shared.locations.remove(segment.first_op());
+            shared.locations.remove_segment(segment.first_op());
             let path = segment.path().to_owned();
             match segment.mark_spare() {
                 Ok(path) => self.spare_files.push(path),
@@ -472,7 +472,7 @@ impl Journal {
 }
 
 /// Closes the oldest file if more than `OPEN_SEGMENTS` waiting segments are open.
-pub fn close_oldest_file(full: &VecDeque<SealedSegment>) {
+pub fn limit_open_files(full: &VecDeque<SealedSegment>) {
     if let Some(at) = full.len().checked_sub(OPEN_SEGMENTS + 1) {
         full[at].segment.file().close();
     }

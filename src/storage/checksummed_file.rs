@@ -103,7 +103,7 @@ impl BlockChecksums {
         Ok(sums)
     }
 
-    fn set(&mut self, offset: u64, data: &[u8]) {
+    fn update_for_write(&mut self, offset: u64, data: &[u8]) {
         let first = block_index(offset);
         if self.by_block.len() < first + data.len().div_ceil(BLOCK_BYTES) {
             self.by_block.resize(first + data.len().div_ceil(BLOCK_BYTES), 0);
@@ -117,7 +117,7 @@ impl BlockChecksums {
     }
 
     /// Writes the checksums that their file does not have.
-    fn write(&mut self, to: &DataFile) -> io::Result<()> {
+    fn write_dirty_pages(&mut self, to: &DataFile) -> io::Result<()> {
         for page in std::mem::take(&mut self.dirty_pages) {
             let values = &self.by_block[(page * SUMS_PER_PAGE).min(self.by_block.len())..];
             let mut bytes = Vec::with_capacity(BLOCK_BYTES);
@@ -216,7 +216,7 @@ impl StorageBackend for ChecksummedFile {
 
     fn sync_data(&self) -> io::Result<()> {
         let mut sums = lock_unpoisoned(&self.sums);
-        sums.write(&self.sums_file)?;
+        sums.write_dirty_pages(&self.sums_file)?;
         if std::mem::take(&mut sums.is_unsynced) {
             self.sums_file.as_file().sync_data()?;
         }
@@ -228,17 +228,17 @@ impl StorageBackend for ChecksummedFile {
         let mut sums = lock_unpoisoned(&self.sums);
         if offset < BLOCK_BYTES as u64 && data.len() < BLOCK_BYTES {
             // This write makes earlier ones reachable.
-            sums.write(&self.sums_file)?;
+            sums.write_dirty_pages(&self.sums_file)?;
             sums.write_first_block_copy(offset_to_usize(offset), data, &self.sums_file)?;
         } else {
-            sums.set(offset, data);
+            sums.update_for_write(offset, data);
         }
         drop(sums);
         files::run_observed(&self.path, || self.file.write(offset, data))
     }
 
     fn close(&self) -> io::Result<()> {
-        lock_unpoisoned(&self.sums).write(&self.sums_file)?;
+        lock_unpoisoned(&self.sums).write_dirty_pages(&self.sums_file)?;
         self.file.close()
     }
 

@@ -7,7 +7,7 @@
 //! Not here: the choice of a log's directory (`engine/replica/log_dirs.rs`).
 
 use crate::disk::DiskStore;
-use crate::memory::no_such_log;
+use crate::memory::unknown_log_error;
 use crate::{CrashKind, StoreError, StoreEvent, StoreEventCallback, StoreOptions, lock_unpoisoned};
 use bytes::Bytes;
 use kafkarium_engine::data_loss::StoreDataLoss;
@@ -32,7 +32,7 @@ pub fn log_dir_path(directory: &Path, dir: LogDirNumber) -> PathBuf {
 
 /// The folders of all log directories that a broker has.
 pub fn existing_dirs(directory: &Path) -> impl Iterator<Item = PathBuf> {
-    let others = LogDirNumber::up_to(LogDirNumber::MAX)
+    let others = LogDirNumber::iter_first(LogDirNumber::MAX)
         .skip(1)
         .map(|dir| log_dir_path(directory, dir))
         .filter(|folder| folder.exists());
@@ -101,16 +101,16 @@ impl MultiDirStore {
             cached_bytes: options.cached_bytes / part,
             ..options.clone()
         };
-        for dir in LogDirNumber::up_to(options.log_dirs) {
+        for dir in LogDirNumber::iter_first(options.log_dirs) {
             let folder = log_dir_path(directory, dir);
             let is_new = dir != LogDirNumber::FIRST && is_empty_dir(&folder);
             let is_missing = is_new && dir.0 <= stores.stored_dir_count();
             if is_missing {
                 stores.mark_dir_lost(dir, &folder)?;
             }
-            let mut store = DiskStore::open(&folder, options.clone(), stores.listener_for(dir, notify))?;
+            let mut store = DiskStore::open(&folder, options.clone(), stores.build_event_callback(dir, notify))?;
             if is_new && !is_missing {
-                store.mark_clean_shutdown();
+                store.assume_clean_shutdown();
             }
             stores.stores.push(store);
         }
@@ -151,7 +151,7 @@ impl MultiDirStore {
     }
 
     /// The callback for the events of a directory's threads.
-    fn listener_for(&self, dir: LogDirNumber, notify: &StoreEventCallback) -> StoreEventCallback {
+    fn build_event_callback(&self, dir: LogDirNumber, notify: &StoreEventCallback) -> StoreEventCallback {
         let (progress, notify) = (Arc::clone(&self.progress), Arc::clone(notify));
         Arc::new(move |event| match event {
             StoreEvent::Persisted { seq } => {
@@ -210,7 +210,7 @@ impl MultiDirStore {
     }
 
     fn store_for_log(&self, log: LogId) -> Result<&DiskStore, LogReadError> {
-        self.stores.get(log.dir().index()).ok_or_else(|| no_such_log(log))
+        self.stores.get(log.dir().index()).ok_or_else(|| unknown_log_error(log))
     }
 }
 

@@ -8,15 +8,15 @@
 
 use crate::backlog::{Journal, SyncScope};
 use crate::faults::DiskStoreShared;
-use crate::full_segment::op_bytes;
-use crate::memory::no_such_log;
+use crate::full_segment::op_batch_size;
+use crate::memory::unknown_log_error;
 use crate::overlay::LogReadSource;
 use crate::recovery::{self, RecoveredStore};
 use crate::redb::{DatabaseError, LogDatabase};
 use crate::storage_thread::{FlushThread, JournalJob, JournalThread};
 use crate::tail::{CachedLog, EvictedBatch, StoreCache, collect_up_to, visit_headers};
 use crate::{
-    CrashKind, DiskFaultControl, Durability, StoreError, StoreEventCallback, StoreOptions, WriteSeq, batch_bytes,
+    CrashKind, DiskFaultControl, Durability, StoreError, StoreEventCallback, StoreOptions, WriteSeq, batch_size,
     lock_unpoisoned, panic_message,
 };
 use bytes::Bytes;
@@ -137,7 +137,7 @@ impl DiskStore {
         if self.cache.needs_flush() {
             self.shared.flush_requested.store(true, Ordering::Release);
         }
-        let ops = match self.persist_inline(ops, sync) {
+        let ops = match self.try_persist_inline(ops, sync) {
             Ok(is_safe) => return is_safe,
             Err(ops) => ops,
         };
@@ -148,12 +148,12 @@ impl DiskStore {
     }
 
     /// Writes to the journal on this thread if that cannot take long; returns the writes if it could.
-    fn persist_inline(&self, ops: Vec<StorageOp>, sync: bool) -> Result<bool, Vec<StorageOp>> {
+    fn try_persist_inline(&self, ops: Vec<StorageOp>, sync: bool) -> Result<bool, Vec<StorageOp>> {
         let must_wait = sync || self.options.durability == Durability::Sync || self.shared.is_slow();
         if must_wait
             || self.shared.has_failed()
             || self.shared.pending_groups.load(Ordering::Acquire) > 0
-            || ops.iter().map(op_bytes).sum::<u64>() > INLINE_BYTES
+            || ops.iter().map(op_batch_size).sum::<u64>() > INLINE_BYTES
         {
             return Err(ops);
         }
@@ -161,7 +161,7 @@ impl DiskStore {
         if journal.unflushed_bytes() > INLINE_BACKLOG_BYTES {
             return Err(ops);
         }
-        let begins = journal.may_idle();
+        let begins = journal.is_empty_or_synced();
         let written = journal.append(ops, SyncScope::Nothing, &self.options, &self.shared);
         let is_due = journal.unflushed_bytes() >= self.options.backlog_bytes;
         drop(journal);
@@ -191,7 +191,7 @@ impl DiskStore {
     }
 
     /// A new log directory has lost nothing: it counts as cleanly closed.
-    pub fn mark_clean_shutdown(&mut self) {
+    pub fn assume_clean_shutdown(&mut self) {
         self.was_clean = true;
     }
 
@@ -266,7 +266,7 @@ impl DiskStore {
 
     /// Whether clients may write: they wait earlier than followers, whose records some leader has already accepted.
     pub fn has_client_capacity(&self) -> bool {
-        let capacity = self.capacity_bytes();
+        let capacity = self.unflushed_limit_bytes();
         self.has_capacity_under(capacity - (capacity / 8 * 3).min(FOLLOWER_RESERVE_BYTES))
             && self.are_syncs_keeping_up()
     }
@@ -281,7 +281,7 @@ impl DiskStore {
         keep_up()
     }
 
-    fn capacity_bytes(&self) -> u64 {
+    fn unflushed_limit_bytes(&self) -> u64 {
         self.options.max_unflushed_bytes.min(self.shared.capacity_bytes.load(Ordering::Acquire))
     }
 
@@ -324,14 +324,14 @@ impl DiskStore {
             match self.shared.locations.read_payload(spilled.op, size).map_err(journal_error)? {
                 Some(bytes) => into.push(parse_evicted_batch(spilled, &bytes)?),
                 // It was flushed meanwhile.
-                None => drop(self.database.read(log, offset_range(spilled), usize::MAX, into)?),
+                None => drop(self.database.read(log, evicted_batch_offsets(spilled), usize::MAX, into)?),
             }
         }
         Ok(true)
     }
 
     /// Visits the headers of the batches of a log that end within an offset range and are not in memory.
-    fn scan_uncached(
+    fn scan_uncached_headers(
         &self,
         log: LogId,
         cached: &CachedLog,
@@ -347,11 +347,11 @@ impl DiskStore {
                 Some(bytes) => {
                     let header = BatchHeader::parse(bytes.first_chunk().expect("as long as a header"));
                     if header.base_offset != spilled.base_offset || header.next_offset() != spilled.next_offset {
-                        return Err(DatabaseError::Hole(offset_range(spilled)));
+                        return Err(DatabaseError::Hole(evicted_batch_offsets(spilled)));
                     }
                     visit(&header)
                 }
-                None => self.database.scan_headers(log, offset_range(spilled), visit)?,
+                None => self.database.scan_headers(log, evicted_batch_offsets(spilled), visit)?,
             };
             if broke.is_break() {
                 return Ok(broke);
@@ -374,12 +374,12 @@ impl Drop for DiskStore {
 
 impl DiskStore {
     fn read_batches(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, LogReadError> {
-        let found = self.cache.log(log).ok_or_else(|| no_such_log(log))?;
+        let found = self.cache.log(log).ok_or_else(|| unknown_log_error(log))?;
         let from = from.max(found.bounds.start);
         let mut batches = Vec::new();
-        if found.is_uncached_at(from) {
+        if found.has_uncached_from(from) {
             self.shared.check_read_fault().map_err(|error| LogReadError::disk_failure(log, error.to_string()))?;
-            for piece in found.overlay.read_sources(from..found.hot_start) {
+            for piece in found.overlay.sources_within(from..found.hot_start) {
                 let complete = match piece {
                     LogReadSource::Cold(range) => self.read_uncached(log, found, &range, max_bytes, &mut batches),
                     LogReadSource::Overlay(run) => Ok(collect_up_to(run.iter(), max_bytes, &mut batches)),
@@ -401,7 +401,7 @@ impl LogReader for DiskStore {
 
     fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, LogReadError> {
         let batches = self.read_batches(log, from, max_bytes)?;
-        self.shared.read_bytes.fetch_add(batches.iter().map(batch_bytes).sum(), Ordering::Relaxed);
+        self.shared.read_bytes.fetch_add(batches.iter().map(batch_size).sum(), Ordering::Relaxed);
         Ok(batches)
     }
 
@@ -411,13 +411,13 @@ impl LogReader for DiskStore {
         from: i64,
         visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
     ) -> Result<(), LogReadError> {
-        let found = self.cache.log(log).ok_or_else(|| no_such_log(log))?;
+        let found = self.cache.log(log).ok_or_else(|| unknown_log_error(log))?;
         let from = from.max(found.bounds.start);
-        if found.is_uncached_at(from) {
+        if found.has_uncached_from(from) {
             self.shared.check_read_fault().map_err(|error| LogReadError::disk_failure(log, error.to_string()))?;
-            for piece in found.overlay.read_sources(from..found.hot_start) {
+            for piece in found.overlay.sources_within(from..found.hot_start) {
                 let broke = match piece {
-                    LogReadSource::Cold(range) => self.scan_uncached(log, found, &range, visit),
+                    LogReadSource::Cold(range) => self.scan_uncached_headers(log, found, &range, visit),
                     LogReadSource::Overlay(run) => Ok(visit_headers(run.iter(), visit)),
                 };
                 if broke.map_err(|error| to_log_read_error(log, &error))?.is_break() {
@@ -434,11 +434,11 @@ impl LogReader for DiskStore {
     }
 
     fn meta_keys(&self, prefix: &str) -> Vec<String> {
-        self.cache.meta_keys(prefix)
+        self.cache.meta_keys_with_prefix(prefix)
     }
 
     fn has_write_capacity(&self) -> bool {
-        self.has_capacity_under(self.capacity_bytes())
+        self.has_capacity_under(self.unflushed_limit_bytes())
     }
 
     fn was_closed_cleanly(&self) -> bool {
@@ -449,16 +449,16 @@ impl LogReader for DiskStore {
 impl LogStore for DiskStore {
     fn write(&mut self, op: StorageOp) {
         self.last_op += 1;
-        self.written_bytes += op_bytes(&op);
+        self.written_bytes += op_batch_size(&op);
         self.cache.apply(&op, self.last_op);
-        if let Some(log) = op.log() {
+        if let Some(log) = op.log_id() {
             self.shared.start_offsets.record(&op, self.last_op, self.cache.log(log));
         }
         self.unpersisted.push(op);
     }
 }
 
-fn offset_range(spilled: &EvictedBatch) -> Range<i64> {
+fn evicted_batch_offsets(spilled: &EvictedBatch) -> Range<i64> {
     spilled.base_offset..spilled.next_offset
 }
 
@@ -467,7 +467,7 @@ fn parse_evicted_batch(spilled: &EvictedBatch, bytes: &Bytes) -> Result<Batch, D
     let batch = Batch::parse(bytes, 0).ok().filter(|batch| {
         batch.header.base_offset == spilled.base_offset && batch.size() == bytes.len() && batch.crc_is_valid()
     });
-    batch.ok_or_else(|| DatabaseError::Hole(offset_range(spilled)))
+    batch.ok_or_else(|| DatabaseError::Hole(evicted_batch_offsets(spilled)))
 }
 
 fn journal_error(error: io::Error) -> DatabaseError {
@@ -523,7 +523,7 @@ mod tests {
         store.shared.read_bytes.store(0, Ordering::Relaxed);
         let read = store.read(log, 0, 1).expect("readable");
         assert_eq!(read.len(), 1);
-        assert_eq!(store.shared.read_bytes.load(Ordering::Relaxed), batch_bytes(&read[0]));
+        assert_eq!(store.shared.read_bytes.load(Ordering::Relaxed), batch_size(&read[0]));
     }
 
     #[test]

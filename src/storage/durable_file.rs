@@ -50,7 +50,7 @@ pub fn matches_backup(path: &Path) -> bool {
 ///
 /// # Errors
 /// The disk's error; the old files, or one of them, remain then.
-pub fn write_json<T: Serialize>(path: &Path, value: &T) -> io::Result<()> {
+pub fn write_json_with_backup<T: Serialize>(path: &Path, value: &T) -> io::Result<()> {
     let text = serde_json::to_string_pretty(value)?;
     let rest = text.strip_prefix('{').expect("a value with fields");
     let text = format!("{CHECKSUM_PREFIX}{:08x}{CHECKSUM_SUFFIX}{rest}\n", crc32c::crc32c(rest.as_bytes()));
@@ -62,7 +62,7 @@ pub fn write_json<T: Serialize>(path: &Path, value: &T) -> io::Result<()> {
 ///
 /// # Errors
 /// The disk's error; `InvalidData` if both are damaged.
-pub fn read_json<T: DeserializeOwned>(path: &Path) -> io::Result<Option<T>> {
+pub fn read_json_or_backup<T: DeserializeOwned>(path: &Path) -> io::Result<Option<T>> {
     let (file, copy) = (CheckedContent::read(path)?, CheckedContent::read(&backup_path(path))?);
     let exists = file.exists() || copy.exists();
     match (file, copy) {
@@ -128,24 +128,31 @@ mod tests {
     fn one_intact_copy_is_enough() {
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("card.json");
-        assert_eq!(read_json::<TestValue>(&path).expect("readable"), None);
+        assert_eq!(read_json_or_backup::<TestValue>(&path).expect("readable"), None);
         let card = TestValue { number: 7, name: "orders".to_owned() };
-        write_json(&path, &card).expect("written");
+        write_json_with_backup(&path, &card).expect("written");
         let intact = std::fs::read(&path).expect("there");
         for damaged in [path.clone(), backup_path(&path)] {
             for at in 0..intact.len() {
                 let mut bytes = intact.clone();
                 bytes[at] ^= 1;
                 std::fs::write(&damaged, &bytes).expect("written");
-                assert_eq!(read_json(&path).expect("readable").as_ref(), Some(&card), "byte {at} of {damaged:?}");
+                assert_eq!(
+                    read_json_or_backup(&path).expect("readable").as_ref(),
+                    Some(&card),
+                    "byte {at} of {damaged:?}"
+                );
             }
             std::fs::write(&damaged, "").expect("written");
-            assert_eq!(read_json(&path).expect("readable").as_ref(), Some(&card), "{damaged:?} is empty");
+            assert_eq!(read_json_or_backup(&path).expect("readable").as_ref(), Some(&card), "{damaged:?} is empty");
             std::fs::write(&damaged, &intact).expect("written");
         }
         std::fs::write(&path, "").expect("written");
         std::fs::write(backup_path(&path), "").expect("written");
-        assert_eq!(read_json::<TestValue>(&path).expect_err("both are damaged").kind(), io::ErrorKind::InvalidData);
+        assert_eq!(
+            read_json_or_backup::<TestValue>(&path).expect_err("both are damaged").kind(),
+            io::ErrorKind::InvalidData
+        );
     }
 
     #[test]
@@ -153,6 +160,6 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("card.json");
         std::fs::write(&path, r#"{"number":7,"name":"orders"}"#).expect("written");
-        assert_eq!(read_json::<TestValue>(&path).expect("readable").expect("there").number, 7);
+        assert_eq!(read_json_or_backup::<TestValue>(&path).expect("readable").expect("there").number, 7);
     }
 }

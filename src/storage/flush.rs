@@ -117,28 +117,28 @@ impl FlushChanges {
                 self.deleted_prefixes.push(prefix);
             }
             StorageOp::Append { log, batch } => {
-                if let Some(change) = self.log_change(log, rows) {
+                if let Some(change) = self.get_or_insert_change(log, rows) {
                     change.bounds.append(&batch.header);
                     change.appends.push(batch);
                 }
             }
             StorageOp::Truncate { log, end_offset } => {
-                if let Some(change) = self.log_change(log, rows) {
+                if let Some(change) = self.get_or_insert_change(log, rows) {
                     change.truncate(end_offset);
                 }
             }
             StorageOp::Trim { log, start_offset } => {
-                if let Some(change) = self.log_change(log, rows) {
+                if let Some(change) = self.get_or_insert_change(log, rows) {
                     change.trimmed |= change.bounds.trim(start_offset);
                 }
             }
             StorageOp::Rewrite { log, first_offset, end_offset, batches } => {
-                if let Some(change) = self.log_change(log, rows) {
+                if let Some(change) = self.get_or_insert_change(log, rows) {
                     change.rewrite(first_offset..end_offset, batches);
                 }
             }
             StorageOp::Reset { log, offset } => {
-                if let Some(change) = self.log_change(log, rows) {
+                if let Some(change) = self.get_or_insert_change(log, rows) {
                     change.bounds.reset(offset);
                     change.clear();
                 }
@@ -152,7 +152,11 @@ impl FlushChanges {
         }
     }
 
-    fn log_change(&mut self, log: LogId, rows: &BTreeMap<LogId, StoredLogInfo>) -> Option<&mut LogFlushChange> {
+    fn get_or_insert_change(
+        &mut self,
+        log: LogId,
+        rows: &BTreeMap<LogId, StoredLogInfo>,
+    ) -> Option<&mut LogFlushChange> {
         match self.logs.entry(log) {
             Entry::Occupied(entry) => Some(entry.into_mut()),
             Entry::Vacant(_) if self.deleted.contains(&log) => None,

@@ -6,7 +6,7 @@
 
 use crate::journal::{JournalSegment, ParsedSegment};
 use crate::start_offsets::{LogStartTracker, SegmentBytesByLog, SyncedLogStarts};
-use crate::{WriteSeq, batch_bytes};
+use crate::{WriteSeq, batch_size};
 use kafkarium_engine::io::StorageOp;
 use std::io;
 use std::path::PathBuf;
@@ -79,7 +79,7 @@ impl SealedSegment {
             writes,
             summary: SegmentBytesByLog::from_ops(ops),
             last_op,
-            bytes: ops.iter().map(op_bytes).sum(),
+            bytes: ops.iter().map(op_batch_size).sum(),
             first_write_at,
         }
     }
@@ -108,7 +108,7 @@ pub struct PendingFlush {
 
 impl PendingFlush {
     /// Adds the next segment. `is_sparse`: see [`SealedSegment::sparse_flush_cost`].
-    pub fn add(&mut self, next: SealedSegment, is_sparse: bool) {
+    pub fn add_segment(&mut self, next: SealedSegment, is_sparse: bool) {
         self.writes.push(match next.writes {
             SegmentOpsSource::InFile(path) if is_sparse => SegmentOpsSource::Sparse(path),
             writes => writes,
@@ -120,10 +120,10 @@ impl PendingFlush {
 }
 
 /// Bytes of batches in a write: what the limits of a store count.
-pub fn op_bytes(op: &StorageOp) -> u64 {
+pub fn op_batch_size(op: &StorageOp) -> u64 {
     match op {
-        StorageOp::Append { batch, .. } => batch_bytes(batch),
-        StorageOp::Rewrite { batches, .. } => batches.iter().map(batch_bytes).sum(),
+        StorageOp::Append { batch, .. } => batch_size(batch),
+        StorageOp::Rewrite { batches, .. } => batches.iter().map(batch_size).sum(),
         _ => 0,
     }
 }

@@ -55,7 +55,7 @@ use std::time::{Duration, Instant};
 type WriteSeq = u64;
 
 /// A batch's size as counted everywhere in the store.
-fn batch_bytes(batch: &Batch) -> u64 {
+fn batch_size(batch: &Batch) -> u64 {
     u64::try_from(batch.size()).expect("a size fits 64 bits")
 }
 
@@ -396,8 +396,8 @@ impl LogReader for BrokerStore {
         self.log_reader().was_closed_cleanly()
     }
 
-    fn excess_bytes(&self) -> u64 {
-        self.log_reader().excess_bytes()
+    fn bytes_over_limit(&self) -> u64 {
+        self.log_reader().bytes_over_limit()
     }
 }
 

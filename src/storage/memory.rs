@@ -41,7 +41,7 @@ enum UndoOp {
 }
 
 impl MemoryStore {
-    /// An empty store. Beyond `limit_bytes` of batches it has no capacity, and [`LogReader::excess_bytes`] returns how much
+    /// An empty store. Beyond `limit_bytes` of batches it has no capacity, and [`LogReader::bytes_over_limit`] returns how much
     /// to delete.
     pub fn new(limit_bytes: Option<u64>) -> MemoryStore {
         MemoryStore { limit_bytes, ..MemoryStore::default() }
@@ -129,7 +129,7 @@ impl LogReader for MemoryStore {
     }
 
     fn read(&self, log: LogId, from: i64, max_bytes: usize) -> Result<Vec<Batch>, LogReadError> {
-        let found = self.cache.log(log).ok_or_else(|| no_such_log(log))?;
+        let found = self.cache.log(log).ok_or_else(|| unknown_log_error(log))?;
         let mut batches = Vec::new();
         collect_up_to(found.cached_from(from.max(found.bounds.start)), max_bytes, &mut batches);
         Ok(batches)
@@ -141,7 +141,7 @@ impl LogReader for MemoryStore {
         from: i64,
         visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>,
     ) -> Result<(), LogReadError> {
-        let found = self.cache.log(log).ok_or_else(|| no_such_log(log))?;
+        let found = self.cache.log(log).ok_or_else(|| unknown_log_error(log))?;
         let _ = visit_headers(found.cached_from(from.max(found.bounds.start)), visit);
         Ok(())
     }
@@ -151,19 +151,19 @@ impl LogReader for MemoryStore {
     }
 
     fn meta_keys(&self, prefix: &str) -> Vec<String> {
-        self.cache.meta_keys(prefix)
+        self.cache.meta_keys_with_prefix(prefix)
     }
 
     fn has_write_capacity(&self) -> bool {
         // An eighth beyond the limit, so that retention can work without stopping the producers.
-        self.limit_bytes.is_none_or(|limit| self.excess_bytes() <= limit / 8)
+        self.limit_bytes.is_none_or(|limit| self.bytes_over_limit() <= limit / 8)
     }
 
     fn was_closed_cleanly(&self) -> bool {
         self.was_clean
     }
 
-    fn excess_bytes(&self) -> u64 {
+    fn bytes_over_limit(&self) -> u64 {
         self.limit_bytes.map_or(0, |limit| self.size_bytes().saturating_sub(limit))
     }
 }
@@ -172,7 +172,7 @@ impl LogStore for MemoryStore {
     fn write(&mut self, op: StorageOp) {
         if let StorageOp::DeleteLog { log } = &op {
             // This deletes its named values too.
-            for key in self.cache.meta_keys(&meta_prefix(*log)) {
+            for key in self.cache.meta_keys_with_prefix(&meta_prefix(*log)) {
                 let value = self.cache.meta(&key);
                 self.undo.push(UndoOp::Meta(key, value));
             }
@@ -184,6 +184,6 @@ impl LogStore for MemoryStore {
 }
 
 /// The error for a log that does not exist.
-pub(super) fn no_such_log(log: LogId) -> LogReadError {
+pub(super) fn unknown_log_error(log: LogId) -> LogReadError {
     LogReadError::disk_failure(log, "there is no such log".to_owned())
 }

@@ -5,7 +5,7 @@
 //!
 //! Not here: batches in memory (`tail.rs` replaces them in place).
 
-use crate::{WriteSeq, batch_bytes};
+use crate::{WriteSeq, batch_size};
 use kafkarium_protocol::batch::Batch;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -39,8 +39,8 @@ impl CompactionOverlay {
     }
 
     /// Bytes of batches.
-    pub fn bytes(&self) -> u64 {
-        self.runs.values().flat_map(|run| &run.batches).map(batch_bytes).sum()
+    pub fn size_bytes(&self) -> u64 {
+        self.runs.values().flat_map(|run| &run.batches).map(batch_size).sum()
     }
 
     /// Replaces a range.
@@ -65,14 +65,14 @@ impl CompactionOverlay {
 
     /// Truncates the log. Returns how many bytes that removed.
     pub fn truncate(&mut self, end_offset: i64) -> u64 {
-        let before = self.bytes();
+        let before = self.size_bytes();
         self.runs.split_off(&end_offset);
         if let Some(mut last) = self.runs.last_entry() {
             let run = last.get_mut();
             run.end = run.end.min(end_offset);
             run.batches.retain(|batch| batch.header.last_offset() < end_offset);
         }
-        before - self.bytes()
+        before - self.size_bytes()
     }
 
     /// Removes ranges that are in the database now. Returns how many bytes that removed.
@@ -80,7 +80,7 @@ impl CompactionOverlay {
         let mut removed = 0;
         self.runs.retain(|_, run| {
             if run.op <= flushed {
-                removed += run.batches.iter().map(batch_bytes).sum::<u64>();
+                removed += run.batches.iter().map(batch_size).sum::<u64>();
             }
             run.op > flushed
         });
@@ -88,7 +88,7 @@ impl CompactionOverlay {
     }
 
     /// The parts that make up the log within some offsets, in order.
-    pub fn read_sources(&self, within: Range<i64>) -> Vec<LogReadSource<'_>> {
+    pub fn sources_within(&self, within: Range<i64>) -> Vec<LogReadSource<'_>> {
         let mut pieces = Vec::new();
         let mut at = within.start;
         for (&first, run) in self.runs.range(..within.end).filter(|(_, run)| run.end > within.start) {
@@ -123,7 +123,7 @@ mod tests {
                 format!("{:?}", run.iter().map(|batch| batch.header.base_offset).collect::<Vec<_>>())
             }
         };
-        overlay.read_sources(within).iter().map(format).collect()
+        overlay.sources_within(within).iter().map(format).collect()
     }
 
     #[test]
@@ -136,7 +136,7 @@ mod tests {
         assert_eq!(describe(&overlay, 11..19), ["[]", "[]", "[18]"]);
         overlay.replace_range(5..40, vec![batch(30)], 3);
         assert_eq!(describe(&overlay, 5..40), ["[30]"]);
-        let bytes = overlay.bytes();
+        let bytes = overlay.size_bytes();
         assert_eq!((overlay.drop_flushed(2), overlay.drop_flushed(3)), (0, bytes));
         assert!(overlay.is_empty());
     }
@@ -146,7 +146,7 @@ mod tests {
         let mut overlay = CompactionOverlay::default();
         overlay.replace_range(0..10, vec![batch(0), batch(8)], 1);
         overlay.replace_range(20..30, vec![batch(20)], 2);
-        assert_eq!(overlay.truncate(5), 2 * batch_bytes(&batch(0)));
+        assert_eq!(overlay.truncate(5), 2 * batch_size(&batch(0)));
         assert_eq!(describe(&overlay, 0..5), ["[0]"]);
     }
 }

@@ -7,7 +7,7 @@
 
 use crate::flush::FlushChanges;
 use crate::tail::CachedLog;
-use crate::{WriteSeq, batch_bytes, lock_unpoisoned};
+use crate::{WriteSeq, batch_size, lock_unpoisoned};
 use kafkarium_engine::io::StorageOp;
 use kafkarium_protocol::batch::BatchHeader;
 use kafkarium_protocol::ids::LogId;
@@ -116,7 +116,7 @@ impl SegmentBytesByLog {
             match op {
                 StorageOp::Append { log, batch } => {
                     let (end, bytes) = logs.entry(*log).or_default();
-                    (*end, *bytes) = (batch.header.next_offset().max(*end), *bytes + batch_bytes(batch));
+                    (*end, *bytes) = (batch.header.next_offset().max(*end), *bytes + batch_size(batch));
                 }
                 StorageOp::Rewrite { .. } => return SegmentBytesByLog::default(),
                 _ => {}

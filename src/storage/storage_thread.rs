@@ -10,7 +10,7 @@
 use crate::backlog::{Journal, JournalTask, SyncScope};
 use crate::faults::DiskStoreShared;
 use crate::flush::{FlushChanges, StoredLogInfo};
-use crate::full_segment::{PendingFlush, SegmentOpsSource, op_bytes};
+use crate::full_segment::{PendingFlush, SegmentOpsSource, op_batch_size};
 use crate::journal::JournalSegment;
 use crate::redb::LogDatabase;
 use crate::{Durability, StoreEvent, StoreEventCallback, StoreOptions, WriteSeq, files, lock_unpoisoned};
@@ -82,7 +82,7 @@ impl JournalThread {
                 Some(at) => self.jobs.recv_timeout(at.saturating_duration_since(Instant::now())),
             };
             let continues = match job {
-                Ok(JournalJob::Group { ops, seq, sync }) => self.write_group(ops, seq, sync),
+                Ok(JournalJob::Group { ops, seq, sync }) => self.append_queued_ops(ops, seq, sync),
                 Ok(job) => self.handle(job),
                 Err(RecvTimeoutError::Timeout) => true,
                 Err(RecvTimeoutError::Disconnected) => false,
@@ -90,7 +90,7 @@ impl JournalThread {
             if !continues {
                 return;
             }
-            self.flush_if_due();
+            self.start_due_task();
         }
     }
 
@@ -115,15 +115,15 @@ impl JournalThread {
     }
 
     /// Journals a group and everything that has queued up behind it.
-    fn write_group(&mut self, mut ops: Vec<StorageOp>, mut seq: u64, sync: bool) -> bool {
+    fn append_queued_ops(&mut self, mut ops: Vec<StorageOp>, mut seq: u64, sync: bool) -> bool {
         let mut sync = self.sync_scope(sync);
         let mut groups = 1;
-        let mut bytes: u64 = ops.iter().map(op_bytes).sum();
+        let mut bytes: u64 = ops.iter().map(op_batch_size).sum();
         let mut other = None;
         while bytes < GROUP_BYTES {
             match self.jobs.try_recv() {
                 Ok(JournalJob::Group { ops: more, seq: later, sync: wants_sync }) => {
-                    bytes += more.iter().map(op_bytes).sum::<u64>();
+                    bytes += more.iter().map(op_batch_size).sum::<u64>();
                     ops.extend(more);
                     (seq, sync, groups) = (later, sync.max(self.sync_scope(wants_sync)), groups + 1);
                 }
@@ -153,7 +153,7 @@ impl JournalThread {
 
     fn handle(&mut self, job: JournalJob) -> bool {
         match job {
-            JournalJob::Group { ops, seq, sync } => return self.write_group(ops, seq, sync),
+            JournalJob::Group { ops, seq, sync } => return self.append_queued_ops(ops, seq, sync),
             JournalJob::Wake => {}
             JournalJob::Flushed(segments) => {
                 let elapsed = self.busy_since.take().map(|since| since.elapsed());
@@ -181,7 +181,7 @@ impl JournalThread {
         true
     }
 
-    fn flush_if_due(&mut self) {
+    fn start_due_task(&mut self) {
         if self.busy_since.is_some() || self.shared.has_failed() || self.shared.is_killed() {
             return;
         }

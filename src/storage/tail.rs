@@ -12,7 +12,7 @@
 //! Not here: files, threads, and whether a write is safe.
 
 use crate::overlay::CompactionOverlay;
-use crate::{WriteSeq, batch_bytes};
+use crate::{WriteSeq, batch_size};
 use bytes::Bytes;
 use kafkarium_engine::io::{StorageOp, StoreLogSummary};
 use kafkarium_protocol::batch::{Batch, BatchHeader};
@@ -175,7 +175,7 @@ impl CachedLog {
     }
 
     /// Whether there may be a batch at or after `from` that is not in memory.
-    pub fn is_uncached_at(&self, from: i64) -> bool {
+    pub fn has_uncached_from(&self, from: i64) -> bool {
         from < self.hot_start && self.bounds.start < self.hot_start
     }
 
@@ -227,8 +227,8 @@ impl CachedLog {
         }
     }
 
-    fn bytes(&self) -> u64 {
-        self.hot.iter().map(|hot| batch_bytes(&hot.batch)).sum::<u64>() + self.overlay.bytes()
+    fn size_bytes(&self) -> u64 {
+        self.hot.iter().map(|hot| batch_size(&hot.batch)).sum::<u64>() + self.overlay.size_bytes()
     }
 }
 
@@ -250,7 +250,7 @@ pub struct StoreCache {
 }
 
 impl StoreCache {
-    pub fn with_eviction(logs: BTreeMap<LogId, CachedLog>, meta: BTreeMap<String, Bytes>) -> StoreCache {
+    pub fn new_evicting(logs: BTreeMap<LogId, CachedLog>, meta: BTreeMap<String, Bytes>) -> StoreCache {
         StoreCache { logs, meta, eviction_order: Some(VecDeque::new()), ..StoreCache::default() }
     }
 
@@ -276,12 +276,12 @@ impl StoreCache {
 
     /// What is known of every log.
     pub fn log_infos(&self) -> Vec<StoreLogSummary> {
-        self.iter().map(|(id, log)| log_info(id, log, log.bounds.end)).collect()
+        self.iter().map(|(id, log)| summarize_log(id, log, log.bounds.end)).collect()
     }
 
     /// What would be known of every log if nothing after write number `op` had happened (truncations stay).
     pub fn log_infos_at_op(&self, op: WriteSeq) -> Vec<StoreLogSummary> {
-        self.iter().map(|(id, log)| log_info(id, log, log.end_offset_at_op(op))).collect()
+        self.iter().map(|(id, log)| summarize_log(id, log, log.end_offset_at_op(op))).collect()
     }
 
     pub fn meta(&self, key: &str) -> Option<Bytes> {
@@ -289,7 +289,7 @@ impl StoreCache {
     }
 
     /// The names that begin with a prefix.
-    pub fn meta_keys(&self, prefix: &str) -> Vec<String> {
+    pub fn meta_keys_with_prefix(&self, prefix: &str) -> Vec<String> {
         let from: (Bound<&str>, Bound<&str>) = (Bound::Included(prefix), Bound::Unbounded);
         self.meta.range::<str, _>(from).map(|(key, _)| key).take_while(|key| key.starts_with(prefix)).cloned().collect()
     }
@@ -304,7 +304,7 @@ impl StoreCache {
                 let made = CachedLog::new_uncached(*partition, topic, LogOffsetBounds { start: 0, end: 0 });
                 assert!(self.logs.insert(*log, made).is_none(), "log {} made twice", log.0);
             }
-            StorageOp::DeleteLog { log } => self.delete(*log),
+            StorageOp::DeleteLog { log } => self.delete_log(*log),
             StorageOp::Append { log, batch } => self.append(*log, batch, number),
             StorageOp::Truncate { log, end_offset } => self.truncate(*log, *end_offset),
             StorageOp::Trim { log, start_offset } => self.trim(*log, *start_offset),
@@ -327,11 +327,11 @@ impl StoreCache {
         }
     }
 
-    fn delete(&mut self, log: LogId) {
+    fn delete_log(&mut self, log: LogId) {
         if let Some(removed) = self.logs.remove(&log) {
-            self.hot_bytes -= removed.bytes();
+            self.hot_bytes -= removed.size_bytes();
             self.evicted_count -= removed.evicted.len();
-            for key in self.meta_keys(&meta_prefix(log)) {
+            for key in self.meta_keys_with_prefix(&meta_prefix(log)) {
                 self.meta.remove(&key);
             }
         }
@@ -341,7 +341,7 @@ impl StoreCache {
         let Some(found) = self.logs.get_mut(&log) else { return };
         found.bounds.append(&batch.header);
         found.hot.push_back(CachedBatch { batch: batch.clone(), op: number, rewritten: 0, is_compacted: false });
-        self.hot_bytes += batch_bytes(batch);
+        self.hot_bytes += batch_size(batch);
         if let Some(order) = &mut self.eviction_order {
             order.push_back((number, log));
         }
@@ -357,7 +357,7 @@ impl StoreCache {
             }
             TruncateEffect::To(end) => {
                 let retained = found.hot.partition_point(|hot| hot.batch.header.last_offset() < end);
-                self.hot_bytes -= found.hot.drain(retained..).map(|hot| batch_bytes(&hot.batch)).sum::<u64>();
+                self.hot_bytes -= found.hot.drain(retained..).map(|hot| batch_size(&hot.batch)).sum::<u64>();
                 let retained = found.evicted.partition_point(|spilled| spilled.next_offset <= end);
                 self.evicted_count -= found.evicted.drain(retained..).count();
                 found.cold_end = found.cold_end.min(end);
@@ -372,7 +372,7 @@ impl StoreCache {
         if found.bounds.trim(start_offset) {
             let start = found.bounds.start;
             let removed = found.first_cached_index(start);
-            self.hot_bytes -= found.hot.drain(..removed).map(|hot| batch_bytes(&hot.batch)).sum::<u64>();
+            self.hot_bytes -= found.hot.drain(..removed).map(|hot| batch_size(&hot.batch)).sum::<u64>();
             let removed = found.evicted.partition_point(|spilled| spilled.next_offset <= start);
             self.evicted_count -= found.evicted.drain(..removed).count();
         }
@@ -380,7 +380,7 @@ impl StoreCache {
 
     fn rewrite(&mut self, log: LogId, range: &Range<i64>, batches: &[Batch], number: WriteSeq) {
         let Some(found) = self.logs.get_mut(&log) else { return };
-        let before = found.bytes();
+        let before = found.size_bytes();
         // Replacements of hot batches get the number of the last one, so that the numbers keep rising.
         let op = found.cached_in(range).last().map(|hot| hot.op);
         let is_cold = |batch: &&Batch| op.is_none() || batch.header.base_offset < found.hot_start;
@@ -399,15 +399,15 @@ impl StoreCache {
             found.overlay.replace_range(range.start..range.end.min(found.hot_start), cold, number);
             self.unflushed.insert(log);
         }
-        self.hot_bytes = self.hot_bytes + found.bytes() - before;
+        self.hot_bytes = self.hot_bytes + found.size_bytes() - before;
     }
 
     /// Undoes a rewriting of hot batches.
     pub fn restore_cached(&mut self, log: LogId, range: Range<i64>, batches: Vec<CachedBatch>) {
         let Some(found) = self.logs.get_mut(&log) else { return };
-        let before = found.bytes();
+        let before = found.size_bytes();
         found.replace_cached(&range, batches);
-        self.hot_bytes = self.hot_bytes + found.bytes() - before;
+        self.hot_bytes = self.hot_bytes + found.size_bytes() - before;
     }
 
     /// Forgets what was needed only until a flush.
@@ -442,7 +442,7 @@ impl StoreCache {
                     if must_stay || self.evicted_count >= EVICTED_MAX && first.op > flushed {
                         return;
                     }
-                    self.hot_bytes -= batch_bytes(&first.batch);
+                    self.hot_bytes -= batch_size(&first.batch);
                     let before = found.evicted.len();
                     found.evict_first(flushed);
                     if found.evicted.len() > before {
@@ -458,14 +458,14 @@ impl StoreCache {
     /// Removes a log with its batches. [`StoreCache::put_log`] can restore it.
     pub fn take_log(&mut self, log: LogId) -> Option<CachedLog> {
         let taken = self.logs.remove(&log)?;
-        self.hot_bytes -= taken.bytes();
+        self.hot_bytes -= taken.size_bytes();
         Some(taken)
     }
 
     /// Adds a log, or replaces the one with its id.
     pub fn put_log(&mut self, log: LogId, state: CachedLog) {
         self.take_log(log);
-        self.hot_bytes += state.bytes();
+        self.hot_bytes += state.size_bytes();
         self.logs.insert(log, state);
     }
 
@@ -514,7 +514,7 @@ pub fn meta_owner(key: &str) -> Option<LogId> {
 }
 
 fn clear_log(log: &mut CachedLog) -> u64 {
-    let bytes = log.bytes();
+    let bytes = log.size_bytes();
     log.hot.clear();
     log.evicted.clear();
     log.overlay = CompactionOverlay::default();
@@ -523,7 +523,7 @@ fn clear_log(log: &mut CachedLog) -> u64 {
     bytes
 }
 
-fn log_info(id: LogId, log: &CachedLog, end_offset: i64) -> StoreLogSummary {
+fn summarize_log(id: LogId, log: &CachedLog, end_offset: i64) -> StoreLogSummary {
     StoreLogSummary {
         log: id,
         partition: log.partition,

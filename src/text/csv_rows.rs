@@ -4,7 +4,7 @@
 //! ignored unless they are in quotes. Each row and each error has its line number in the file.
 
 use super::csv_normalizer::CsvNormalizer;
-use super::{BomDecodingReader, as_utf8};
+use super::{BomDecodingReader, decode_utf8};
 use csv::ByteRecord;
 use std::io::{BufRead, BufReader, Chain, Cursor, Read};
 
@@ -119,7 +119,7 @@ fn detect_separator(line: &[u8], mixed: MixedSeparatorPolicy) -> Result<u8, Stri
 /// # Errors
 /// If it is not text.
 pub fn column_name(cell: &[u8]) -> Result<&str, String> {
-    let name = as_utf8(cell)?.trim();
+    let name = decode_utf8(cell)?.trim();
     if name.contains('\0') {
         return Err("zero bytes: if it is UTF-16 without a byte-order mark, save it as UTF-8".to_owned());
     }

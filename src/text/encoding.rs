@@ -132,7 +132,7 @@ impl<R: Read> Read for BomDecodingReader<R> {
 ///
 /// # Errors
 /// If they are not UTF-8, with a solution.
-pub fn as_utf8(bytes: &[u8]) -> Result<&str, String> {
+pub fn decode_utf8(bytes: &[u8]) -> Result<&str, String> {
     std::str::from_utf8(bytes).map_err(|_| "it is not UTF-8 text: save it as UTF-8".to_owned())
 }
 

@@ -17,5 +17,5 @@ pub mod saved_queries;
 
 pub use csv::ByteRecord;
 pub use csv_rows::{CsvRowReader, MixedSeparatorPolicy, column_name};
-pub use encoding::{BomDecodingReader, TextEncoding, as_utf8};
+pub use encoding::{BomDecodingReader, TextEncoding, decode_utf8};
 pub use json::{OrderedJsonFields, from_hex};

@@ -27,7 +27,7 @@ const NAME_CELLS_NARROW: u16 = 10;
 /// The width of a page of sentences.
 const PAGE_CELLS: u16 = 76;
 
-fn access_mode(view: &ClusterView) -> Option<(&'static str, ColorRole)> {
+fn access_mode_label(view: &ClusterView) -> Option<(&'static str, ColorRole)> {
     let attached = view.host.attached.as_ref()?;
     Some(if attached.may_change { ("OPERATOR", ColorRole::Dead) } else { ("READ-ONLY", ColorRole::Focus) })
 }
@@ -40,13 +40,13 @@ fn insecure_badge(view: &ClusterView, theme: &Theme) -> Option<StyledText<'stati
 
 /// The chip without the name, for little room.
 pub fn short_mode_badge(view: &ClusterView, theme: &Theme) -> Vec<StyledText<'static>> {
-    let label = access_mode(view).map(|(label, role)| styled(format!(" {label} "), theme.badge(role)));
+    let label = access_mode_label(view).map(|(label, role)| styled(format!(" {label} "), theme.badge(role)));
     insecure_badge(view, theme).into_iter().chain(label).collect()
 }
 
 /// ` READ-ONLY prod-eu `; empty for the user's own cluster.
 pub fn access_mode_badge(view: &ClusterView, theme: &Theme, frame: ScreenLayout) -> Vec<StyledText<'static>> {
-    let Some((label, role)) = access_mode(view) else { return Vec::new() };
+    let Some((label, role)) = access_mode_label(view) else { return Vec::new() };
     let cells = if frame.width == WidthBreakpoint::Narrow { NAME_CELLS_NARROW } else { NAME_CELLS };
     let named = [
         styled(format!(" {label} {} ", truncate_middle(&view.host.name, cells)), theme.badge(role)),
@@ -56,12 +56,12 @@ pub fn access_mode_badge(view: &ClusterView, theme: &Theme, frame: ScreenLayout)
 }
 
 /// The age of the data, in words.
-pub fn format_age(attached: &AttachedClusterStatus) -> String {
+pub fn format_response_age(attached: &AttachedClusterStatus) -> String {
     attached.last_response_age_ms.map_or_else(|| "asks".to_owned(), |ago_ms| format!("{} s ago", ago_ms / 1_000))
 }
 
 /// The number of brokers, and the key for a refresh, as much as fits.
-pub fn draw_summary(pen: &mut Pen<'_>, view: &ClusterView, from: u16, until: u16, y: u16) {
+pub fn draw_refresh_hint(pen: &mut Pen<'_>, view: &ClusterView, from: u16, until: u16, y: u16) {
     let theme = pen.theme;
     let brokers = format!("{}   ", pluralize(view.brokers.len() as u64, "broker"));
     for brokers in [brokers.as_str(), ""] {

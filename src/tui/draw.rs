@@ -44,7 +44,7 @@ pub fn draw(model: &Model, view: &ClusterView, theme: &Theme, area: Rect, buffer
 pub fn downgrade_for_terminal(theme: &Theme, buffer: &mut Buffer) {
     theme.reduce_colors(buffer);
     if theme.ascii {
-        glyphs::to_ascii(buffer);
+        glyphs::replace_non_ascii(buffer);
     }
 }
 
@@ -64,7 +64,7 @@ fn draw_screen(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Scre
     }
     if attached::draw_no_data_page(pen, model, view, frame.body) {
         // The cluster has no data for this screen.
-    } else if model.is_cluster_empty() {
+    } else if model.shows_welcome_page() {
         // An empty cluster has no events for a timeline.
         let body = Rect { height: frame.body.height + frame.timeline.height, ..frame.body };
         (model.screen_spec().draw)(pen, model, view, ScreenLayout { body, ..frame });
@@ -85,7 +85,7 @@ fn draw_screen(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Scre
 /// Dialogs and messages above the screen.
 fn draw_dialogs(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let below_header = Rect { y: frame.header + 1, height: frame.hints.saturating_sub(frame.header + 1), ..frame.area };
-    let beside = model.shown_records().and_then(|_| records::form_area(frame));
+    let beside = model.visible_records_screen().and_then(|_| records::form_area(frame));
     // Messages cover neither the newest part of the timeline nor the keys of a dialog. Beside a form they are at the
     // top or at the left.
     let above_timeline = Rect { height: frame.timeline.y.saturating_sub(below_header.y), ..below_header };

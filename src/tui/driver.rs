@@ -91,7 +91,7 @@ impl ConsoleDriver {
     /// Handles a key, a mouse event or pasted text.
     pub fn on_input(&mut self, backend: &mut impl ConsoleBackend, msg: Msg, now: Duration) {
         (self.pending_change, self.has_input) = (ViewChange::State, true);
-        self.dispatch(backend, Msg::Tick(millis(now)));
+        self.dispatch(backend, Msg::Tick(whole_millis(now)));
         self.dispatch(backend, msg);
     }
 
@@ -152,7 +152,7 @@ impl ConsoleDriver {
             self.sql = state.clone();
             self.dispatch(backend, Msg::Sql(state));
         }
-        if let Some((line, reply)) = backend.poll_query() {
+        if let Some((line, reply)) = backend.poll_read_only_reply() {
             self.pending_change = self.pending_change.max(ViewChange::Progress);
             self.dispatch(backend, Msg::QueryReply(line, reply));
         }
@@ -160,19 +160,19 @@ impl ConsoleDriver {
         if change == ViewChange::State {
             self.event_at = Some(now);
         }
-        self.pending_change = self.pending_change.max(change).max(self.animation_change(now));
+        self.pending_change = self.pending_change.max(change).max(self.pending_animation(now));
         if self.last_request.as_ref() != Some(&self.model.view_request()) {
             self.pending_change = ViewChange::State;
         }
         let shown = (self.model.toasts.len(), self.model.pressed_key);
-        self.dispatch(backend, Msg::Tick(millis(now)));
+        self.dispatch(backend, Msg::Tick(whole_millis(now)));
         if (self.model.toasts.len(), self.model.pressed_key) != shown {
             self.pending_change = ViewChange::State;
         }
     }
 
     /// Changes that do not come from the cluster: flashes and the clock. There are none while time is paused.
-    fn animation_change(&self, now: Duration) -> ViewChange {
+    fn pending_animation(&self, now: Duration) -> ViewChange {
         let live = matches!(self.model.view.clock, ClockMode::Live { .. });
         let flashes = self.event_at.is_some_and(|at| now < at + FLASH_TIME) && !self.model.theme.reduced_motion;
         let clock = self.drawn_at.is_none_or(|at| now >= at + CLOCK_FRAME_TIME);
@@ -200,7 +200,7 @@ impl ConsoleDriver {
 }
 
 /// A time in whole milliseconds.
-pub fn millis(time: Duration) -> u64 {
+pub fn whole_millis(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }
 
@@ -230,7 +230,7 @@ pub fn execute_on_backend(backend: &mut impl ConsoleBackend, cmd: Cmd) -> Dispat
             Some(Msg::Forecast(CommandPreview { line, effect, undo, preview }))
         }
         Cmd::Complete(line) => {
-            let completion = backend.complete(&line);
+            let completion = backend.complete_line(&line);
             Some(Msg::Completion { line, completion })
         }
         Cmd::Lesson(action) => {
@@ -247,7 +247,7 @@ pub fn execute_on_backend(backend: &mut impl ConsoleBackend, cmd: Cmd) -> Dispat
             None
         }
         Cmd::Query(line) => {
-            backend.send_query(&line);
+            backend.submit_read_only(&line);
             None
         }
         Cmd::SetPassword(new) => match backend.set_password(&new) {

@@ -1,7 +1,7 @@
 //! Every symbol of the console, each one cell wide, and its ASCII replacement.
 //!
 //! Invariants: no symbol has an emoji form, which some terminals draw two cells wide. Every non-ASCII character of this
-//! file is in [`to_ascii`].
+//! file is in [`replace_non_ascii`].
 //!
 //! Not here: roles. A symbol always stands beside a word or at a place with the same meaning.
 
@@ -108,7 +108,7 @@ fn ascii_replacement(character: char) -> Option<&'static str> {
 }
 
 /// Replaces everything that is not ASCII in the finished buffer; unknown symbols become `?`.
-pub fn to_ascii(buffer: &mut Buffer) {
+pub fn replace_non_ascii(buffer: &mut Buffer) {
     for cell in &mut buffer.content {
         let symbol = cell.symbol();
         if symbol.is_ascii() {

@@ -9,7 +9,7 @@
 
 use super::layout::{ScreenLayout, WidthBreakpoint};
 use super::model::Model;
-use super::numbers::{format_count, format_time, pluralize};
+use super::numbers::{format_cluster_time, format_count, pluralize};
 use super::pen::{Pen, StyledText, styled, styled_width, width};
 use super::screens::Screen;
 use super::theme::{BackgroundRole, ColorRole, Theme};
@@ -31,7 +31,7 @@ fn clock_badge(view: &ClusterView) -> (String, ColorRole) {
     }
     if let (ClockMode::Live { .. }, Some(attached)) = (view.clock, &view.host.attached) {
         // The data of an attached cluster is as old as its last response.
-        return (format!(" {} {} ", glyphs::ALIVE, attached::format_age(attached)), ColorRole::Sync);
+        return (format!(" {} {} ", glyphs::ALIVE, attached::format_response_age(attached)), ColorRole::Sync);
     }
     match view.clock {
         ClockMode::Live { speed_permille: 1_000 } => (format!(" {} LIVE ", glyphs::ALIVE), ColorRole::Sync),
@@ -68,7 +68,7 @@ fn format_header_time(view: &ClusterView, frame: ScreenLayout) -> String {
         None if frame.width >= WidthBreakpoint::Full => 3,
         None => 1,
     };
-    format!(" {} ", format_time(view, view.at_ms, decimals))
+    format!(" {} ", format_cluster_time(view, view.at_ms, decimals))
 }
 
 /// The tabs. If the names do not all fit beside the clock and the faults, only the open tab and the lessons have one,
@@ -159,7 +159,7 @@ pub fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenL
     }
     match (view.host.world, &view.host.attached) {
         (Some(world), _) => draw_sim_info(pen, view, world, at, right, y),
-        (None, Some(_)) => attached::draw_summary(pen, view, at, right, y),
+        (None, Some(_)) => attached::draw_refresh_hint(pen, view, at, right, y),
         (None, None) => draw_bootstrap_servers(pen, view, at, right, y),
     }
 }

@@ -122,11 +122,11 @@ pub struct KeyBinding {
 }
 
 pub const fn key_binding(keys: &'static str, help: &'static str, action: KeyAction) -> KeyBinding {
-    KeyBinding { action: Some(action), ..help_only(keys, help) }
+    KeyBinding { action: Some(action), ..help_only_binding(keys, help) }
 }
 
 /// Describes keys that another row binds.
-pub(crate) const fn help_only(keys: &'static str, help: &'static str) -> KeyBinding {
+pub(crate) const fn help_only_binding(keys: &'static str, help: &'static str) -> KeyBinding {
     KeyBinding {
         keys,
         help,
@@ -143,13 +143,17 @@ pub(crate) const fn help_only(keys: &'static str, help: &'static str) -> KeyBind
 }
 
 /// A shared key in the hint row of a screen that has no help text for it.
-pub(crate) const fn hint_only(keys: &'static str, position: u8, label: fn(&Model) -> &'static str) -> KeyBinding {
-    help_only(keys, "").with_hint(position, keys, label)
+pub(crate) const fn hint_only_binding(
+    keys: &'static str,
+    position: u8,
+    label: fn(&Model) -> &'static str,
+) -> KeyBinding {
+    help_only_binding(keys, "").with_hint(position, keys, label)
 }
 
 /// Space in the hint row, with its effect on the clock.
-pub(crate) const fn pause_hint_at(position: u8) -> KeyBinding {
-    hint_only("Space", position, |model| pause_key_hint(&model.view)).with_requirement(HostCapability::Pause)
+pub(crate) const fn pause_hint_binding(position: u8) -> KeyBinding {
+    hint_only_binding("Space", position, |model| pause_key_hint(&model.view)).with_requirement(HostCapability::Pause)
 }
 
 impl KeyBinding {
@@ -188,7 +192,7 @@ impl KeyBinding {
         KeyBinding { is_screen_handled: true, ..self }
     }
 
-    const fn at_any_size(self) -> KeyBinding {
+    const fn ignoring_min_size(self) -> KeyBinding {
         KeyBinding { ignores_min_size: true, ..self }
     }
 
@@ -234,21 +238,21 @@ const fn clock_binding(keys: &'static str, help: &'static str, need: HostCapabil
 
 /// The shared keys, without those that open a screen.
 const SHARED: &[KeyBinding] = &[
-    help_only("Tab", "next pane").in_help_section(HelpSection::Everywhere),
-    help_only("⇧Tab", "previous pane").in_help_section(HelpSection::Everywhere),
-    help_only("↵", "open").in_help_section(HelpSection::Everywhere),
-    help_only("Esc", "back").in_help_section(HelpSection::Everywhere),
+    help_only_binding("Tab", "next pane").in_help_section(HelpSection::Everywhere),
+    help_only_binding("⇧Tab", "previous pane").in_help_section(HelpSection::Everywhere),
+    help_only_binding("↵", "open").in_help_section(HelpSection::Everywhere),
+    help_only_binding("Esc", "back").in_help_section(HelpSection::Everywhere),
     global_binding(":", "every command", |model| update::open_palette(model, "")),
-    help_only("/", "filter this list").in_help_section(HelpSection::Everywhere).with_commands(&["filter"]),
+    help_only_binding("/", "filter this list").in_help_section(HelpSection::Everywhere).with_commands(&["filter"]),
     global_binding("? F1", "this help", update::open_help).with_commands(&["help"]),
     global_binding("w", "explain the headline or row", update::open_explanation),
-    help_only("x", "all actions").in_help_section(HelpSection::Everywhere),
+    help_only_binding("x", "all actions").in_help_section(HelpSection::Everywhere),
     global_binding("r", "refresh", |_| vec![Cmd::Refresh]).with_requirement(HostCapability::Refresh),
     global_binding("y", "copy the bootstrap servers", update::copy_bootstrap_servers).with_commands(&["copy"]),
     global_binding("Ctrl-S", "save a screenshot (SVG)", update::take_screenshot).with_commands(&["screenshot"]),
     global_binding("P", "presenter mode", update::toggle_presenter),
-    global_binding("q", "quit", update::quit).with_commands(&["quit"]).at_any_size(),
-    global_binding("Ctrl-C", "quit (twice: at once)", update::quit).at_any_size(),
+    global_binding("q", "quit", update::quit).with_commands(&["quit"]).ignoring_min_size(),
+    global_binding("Ctrl-C", "quit (twice: at once)", update::quit).ignoring_min_size(),
     global_binding("Ctrl-Z", "suspend the console (fg)", |_| vec![Cmd::Suspend]),
     global_binding("H", "remove every fault", changes::heal_all)
         .with_requirement(HostCapability::Faults)
@@ -263,7 +267,7 @@ const SHARED: &[KeyBinding] = &[
         .in_help_section(HelpSection::Unlisted),
     clock_binding("Space", "pause, run", HostCapability::Pause, time::toggle_pause)
         .with_commands(&["pause", "run"])
-        .at_any_size(),
+        .ignoring_min_size(),
     clock_binding(".", "a step forward", HostCapability::Frames, time::step).with_commands(&["step"]),
     clock_binding(",", "a step back", HostCapability::Frames, time::step_back),
     clock_binding("[", "a second back", HostCapability::Past, time::seek_second_back).with_commands(&["rewind"]),
@@ -279,7 +283,7 @@ const SHARED: &[KeyBinding] = &[
         .in_help_section(HelpSection::Unlisted),
     clock_binding("End", "return to the present", HostCapability::Nothing, time::go_to_present_or_end),
     clock_binding("'", "go to the message or mark", HostCapability::Nothing, update::go_to_toast_target),
-    clock_binding("m", "mark this time", HostCapability::Past, time::add_mark),
+    clock_binding("m", "mark this time", HostCapability::Past, time::add_bookmark),
     clock_binding("Z", "length of the timeline", HostCapability::Nothing, time::cycle_timeline_span),
 ];
 
@@ -345,7 +349,7 @@ pub(crate) const CONSUME: KeyBinding = key_binding("c", "consume", update::open_
     .with_commands(&["consume"])
     .live_only();
 /// Opens the form of a topic.
-pub(crate) const NEW_TOPIC: KeyBinding = key_binding("n", "new topic", update::open_topic_form)
+pub(crate) const NEW_TOPIC: KeyBinding = key_binding("n", "new topic", update::open_new_topic_form)
     .with_requirement(HostCapability::Change)
     .with_commands(&["topic create"])
     .live_only();

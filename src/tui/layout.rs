@@ -222,7 +222,7 @@ fn column_metrics(width: WidthBreakpoint) -> (u16, u16, u16, u16) {
 }
 
 /// The width class for columns of names: with few brokers there is room for full names.
-fn name_column_breakpoint(width: WidthBreakpoint, brokers: usize) -> WidthBreakpoint {
+fn breakpoint_for_names(width: WidthBreakpoint, brokers: usize) -> WidthBreakpoint {
     if width == WidthBreakpoint::Full && brokers <= 3 { WidthBreakpoint::Wide } else { width }
 }
 
@@ -240,7 +240,7 @@ impl ClusterLayout {
         let table_y = cards_area.bottom() + u16::from(headings.is_some());
         let legend_rows = u16::from(input.legend && !input.dense && body.bottom() > table_y + 6);
         let table_end = body.bottom().saturating_sub(legend_rows).max(table_y);
-        let names = name_column_breakpoint(frame.width, input.brokers.len());
+        let names = breakpoint_for_names(frame.width, input.brokers.len());
         let (left, ..) = column_metrics(names);
         let (_, right, narrowest, widest) = column_metrics(frame.width);
         let available = frame.area.width - left - right;
@@ -359,7 +359,13 @@ pub enum PartitionTableLine {
 
 /// The lines of a table of `height` rows that begins with row `first`. `headed` puts a heading over the first group
 /// too (left out where rows are scarce and the first group needs attention anyway).
-pub fn table_lines(first: usize, total: usize, attention: usize, height: u16, headed: bool) -> Vec<PartitionTableLine> {
+pub fn build_table_lines(
+    first: usize,
+    total: usize,
+    attention: usize,
+    height: u16,
+    headed: bool,
+) -> Vec<PartitionTableLine> {
     let height = usize::from(height);
     let mut lines = Vec::with_capacity(height);
     let mut index = first.min(total);
@@ -411,16 +417,16 @@ mod tests {
     fn groups_have_headings_and_what_is_hidden_is_counted() {
         use PartitionTableLine::*;
         assert_eq!(
-            table_lines(0, 6, 2, 20, true),
+            build_table_lines(0, 6, 2, 20, true),
             [AttentionHeading, Row(0), Row(1), HealthyHeading, Row(2), Row(3), Row(4), Row(5)]
         );
         assert_eq!(
-            table_lines(0, 28, 2, 6, true),
+            build_table_lines(0, 28, 2, 6, true),
             [AttentionHeading, Row(0), Row(1), HealthyHeading, Row(2), More(25)]
         );
-        assert_eq!(table_lines(25, 28, 2, 6, true), [HealthyHeading, Row(25), Row(26), Row(27)]);
-        assert_eq!(table_lines(0, 2, 2, 6, false), [Row(0), Row(1)]);
-        assert!(table_lines(0, 0, 0, 6, true).is_empty());
+        assert_eq!(build_table_lines(25, 28, 2, 6, true), [HealthyHeading, Row(25), Row(26), Row(27)]);
+        assert_eq!(build_table_lines(0, 2, 2, 6, false), [Row(0), Row(1)]);
+        assert!(build_table_lines(0, 0, 0, 6, true).is_empty());
     }
 
     /// At every size, shown and hidden rows add up to all rows.
@@ -429,7 +435,7 @@ mod tests {
         for total in 0..30 {
             for attention in 0..=total {
                 for height in 4..20 {
-                    let lines = table_lines(0, total, attention, height, true);
+                    let lines = build_table_lines(0, total, attention, height, true);
                     let rows = lines.iter().filter(|line| matches!(line, PartitionTableLine::Row(_))).count();
                     let hidden = lines
                         .iter()
@@ -447,8 +453,9 @@ mod tests {
             for selected in 0..30 {
                 for first in 0..30 {
                     let mut list = ListState::<()> { index: selected, first, ..ListState::default() };
-                    let shows =
-                        |first| table_lines(first, 30, 7, height, true).contains(&PartitionTableLine::Row(selected));
+                    let shows = |first| {
+                        build_table_lines(first, 30, 7, height, true).contains(&PartitionTableLine::Row(selected))
+                    };
                     list.scroll_to_selection(30, height.into(), shows);
                     assert!(height < 3 || shows(list.first), "{height} {selected} {first}");
                 }

@@ -146,13 +146,13 @@ impl<K: PartialEq> ListState<K> {
     }
 
     /// Moves the selection in a list whose items are all known.
-    pub fn move_among_items(&mut self, to: SelectionMove, mut items: Vec<K>, page: usize) {
+    pub fn move_selection_in(&mut self, to: SelectionMove, mut items: Vec<K>, page: usize) {
         self.index = self.selected_index_in(&items);
         self.move_selection(to, items.len(), page, |index| Some(items.swap_remove(index)));
     }
 
     /// Selects an item at any index.
-    pub fn jump_to(&mut self, item: K) {
+    pub fn select_item(&mut self, item: K) {
         (self.selected, self.is_item_pending, self.is_index_pending) = (Some(item), false, true);
     }
 
@@ -290,7 +290,7 @@ mod tests {
     #[test]
     fn an_item_that_is_jumped_to_brings_the_window_along() {
         let mut list = list_at("abcdef", 'a');
-        list.jump_to('f');
+        list.select_item('f');
         assert!(list.sync_selection(6, Some(5), items_in("abcdef", 0..6)));
         list.scroll_to_selection(6, 2, |_| true);
         assert_eq!((list.index, list.first), (5, 4));
@@ -313,7 +313,7 @@ mod tests {
         assert_eq!(from(9), [8, 9, 5, 9, 0, 9]);
         assert_eq!(keys.map(|to| to.apply(3, 0, 4)), [0; 6], "an empty list");
         let mut list = list_at("abcd", 'b');
-        list.move_among_items(SelectionMove::Down, "dcba".chars().collect(), 10);
+        list.move_selection_in(SelectionMove::Down, "dcba".chars().collect(), 10);
         assert_eq!(list.selected, Some('a'), "from where it stands now");
     }
 

@@ -2,7 +2,7 @@
 //!
 //! Invariants: only [`super::update`] changes it. It stores the names of selected items, never their positions.
 
-use super::layout::{PartitionTableLine, ScreenLayout, TimelineHeight, table_lines};
+use super::layout::{PartitionTableLine, ScreenLayout, TimelineHeight, build_table_lines};
 use super::msg::CommandPreview;
 use super::overlays::Dialog;
 use super::overlays::toast::Toast;
@@ -141,7 +141,7 @@ impl Model {
 
     /// The parts of the open screen: records replace their topics, and the SQL editor replaces both.
     pub fn screen_spec(&self) -> &'static ScreenSpec {
-        match (&self.query, self.shown_records()) {
+        match (&self.query, self.visible_records_screen()) {
             (Some(_), _) if self.screen == Screen::Topics => &query::SPEC,
             (_, Some(_)) => &records::SPEC,
             _ => self.screen.spec(),
@@ -224,18 +224,18 @@ impl Model {
     }
 
     /// The records, if they are on the screen.
-    pub(crate) fn shown_records(&self) -> Option<&RecordsScreen> {
+    pub(crate) fn visible_records_screen(&self) -> Option<&RecordsScreen> {
         self.records.as_ref().filter(|_| self.screen == Screen::Topics && self.query.is_none())
     }
 
     /// The selected partition's row, if it is in the window.
-    pub(crate) fn selected_row(&self) -> Option<&PartitionRow> {
+    pub(crate) fn selected_partition_row(&self) -> Option<&PartitionRow> {
         let name = self.cluster.list.selected.as_ref()?;
         self.view.rows.rows.iter().find(|row| row.name == *name)
     }
 
     /// Whether the page for an empty cluster is shown.
-    pub(crate) fn is_cluster_empty(&self) -> bool {
+    pub(crate) fn shows_welcome_page(&self) -> bool {
         self.screen == Screen::Cluster
             && self.view.health.no_topics
             && self.view.rows.total == 0
@@ -244,12 +244,12 @@ impl Model {
 
     /// The subject of `w`: a partition with a problem that the user selected, else that of the headline. If a broker is
     /// down, the headline also explains the under-replicated partitions.
-    pub(crate) fn explain_subject(&self) -> ExplainSubject {
+    pub(crate) fn subject_to_explain(&self) -> ExplainSubject {
         use kafkarium_observer::view::PartitionSeverity::{Healthy, MissingCopy};
         let is_down = self.view.health.last_outage.as_ref().is_some_and(|outage| outage.back_at_ms.is_none());
         let is_partition_screen = self.screen == Screen::Partition;
         let has_chosen = self.cluster.is_chosen && (is_partition_screen || self.screen == Screen::Cluster);
-        let chosen = self.selected_row().filter(|_| has_chosen);
+        let chosen = self.selected_partition_row().filter(|_| has_chosen);
         match chosen {
             Some(row)
                 if row.severity != Healthy && !(row.severity == MissingCopy && is_down && !is_partition_screen) =>
@@ -291,7 +291,7 @@ impl Model {
         let (height, is_headed) = (layout.table.height, cluster::shows_first_heading(&layout));
         let selected = PartitionTableLine::Row(self.cluster.list.index.min(total.saturating_sub(1)));
         self.cluster.list.scroll_to_selection(total, height.into(), |first| {
-            table_lines(first, total, attention, height, is_headed).contains(&selected)
+            build_table_lines(first, total, attention, height, is_headed).contains(&selected)
         });
     }
 }

@@ -120,7 +120,7 @@ pub(crate) fn pluralize(count: u64, one: &str) -> String {
 }
 
 /// A cluster time for the user: a time of day, or in a simulated cluster the time since its start.
-pub(crate) fn format_time(view: &ClusterView, at_ms: u64, decimals: usize) -> String {
+pub(crate) fn format_cluster_time(view: &ClusterView, at_ms: u64, decimals: usize) -> String {
     if view.host.world.is_some() {
         let thousandths = format!("{:03}", at_ms % 1_000);
         return match decimals {
@@ -135,7 +135,7 @@ pub(crate) fn format_time(view: &ClusterView, at_ms: u64, decimals: usize) -> St
 
 /// The time of an event, or the two observations from outside between which it happened.
 pub(crate) fn format_event_time(view: &ClusterView, event: &TimelineEvent) -> String {
-    let Some(since_ms) = event.since_ms else { return format_time(view, event.at_ms, 1) };
+    let Some(since_ms) = event.since_ms else { return format_cluster_time(view, event.at_ms, 1) };
     let second = |at_ms: u64| {
         let ago = i64::try_from(view.at_ms).unwrap_or(i64::MAX) - i64::try_from(at_ms).unwrap_or(i64::MAX);
         (view.wall_ms - ago).div_euclid(1_000) + i64::from(view.utc_offset_s)

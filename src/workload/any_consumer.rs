@@ -123,7 +123,7 @@ impl AnyConsumer {
         match self {
             AnyConsumer::Standalone(_) => {}
             AnyConsumer::Group(consumer) => consumer.mark_processed(),
-            AnyConsumer::Share(member) => member.mark_processed(),
+            AnyConsumer::Share(member) => member.acknowledge_taken(),
         }
     }
 
@@ -153,7 +153,7 @@ impl AnyConsumer {
         match self {
             AnyConsumer::Standalone(consumer) => consumer.is_at_end(),
             AnyConsumer::Group(consumer) => consumer.is_at_end(),
-            AnyConsumer::Share(member) => member.consumer().is_idle(),
+            AnyConsumer::Share(member) => member.consumer().is_drained(),
         }
     }
 

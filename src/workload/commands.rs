@@ -53,7 +53,7 @@ pub trait WorkloadClients {
     /// Applies an action to a consumer; false if none with the name supports it.
     fn control_consumer(&mut self, name: &str, action: ConsumerControlAction) -> bool;
     /// Reads until the requested number of records, the end or a timeout is reached.
-    fn consume_once(&mut self, consume: &ConsumeOptions) -> Reply;
+    fn consume_until_done(&mut self, consume: &ConsumeOptions) -> Reply;
     /// Continues moves that a command has started.
     fn start_reassigner(&mut self, reassigner: Reassigner);
     /// Starts no further moves for [`WorkloadClients::start_reassigner`].
@@ -85,7 +85,7 @@ pub fn execute_produce(clients: &mut dyn WorkloadClients, command: &ProduceComma
         },
         ProduceCommand::Records(produce) => {
             let Some(rate) = produce.load.rate else { return clients.produce_once(produce) };
-            let (name, topic) = (produce.load_name(), &produce.topic);
+            let (name, topic) = (produce.workload_name(), &produce.topic);
             if !clients.start_load(produce) {
                 return Reply::failed(format!("a load {name} runs already: stop it, or choose another --name"));
             }
@@ -111,7 +111,7 @@ pub fn execute_consume(clients: &mut dyn WorkloadClients, command: &ConsumeComma
                 "--follow needs --max here: only `kafkarium consume` and the console's tail follow without end",
             );
         }
-        ConsumeCommand::Records(consume) => return clients.consume_once(consume),
+        ConsumeCommand::Records(consume) => return clients.consume_until_done(consume),
         ConsumeCommand::Join(join) => {
             if !clients.start_consumer(join) {
                 let name = &join.name;

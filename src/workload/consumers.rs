@@ -65,7 +65,7 @@ impl LedgerConsumer {
 
     /// Whether it has a position in every partition that it knows.
     pub fn has_all_positions(&self) -> bool {
-        self.positions.has_positions(self.consumer.positions().count())
+        self.positions.has_min_positions(self.consumer.positions().count())
     }
 }
 

@@ -77,7 +77,10 @@ impl OpenTxnProducer {
             return Ok(Some(offsets.into_iter().map(entry).collect()));
         }
         if self.producer.take_outcome().is_some() {
-            return Err(self.producer.abort_reason().map_or(DeliveryError::TimedOut(None), DeliveryError::Rejected));
+            return Err(self
+                .producer
+                .last_abort_reason()
+                .map_or(DeliveryError::TimedOut(None), DeliveryError::Rejected));
         }
         if self.is_timed_out { Err(DeliveryError::TimedOut(None)) } else { Ok(None) }
     }

@@ -80,14 +80,14 @@ impl ShareGroupReader {
     }
 
     /// Acknowledges the last records that were taken.
-    pub fn mark_processed(&mut self) {
+    pub fn acknowledge_taken(&mut self) {
         for range in std::mem::take(&mut self.taken) {
             self.consumer.acknowledge(&range, self.ack_type);
         }
         let is_unconfirmed = |outcome: ShareAckStatus| outcome != ShareAckStatus::Stored;
         self.has_unconfirmed |= self.consumer.take_ack_results().iter().any(|settled| is_unconfirmed(settled.outcome));
         // What it was given is in what it holds.
-        self.consumer.take_acquired();
+        self.consumer.take_acquired_ranges();
     }
 
     /// Whether every acknowledgement was confirmed.

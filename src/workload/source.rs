@@ -62,7 +62,7 @@ impl LoadRecordSource {
     }
 
     /// The partitions that its reader takes; empty is all.
-    pub fn partitions(&self) -> Vec<i32> {
+    pub fn target_partitions(&self) -> Vec<i32> {
         match self {
             LoadRecordSource::Demo => Vec::new(),
             LoadRecordSource::Command(produce) => produce.partition.into_iter().collect(),

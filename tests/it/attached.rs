@@ -35,7 +35,7 @@ fn attach(cluster: &LiveCluster, may_change: bool) -> AttachedCluster {
     let config = ConnectionConfig::plaintext(&cluster.bootstrap_servers(), "test").expect("addresses");
     // More than a real budget, so that the test does not wait.
     let options = AttachOptions { config, name: "lab".to_owned(), requests_per_s: 1_000, may_change };
-    AttachedCluster::open(options).expect("threads")
+    AttachedCluster::start_observing(options).expect("threads")
 }
 
 fn view_request() -> ViewRequest {
@@ -140,7 +140,7 @@ fn the_attached_view_equals_the_host_view_also_while_a_broker_is_killed() {
     execute_ok(&cluster, "consume orders --group shop --name ben");
     let mut live = LiveBackend::open(&cluster).expect("a thread");
     let watched = attach(&cluster, false);
-    let mut attached = AttachedBackend::open(&watched);
+    let mut attached = AttachedBackend::new(&watched);
     let healthy = wait_until_equal(&mut live, &mut attached);
     assert!(healthy.iter().any(|line| line.starts_with("group billing")), "{healthy:#?}");
     assert!(healthy.iter().any(|line| line.contains("shop Stable")), "{healthy:#?}");
@@ -191,7 +191,7 @@ fn an_attached_cluster_is_changed_only_with_operate() {
     let cluster = start_cluster(folder.path());
     execute_ok(&cluster, "topic create orders --partitions 1 --replicas 3");
     let (watched, operated) = (attach(&cluster, false), attach(&cluster, true));
-    let (mut watched, mut operated) = (AttachedBackend::open(&watched), AttachedBackend::open(&operated));
+    let (mut watched, mut operated) = (AttachedBackend::new(&watched), AttachedBackend::new(&operated));
     let refused = run_line(&mut watched, "topic delete orders").expect_err("it is read-only");
     assert!(refused.contains("--operate"), "{refused}");
     assert!(run_line(&mut watched, "topic list").expect("a question").contains("orders"));
@@ -215,14 +215,14 @@ fn a_throttled_move_of_one_process_is_shown_and_cleaned_up_by_another() {
     execute_ok(&cluster, "topic create orders --partitions 2 --replicas 2");
     execute_ok(&cluster, "produce orders --count 60 --size 100KB");
     let first = attach(&cluster, true);
-    let mut backend = AttachedBackend::open(&first);
+    let mut backend = AttachedBackend::new(&first);
     let output = run_line(&mut backend, "topic replicate orders 3 --throttle 100KB/s").expect("it may");
     assert!(output.starts_with("2 partitions move: 2 new replicas"), "{output}");
     // The process that began the move has ended, and its throttles stay.
     drop((backend, first));
     assert!(execute_ok(&cluster, "config describe topic orders").contains("leader.replication.throttled.replicas"));
     let second = attach(&cluster, true);
-    let mut backend = AttachedBackend::open(&second);
+    let mut backend = AttachedBackend::new(&second);
     let moving =
         eventually("the move", || Some(backend.view(&view_request())).filter(|view| view.totals.moving_bytes > 0));
     assert_eq!(moving.totals.missing_copy, 0, "a new copy is none that is missing");

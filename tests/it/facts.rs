@@ -342,17 +342,17 @@ fn all_interfaces_report_the_same_state() {
     let cluster = start_live(folder.path());
     let config = ConnectionConfig::plaintext(&cluster.bootstrap_servers(), "test").expect("addresses");
     let options = AttachOptions { config, name: "lab".to_owned(), requests_per_s: 1_000, may_change: false };
-    let outside = AttachedCluster::open(options).expect("threads");
+    let outside = AttachedCluster::start_observing(options).expect("threads");
     let world = SimBackend::open(InteractiveSim::new(SimRun::interactive(1, 4), 1)).expect("a thread");
     let mut targets = [
         ClusterUnderTest::new(
             "live",
             "live",
-            cluster.open_api(),
+            cluster.observed_api(),
             Box::new(LiveBackend::open(&cluster).expect("a thread")),
         ),
         ClusterUnderTest::new("simulated", "simulated", world.api(), Box::new(world)),
-        ClusterUnderTest::new("attached", "live", outside.open_api(), Box::new(AttachedBackend::open(&outside))),
+        ClusterUnderTest::new("attached", "live", outside.enable_api(), Box::new(AttachedBackend::new(&outside))),
     ];
     let both = |targets: &[ClusterUnderTest], line: &str| {
         std::thread::scope(|scope| {

@@ -47,7 +47,7 @@ fn dead_brokers(view: &ClusterView) -> usize {
 
 /// What every recording here is of: `orders` with three partitions, a broker that was killed, and came back.
 fn assert_shows_kill(file: &Path) {
-    let recording = Recording::read(File::open(file).expect("there"));
+    let recording = Recording::from_reader(File::open(file).expect("there"));
     let recording = recording.unwrap_or_else(|error| panic!("{}: {error}", file.display()));
     let mut backend = PlaybackBackend::open(recording, "a test");
     let now = backend.view(&ViewRequest::default());

@@ -45,14 +45,14 @@ fn a_plan_that_was_written_gives_the_run_of_its_seed() {
         let options = SimOptions { seconds: Some(seed - 8), has_transfers: seed % 2 == 0, ..options(seed) };
         let file = FaultPlanFile::from_seed(options);
         let read = FaultPlanFile::parse(&file.to_text()).expect("what was written can be read");
-        assert_eq!(read.to_run().into_report().hash, run(options).hash, "seed {seed}");
+        assert_eq!(read.to_run().run_and_report().hash, run(options).hash, "seed {seed}");
     }
 }
 
 /// The result of `play --check` for the lesson that `sim --emit-demo` writes.
 fn play_emitted_lesson(options: SimOptions) -> Option<LessonMismatch> {
     let file = FaultPlanFile::from_seed(options);
-    let ended = file.to_run().into_report();
+    let ended = file.to_run().run_and_report();
     let text = file.to_lesson(&ended);
     let lesson = player::parse_lesson("seed.md", &text).unwrap_or_else(|error| panic!("{error}\n{text}"));
     let mut host = initial_timeline(&lesson);
@@ -79,7 +79,7 @@ fn a_plan_loses_records_only_with_may_lose_records() {
     let plan = "seed 7\nbrokers 3\nseconds 6\n\
         4.000000 powerloss 1\n4.000000 powerloss 2\n4.000000 powerloss 3\n\
         4.100000 start 1\n4.200000 start 2\n4.300000 start 3\n";
-    let ended = |plan: &str| FaultPlanFile::parse(plan).expect("a plan").to_run().into_report();
+    let ended = |plan: &str| FaultPlanFile::parse(plan).expect("a plan").to_run().run_and_report();
     let careful = ended(plan);
     assert!(careful.failure.is_none() && careful.counts["faults refused"] > 0, "{:?}", careful.counts);
     let careless = ended(&format!("may-lose-records\n{plan}"));
@@ -99,7 +99,7 @@ fn an_assertion_of_the_engine_ends_its_line_of_history_before_it() {
         |timeline: &mut SimTimeline, line| timeline.execute(parse_line(line).expect("a command")).is_success();
     assert!(execute(&mut timeline, "topic create orders --partitions 1 --replicas 3"));
     timeline.run_to(at(9_000));
-    let broken = timeline.violation().expect("the panic is noted").clone();
+    let broken = timeline.first_violation().expect("the panic is noted").clone();
     assert_eq!((broken.violation.rule, broken.step), (ASSERTION_RULE, timeline.step_count() + 1));
     assert!(timeline.phase() == SimPhase::Done && timeline.now() < at(3_000) && !timeline.is_in_the_past());
     let (steps, hash) = (timeline.step_count(), timeline.world().trace.hash());
@@ -149,7 +149,7 @@ fn no_plan_that_failed_fails_again() {
     assert!(!files.is_empty());
     on_all_cores(&files, |path| {
         let plan = FaultPlanFile::parse(&std::fs::read_to_string(path).expect("text")).expect("a plan");
-        let report = plan.to_run().into_report();
+        let report = plan.to_run().run_and_report();
         assert!(report.failure.is_none(), "kafkarium sim --plan {}: {:?}", path.display(), report.failure);
     });
 }
@@ -158,7 +158,7 @@ fn no_plan_that_failed_fails_again() {
 fn without_its_fix_a_plan_fails_again() {
     let mut file = FaultPlanFile::parse(include_str!("../plans/79000214.plan")).expect("a plan");
     file.options.mutant = Some(Mutant::LossNotCompared);
-    let broken = file.to_run().into_report().failure.expect("a rule is broken");
+    let broken = file.to_run().run_and_report().failure.expect("a rule is broken");
     assert_eq!(broken.violation.rule, "MetadataLeaderCompleteness");
 }
 

@@ -5,9 +5,9 @@
 //! Not here: the assignments of groups that are no consumer groups.
 
 use super::super::{AdminError, Transport, check_error, format_table, send_request, topics};
-use super::description::{GroupDescription, MemberDescription, format_heading, group_json, member_names};
+use super::description::{GroupDescription, MemberDescription, format_heading, group_json, member_display_names};
 use super::{
-    OffsetsByPartition, PLACEHOLDER, fetch_committed, find_coordinator, share_groups, to_group_id, topic_metadata,
+    OffsetsByPartition, PLACEHOLDER, fetch_committed, fetch_topic_metadata, find_coordinator, share_groups, to_group_id,
 };
 use kafka_protocol::messages::{
     ConsumerGroupDescribeRequest, DescribeGroupsRequest, ListGroupsRequest, consumer_group_describe_response as newer,
@@ -46,7 +46,9 @@ pub(super) fn describe_group(
             let found = describe_consumer_group(group, coordinator, transport)?;
             let found = if found.is_none() { describe_streams_group(group, coordinator, transport)? } else { found };
             let found = if found.is_none() { describe_from_listing(group, coordinator, transport)? } else { found };
-            found.ok_or_else(|| AdminError::with_code(ErrorCode::GroupIdNotFound, format!("there is no group {group}")))
+            found.ok_or_else(|| {
+                AdminError::from_code_and_reason(ErrorCode::GroupIdNotFound, format!("there is no group {group}"))
+            })
         }
         _ => Err(check_error(group, found.error_code, found.error_message.as_ref()).expect_err("it is an error")),
     }
@@ -223,7 +225,7 @@ pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Repl
         return Ok(Reply::done_with_data(text, data));
     }
     let offsets = fetch_committed(name, coordinator, transport)?;
-    let names = member_names(&group.members);
+    let names = member_display_names(&group.members);
     let mut owners: BTreeMap<(String, i32), &MemberDescription> = BTreeMap::new();
     for member in &group.members {
         owners.extend(member.assigned.iter().map(|partition| (partition.clone(), member)));
@@ -232,7 +234,7 @@ pub(super) fn describe(name: &str, transport: &mut dyn Transport) -> Result<Repl
     let topics: BTreeSet<&String> = offsets.keys().chain(owners.keys()).map(|(topic, _)| topic).collect();
     for topic in topics {
         // The end of a deleted topic is unknown: the rest is still useful.
-        let Ok(found) = topic_metadata(topic, transport) else { continue };
+        let Ok(found) = fetch_topic_metadata(topic, transport) else { continue };
         ends.extend(
             topics::list_offsets(&found, topics::LATEST, transport)
                 .into_iter()

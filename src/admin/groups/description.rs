@@ -1,6 +1,6 @@
 //! A group and its members as `group describe` shows them, for every kind of group.
 
-use super::super::pluralize;
+use super::super::format_counted_noun;
 use kafkarium_engine::group::snapshot::STREAMS_GROUP_TYPE;
 use kafkarium_protocol::ids::BrokerId;
 use serde_json::{Value, json};
@@ -38,7 +38,7 @@ impl MemberDescription {
 }
 
 /// The name of each member, by its id: its instance or client id, with the end of its member id if another has the same name.
-pub(super) fn member_names(members: &[MemberDescription]) -> BTreeMap<&str, String> {
+pub(super) fn member_display_names(members: &[MemberDescription]) -> BTreeMap<&str, String> {
     let alike = |name: &str| members.iter().filter(|member| member.name() == name).count();
     let name = |member: &MemberDescription| match alike(member.name()) {
         1 => member.name().to_owned(),
@@ -60,7 +60,7 @@ pub(super) fn format_heading(name: &str, group: &GroupDescription, coordinator: 
         "{name}: {} · {} · {epochs}coordinator {coordinator} · {}",
         group.state,
         if group.protocol.is_empty() { "no protocol" } else { group.protocol.as_str() },
-        pluralize(group.members.len(), "member"),
+        format_counted_noun(group.members.len(), "member"),
     )
 }
 

@@ -12,8 +12,8 @@ mod share_groups;
 pub mod topic_lock;
 
 use super::{
-    AdminError, Transport, check_error, fetch_metadata, format_table, from_wire_id, pluralize, send_request, str_bytes,
-    topics, with_retries,
+    AdminError, Transport, check_error, fetch_metadata, format_counted_noun, format_table, from_wire_id, send_request,
+    str_bytes, topics, with_retries,
 };
 use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
 use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
@@ -119,10 +119,10 @@ fn fetch_committed(
     Ok(offsets)
 }
 
-fn topic_metadata(name: &str, transport: &mut dyn Transport) -> Result<MetadataResponseTopic, AdminError> {
+fn fetch_topic_metadata(name: &str, transport: &mut dyn Transport) -> Result<MetadataResponseTopic, AdminError> {
     let topic = fetch_metadata(Some(name), transport)?.topics.into_iter().next();
     let topic = topic.ok_or_else(|| {
-        AdminError::with_code(ErrorCode::UnknownTopicOrPartition, format!("there is no topic {name}"))
+        AdminError::from_code_and_reason(ErrorCode::UnknownTopicOrPartition, format!("there is no topic {name}"))
     })?;
     check_error(name, topic.error_code, None).map(|()| topic)
 }
@@ -140,10 +140,10 @@ fn reset(
         true => share_groups::fetch_start_offsets(name, coordinator, transport)?,
         false => fetch_committed(name, coordinator, transport)?,
     };
-    let found = topic_metadata(topic, transport)?;
-    let after = target_offsets(&found, to, transport);
+    let found = fetch_topic_metadata(topic, transport)?;
+    let after = resolve_reset_offsets(&found, to, transport);
     if after.len() < found.partitions.len() {
-        return Err(AdminError::retriable(format!("not every partition of {topic} has a leader")));
+        return Err(AdminError::new_retriable(format!("not every partition of {topic} has a leader")));
     }
     let after = after.into_iter().map(|(part, offset)| ((topic.to_owned(), part), offset)).collect();
     if execute {
@@ -159,7 +159,7 @@ fn reset(
 fn require_no_members(name: &str, coordinator: BrokerId, transport: &mut dyn Transport) -> Result<bool, AdminError> {
     match describe::describe_group(name, coordinator, transport) {
         Ok(group) if !group.members.is_empty() => {
-            let members = pluralize(group.members.len(), "member");
+            let members = format_counted_noun(group.members.len(), "member");
             Err(AdminError::new(format!("{name} has {members}: stop them first, or they commit over it")))
         }
         Ok(group) => Ok(group.protocol_type == SHARE_GROUP_TYPE),
@@ -184,7 +184,7 @@ fn offset_reset_reply(name: &str, before: &OffsetsByPartition, after: &OffsetsBy
 }
 
 /// The new offset of each partition, within its log.
-fn target_offsets(
+fn resolve_reset_offsets(
     topic: &MetadataResponseTopic,
     to: StartPosition,
     transport: &mut dyn Transport,
@@ -256,7 +256,7 @@ fn commit_with_metadata<'a>(
     partitions.try_for_each(|partition| match ErrorCode::from_code(partition.error_code) {
         // The member joins the next generation meanwhile.
         error @ (ErrorCode::RebalanceInProgress | ErrorCode::IllegalGeneration) if membership.is_some() => {
-            Err(AdminError::retriable(format!("{name}: {error}")))
+            Err(AdminError::new_retriable(format!("{name}: {error}")))
         }
         _ => check_error(name, partition.error_code, None),
     })
@@ -269,11 +269,12 @@ fn delete(name: &str, transport: &mut dyn Transport) -> Result<Reply, AdminError
     let error = response.results.first().map_or(0, |result| result.error_code);
     match ErrorCode::from_code(error) {
         ErrorCode::GroupIdNotFound => {
-            Err(AdminError::with_code(ErrorCode::GroupIdNotFound, format!("there is no group {name}")))
+            Err(AdminError::from_code_and_reason(ErrorCode::GroupIdNotFound, format!("there is no group {name}")))
         }
-        ErrorCode::NonEmptyGroup => {
-            Err(AdminError::with_code(ErrorCode::NonEmptyGroup, format!("{name} has members: stop them first")))
-        }
+        ErrorCode::NonEmptyGroup => Err(AdminError::from_code_and_reason(
+            ErrorCode::NonEmptyGroup,
+            format!("{name} has members: stop them first"),
+        )),
         _ => check_error(name, error, None)
             .map(|()| Reply::done_with_data(format!("{name} is deleted."), json!({"group": name}))),
     }

@@ -2,11 +2,11 @@
 //!
 //! Not here: the source of the new offsets (a file, a copy of the cluster).
 
-use super::super::{AdminError, Transport, check_error, pluralize, send_request, topics, with_retries};
+use super::super::{AdminError, Transport, check_error, format_counted_noun, send_request, topics, with_retries};
 use super::topic_lock::MemberGeneration;
 use super::{
     OffsetsByPartition, commit, commit_with_metadata, fetch_committed, find_coordinator, offset_reset_reply,
-    require_no_members, target_offsets, to_group_id,
+    require_no_members, resolve_reset_offsets, to_group_id,
 };
 use kafka_protocol::messages::OffsetFetchRequest;
 use kafka_protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
@@ -17,7 +17,7 @@ use kafkarium_command::values::StartPosition;
 use kafkarium_protocol::error::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
 
-fn by_topic_partition(offsets: OffsetsByPartition) -> BTreeMap<TopicPartition, i64> {
+fn key_by_topic_partition(offsets: OffsetsByPartition) -> BTreeMap<TopicPartition, i64> {
     offsets.into_iter().map(|((topic, part), offset)| (TopicPartition::new(&topic, part), offset)).collect()
 }
 
@@ -40,12 +40,15 @@ pub fn list_groups(transport: &mut dyn Transport) -> Result<Vec<String>, String>
 ///
 /// # Errors
 /// Why they are unknown.
-pub fn committed_offsets(group: &str, transport: &mut dyn Transport) -> Result<BTreeMap<TopicPartition, i64>, String> {
+pub fn fetch_committed_offsets(
+    group: &str,
+    transport: &mut dyn Transport,
+) -> Result<BTreeMap<TopicPartition, i64>, String> {
     let found = with_retries(transport, |transport| {
         let coordinator = find_coordinator(group, transport)?;
         fetch_committed(group, coordinator, transport)
     });
-    found.map(by_topic_partition).map_err(|error| error.into_message(transport))
+    found.map(key_by_topic_partition).map_err(|error| error.into_message(transport))
 }
 
 /// An offset of each partition, with its metadata.
@@ -127,12 +130,12 @@ pub fn commit_as_member(
 }
 
 /// Shows the new offsets of a group without members in every topic with committed offsets, and commits them if `execute` is set.
-pub fn reset_all(group: &str, to: StartPosition, execute: bool, transport: &mut dyn Transport) -> Reply {
-    with_retries(transport, |transport| try_reset_all(group, to, execute, transport))
+pub fn reset_all_topics(group: &str, to: StartPosition, execute: bool, transport: &mut dyn Transport) -> Reply {
+    with_retries(transport, |transport| try_reset_all_topics(group, to, execute, transport))
         .unwrap_or_else(|error| error.into_reply(transport))
 }
 
-fn try_reset_all(
+fn try_reset_all_topics(
     group: &str,
     to: StartPosition,
     execute: bool,
@@ -147,10 +150,10 @@ fn try_reset_all(
     }
     let mut after = OffsetsByPartition::new();
     for name in names {
-        let topic = topics::topic_metadata(name, transport)?;
-        let offsets = target_offsets(&topic, to, transport);
+        let topic = topics::fetch_topic_metadata(name, transport)?;
+        let offsets = resolve_reset_offsets(&topic, to, transport);
         if offsets.len() < topic.partitions.len() {
-            return Err(AdminError::retriable(format!("not every partition of {name} has a leader")));
+            return Err(AdminError::new_retriable(format!("not every partition of {name} has a leader")));
         }
         after.extend(offsets.into_iter().map(|(part, offset)| ((name.to_owned(), part), offset)));
     }
@@ -162,17 +165,17 @@ fn try_reset_all(
 
 /// Shows the new offsets of a group without members, and commits them if `execute` is set. An offset outside a partition's log is replaced by the
 /// nearer end.
-pub fn reset_to(
+pub fn reset_to_offsets(
     group: &str,
     offsets: &BTreeMap<TopicPartition, i64>,
     execute: bool,
     transport: &mut dyn Transport,
 ) -> Reply {
-    with_retries(transport, |transport| try_reset_to(group, offsets, execute, transport))
+    with_retries(transport, |transport| try_reset_to_offsets(group, offsets, execute, transport))
         .unwrap_or_else(|error| error.into_reply(transport))
 }
 
-fn try_reset_to(
+fn try_reset_to_offsets(
     group: &str,
     offsets: &BTreeMap<TopicPartition, i64>,
     execute: bool,
@@ -184,15 +187,15 @@ fn try_reset_to(
     let names: BTreeSet<&str> = offsets.keys().map(|at| at.topic.as_str()).collect();
     let mut after = OffsetsByPartition::new();
     for name in names {
-        let topic = topics::topic_metadata(name, transport)?;
+        let topic = topics::fetch_topic_metadata(name, transport)?;
         let (starts, ends) = topics::fetch_offset_ranges(&topic, transport);
         for (at, offset) in offsets.iter().filter(|(at, _)| at.topic == name) {
             if !topic.partitions.iter().any(|part| part.partition_index == at.partition) {
-                let has = pluralize(topic.partitions.len(), "partition");
+                let has = format_counted_noun(topic.partitions.len(), "partition");
                 return Err(AdminError::new(format!("{name} has {has}: there is no {}", at.partition)));
             }
             let (Some(start), Some(end)) = (starts.get(&at.partition), ends.get(&at.partition)) else {
-                return Err(AdminError::retriable(format!("{at} has no leader that answers")));
+                return Err(AdminError::new_retriable(format!("{at} has no leader that answers")));
             };
             after.insert((name.to_owned(), at.partition), *offset.clamp(start, end));
         }

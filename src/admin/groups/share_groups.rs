@@ -4,8 +4,8 @@
 //! Invariant: the start offset changes only while the group has no members, as the cluster requires.
 
 use super::super::{AdminError, Transport, check_error, format_table, send_request, topics};
-use super::description::{GroupDescription, MemberDescription, format_heading, group_json, member_names};
-use super::{OffsetsByPartition, PLACEHOLDER, to_group_id, topic_metadata};
+use super::description::{GroupDescription, MemberDescription, format_heading, group_json, member_display_names};
+use super::{OffsetsByPartition, PLACEHOLDER, fetch_topic_metadata, to_group_id};
 use kafka_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use kafka_protocol::messages::{
     AlterShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequest, ShareGroupDescribeRequest,
@@ -115,7 +115,7 @@ pub(super) fn describe(
     transport: &mut dyn Transport,
 ) -> Result<Reply, AdminError> {
     let starts = fetch_start_offsets(name, coordinator, transport)?;
-    let names = member_names(&group.members);
+    let names = member_display_names(&group.members);
     let mut readers: BTreeMap<(String, i32), Vec<&MemberDescription>> = BTreeMap::new();
     for member in &group.members {
         for partition in &member.assigned {
@@ -126,7 +126,7 @@ pub(super) fn describe(
     let mut ends = OffsetsByPartition::new();
     for topic in keys.iter().map(|(topic, _)| topic).collect::<BTreeSet<&String>>() {
         // The end of a deleted topic is unknown.
-        let Ok(found) = topic_metadata(topic, transport) else { continue };
+        let Ok(found) = fetch_topic_metadata(topic, transport) else { continue };
         let latest = topics::list_offsets(&found, topics::LATEST, transport);
         ends.extend(latest.into_iter().map(|(part, end)| ((topic.clone(), part), end)));
     }

@@ -116,7 +116,7 @@ impl LockGroupMember {
         loop {
             let members = match self.join(to, transport)? {
                 Ok(members) => members,
-                Err(MembershipStatus::UnknownMember) if self.is_held => return Ok(self.lost_status()),
+                Err(MembershipStatus::UnknownMember) if self.is_held => return Ok(self.session_expired_status()),
                 Err(_) => continue,
             };
             match self.sync(&members, to, transport)? {
@@ -131,18 +131,18 @@ impl LockGroupMember {
             loop {
                 if wait_for_release(HEARTBEAT_INTERVAL) {
                     self.leave(to, transport);
-                    return Ok(self.lost_status());
+                    return Ok(self.session_expired_status());
                 }
                 match self.heartbeat(to, transport)? {
                     MembershipStatus::Done => {}
                     MembershipStatus::Rejoin => break,
-                    MembershipStatus::UnknownMember => return Ok(self.lost_status()),
+                    MembershipStatus::UnknownMember => return Ok(self.session_expired_status()),
                 }
             }
         }
     }
 
-    fn lost_status(&self) -> TopicLockStatus {
+    fn session_expired_status(&self) -> TopicLockStatus {
         TopicLockStatus::Ended(
             self.membership.clone(),
             "the coordinator got no heartbeat from this process in time".to_owned(),

@@ -16,7 +16,7 @@ mod throttle;
 pub(super) use progress::list;
 pub use reassigner::{Reassigner, ReassignmentOutcome, ReassignmentProgress, ReassignmentRunner};
 
-use super::{AdminError, Transport, fetch_metadata, from_wire_id, partitions, pluralize, with_retries};
+use super::{AdminError, Transport, fetch_metadata, format_counted_noun, from_wire_id, partitions, with_retries};
 use kafka_protocol::messages::metadata_response::MetadataResponsePartition;
 use kafkarium_command::placement::{ClusterPlacement, PartitionPlacement, ReassignmentGoal, ReassignmentPlan};
 use kafkarium_command::values::join_ids;
@@ -50,7 +50,7 @@ pub fn start(command: &Command, transport: &mut dyn Transport) -> Option<Started
             let started = with_retries(transport, |transport| match &request {
                 _ if moving.plan => {
                     let (layout, moves) = plan_moves(&request, true, transport)?;
-                    let plan = ReassignmentPlan::new(moves, moving).with_obstacles(&layout);
+                    let plan = ReassignmentPlan::new(moves, moving).detect_obstacles(&layout);
                     Ok((Reply::done_with_data(plan.to_text(), plan.to_json()), None))
                 }
                 ReassignmentGoal::Explicit { partitions, to } if is_plain => {
@@ -58,14 +58,14 @@ pub fn start(command: &Command, transport: &mut dyn Transport) -> Option<Started
                 }
                 ReassignmentGoal::Drain { brokers, only_leaders } => {
                     let (layout, moves) = plan_moves(&request, false, transport)?;
-                    let plan = ReassignmentPlan::new(moves, moving).with_obstacles(&layout);
+                    let plan = ReassignmentPlan::new(moves, moving).detect_obstacles(&layout);
                     BrokerDrain { brokers, only_leaders: *only_leaders, waits: is_plain }
                         .start(&layout, plan, transport)
                 }
                 _ => {
                     let is_old = matches!(request, ReassignmentGoal::Spread { over: Some(_), .. });
                     let (layout, moves) = plan_moves(&request, !is_old, transport)?;
-                    let plan = ReassignmentPlan::new(moves, moving).with_obstacles(&layout);
+                    let plan = ReassignmentPlan::new(moves, moving).detect_obstacles(&layout);
                     if let ReassignmentGoal::Spread { topics, over: None } = &request {
                         elect_preferred_leaders(&layout, topics, transport);
                     }
@@ -105,7 +105,7 @@ fn append_warnings((reply, reassigner): StartedReassignment) -> StartedReassignm
 }
 
 /// The current replicas of the cluster, without sizes.
-fn fetch_layout(transport: &mut dyn Transport) -> Result<ClusterPlacement, AdminError> {
+fn fetch_placement(transport: &mut dyn Transport) -> Result<ClusterPlacement, AdminError> {
     let mut leaving: BTreeMap<PartitionArg, Vec<BrokerId>> = BTreeMap::new();
     for topic in partitions::list_reassignments(transport)? {
         for part in topic.partitions {
@@ -145,7 +145,7 @@ fn plan_moves(
     with_sizes: bool,
     transport: &mut dyn Transport,
 ) -> Result<(ClusterPlacement, Vec<kafkarium_command::placement::PartitionMove>), AdminError> {
-    let layout = fetch_layout(transport)?;
+    let layout = fetch_placement(transport)?;
     let mut moves = layout.plan_moves(goal).map_err(AdminError::new)?;
     if with_sizes {
         let leaders = moves.iter().filter(|planned| planned.added_replicas().next().is_some());
@@ -162,8 +162,9 @@ fn plan_moves(
 
 /// Removes throttles that an earlier move has left, and reports it.
 fn remove_stale_throttles(transport: &mut dyn Transport) -> Option<&'static str> {
-    let is_quiet =
-        |transport: &mut dyn Transport| partitions::moving_partitions(transport).is_ok_and(|moving| moving.is_empty());
+    let is_quiet = |transport: &mut dyn Transport| {
+        partitions::fetch_moving_partitions(transport).is_ok_and(|moving| moving.is_empty())
+    };
     if !is_quiet(transport) {
         return None;
     }
@@ -177,11 +178,11 @@ fn remove_stale_throttles(transport: &mut dyn Transport) -> Option<&'static str>
 }
 
 /// A note about throttles that an earlier move has left, for other commands; `None`: there are none, or we may not read them.
-pub fn stale_throttles_note(transport: &mut dyn Transport) -> Option<String> {
-    let topics = throttle::stale_topics(transport).ok().filter(|topics| !topics.is_empty())?;
+pub fn fetch_stale_throttles_note(transport: &mut dyn Transport) -> Option<String> {
+    let topics = throttle::fetch_stale_throttled_topics(transport).ok().filter(|topics| !topics.is_empty())?;
     let what = match topics.as_slice() {
         [topic] => topic.clone(),
-        topics => pluralize(topics.len(), "topic"),
+        topics => format_counted_noun(topics.len(), "topic"),
     };
     Some(format!("an earlier move has left its throttles, on {what}, and nothing moves: `reassign list` removes them"))
 }
@@ -198,7 +199,7 @@ fn elect_preferred_leaders(layout: &ClusterPlacement, topics: &[String], transpo
     let misplaced: Vec<PartitionArg> =
         layout.partitions.iter().filter(is_misplaced).map(|held| held.partition.clone()).collect();
     if !misplaced.is_empty() {
-        let _ = partitions::elect(&misplaced, partitions::PREFERRED, transport);
+        let _ = partitions::elect_leaders(&misplaced, partitions::PREFERRED, transport);
     }
 }
 
@@ -227,14 +228,14 @@ fn started_reply(goal: &ReassignmentGoal<'_>, plan: &ReassignmentPlan) -> Reply 
 }
 
 fn format_replica_count(number: usize) -> String {
-    pluralize(number, "replica")
+    format_counted_noun(number, "replica")
 }
 
 /// Cancels the moves of some partitions, or all. Throttles are removed as soon as nothing moves.
 fn cancel(named: &[PartitionArg], transport: &mut dyn Transport) -> Result<StartedReassignment, AdminError> {
     let all;
     let selected = if named.is_empty() {
-        all = partitions::moving_partitions(transport)?.into_iter().collect::<Vec<_>>();
+        all = partitions::fetch_moving_partitions(transport)?.into_iter().collect::<Vec<_>>();
         &all
     } else {
         named
@@ -243,7 +244,7 @@ fn cancel(named: &[PartitionArg], transport: &mut dyn Transport) -> Result<Start
         [] => Reply::done_with_data("no reassignment in progress", json!({"partitions": [], "to": Value::Null})),
         selected => partitions::reassign(selected, None, transport)?,
     };
-    Ok((reply, Some(Reassigner::cleanup_only())))
+    Ok((reply, Some(Reassigner::new_cleanup_only())))
 }
 
 /// `drain`: removes leaders, and unless `only_leaders` replicas too, from brokers that keep running.
@@ -294,7 +295,7 @@ impl BrokerDrain<'_> {
         let led: Vec<PartitionArg> = led.map(|held| held.partition.clone()).collect();
         if !led.is_empty() {
             // Partitions without another possible leader are counted below.
-            let _ = partitions::elect(&led, partitions::PREFERRED, transport);
+            let _ = partitions::elect_leaders(&led, partitions::PREFERRED, transport);
         }
     }
 
@@ -306,7 +307,7 @@ impl BrokerDrain<'_> {
     ) -> Result<(Reply, bool), AdminError> {
         let (drained, (moved, kept)) = (self.brokers, planned);
         let (leads, copies) = loop {
-            let held = fetch_layout(transport)?;
+            let held = fetch_placement(transport)?;
             let is_led = |held: &&PartitionPlacement| held.leader.is_some_and(|leader| drained.contains(&leader));
             let leads = held.partitions.iter().filter(is_led).count();
             let in_progress = partitions::list_reassignments(transport)?;
@@ -324,7 +325,7 @@ impl BrokerDrain<'_> {
         let subject = format!("{subject} {}", join_ids(drained));
         let mut text = match leads {
             0 => format!("{subject} {} no partition.", verb("leads", "lead")),
-            leads => format!("{subject} still {} {}.", verb("leads", "lead"), pluralize(leads, "partition")),
+            leads => format!("{subject} still {} {}.", verb("leads", "lead"), format_counted_noun(leads, "partition")),
         };
         if copies > 0 {
             text.push_str(&format!(
@@ -344,17 +345,17 @@ impl BrokerDrain<'_> {
 }
 
 fn format_partitions_are(number: usize) -> String {
-    format!("{} {}", pluralize(number, "partition"), if number == 1 { "is" } else { "are" })
+    format!("{} {}", format_counted_noun(number, "partition"), if number == 1 { "is" } else { "are" })
 }
 
 fn format_partitions_were(number: usize) -> String {
-    format!("{} {}", pluralize(number, "partition"), if number == 1 { "was" } else { "were" })
+    format!("{} {}", format_counted_noun(number, "partition"), if number == 1 { "was" } else { "were" })
 }
 
 fn format_partitions_keep(number: usize) -> String {
     format!(
         "{} {}",
-        pluralize(number, "partition"),
+        format_counted_noun(number, "partition"),
         if number == 1 { "keeps its replica" } else { "keep their replicas" }
     )
 }

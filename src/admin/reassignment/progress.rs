@@ -5,7 +5,7 @@
 //!
 //! Not here: moving partitions.
 
-use super::super::{AdminError, Transport, format_ids, partitions, pluralize, topics};
+use super::super::{AdminError, Transport, format_counted_noun, format_ids, partitions, topics};
 use super::throttle;
 use kafka_protocol::messages::DescribeLogDirsRequest;
 use kafka_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
@@ -67,7 +67,7 @@ struct OngoingReassignment {
 
 impl OngoingReassignment {
     /// The bytes in its new replicas, now and at the end; `None` if that is unknown.
-    fn copied_bytes(&self, sizes: &BTreeMap<(BrokerId, PartitionArg), u64>) -> Option<(u64, u64)> {
+    fn copied_and_total_bytes(&self, sizes: &BTreeMap<(BrokerId, PartitionArg), u64>) -> Option<(u64, u64)> {
         let size = |broker: BrokerId| sizes.get(&(broker, self.partition.clone())).copied();
         let total_bytes = size(self.leader?)?;
         let copied: u64 = self.adding.iter().map(|broker| size(*broker).unwrap_or(0).min(total_bytes)).sum();
@@ -75,7 +75,7 @@ impl OngoingReassignment {
     }
 }
 
-fn ongoing_reassignments(transport: &mut dyn Transport) -> Result<Vec<OngoingReassignment>, AdminError> {
+fn fetch_ongoing_reassignments(transport: &mut dyn Transport) -> Result<Vec<OngoingReassignment>, AdminError> {
     let mut all = Vec::new();
     for topic in &partitions::list_reassignments(transport)? {
         for part in &topic.partitions {
@@ -126,13 +126,13 @@ fn clean_up_and_reply(stale: &throttle::ClusterThrottles, transport: &mut dyn Tr
 
 /// Lists the moves in progress.
 pub(crate) fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
-    let mut all = ongoing_reassignments(transport)?;
+    let mut all = fetch_ongoing_reassignments(transport)?;
     if all.is_empty() {
         // Without the right to read settings, the moves are still listed.
         let left = throttle::fetch(transport).unwrap_or_default();
         // With `--batch`, nothing moves for a moment between two batches.
         if !left.is_empty() && transport.wait(BATCH_GAP) {
-            all = ongoing_reassignments(transport)?;
+            all = fetch_ongoing_reassignments(transport)?;
         }
         if all.is_empty() {
             return Ok(clean_up_and_reply(&left, transport));
@@ -143,7 +143,7 @@ pub(crate) fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     });
     let replicas: ReplicaIds = replicas.collect();
     let total = |sizes: &BTreeMap<_, _>| {
-        let copied = all.iter().filter_map(|moving| moving.copied_bytes(sizes));
+        let copied = all.iter().filter_map(|moving| moving.copied_and_total_bytes(sizes));
         copied.fold((0, 0), |(done, of), (copied, total_bytes)| (done + copied, of + total_bytes))
     };
     let before = fetch_replica_sizes(&replicas, transport);
@@ -156,9 +156,9 @@ pub(crate) fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     let (left, rate) = (total_bytes.saturating_sub(copied), copied.saturating_sub(was));
     let left_ms = (rate > 0).then(|| left.saturating_mul(1_000) / rate);
     let (mut lines, mut data) = (Vec::new(), Vec::new());
-    let running = throttle::running_brokers(transport)?;
+    let running = throttle::fetch_running_brokers(transport)?;
     for moving in &all {
-        let known = moving.copied_bytes(&now);
+        let known = moving.copied_and_total_bytes(&now);
         let shown = known.map(|(copied, total_bytes)| {
             format!(" · {} of {} copied", format_bytes(copied), format_bytes(total_bytes))
         });
@@ -181,7 +181,7 @@ pub(crate) fn list(transport: &mut dyn Transport) -> Result<Reply, AdminError> {
                 format_duration(left_ms.div_ceil(1_000).max(1) * 1_000)
             )
         });
-        let (moving, estimate) = (pluralize(all.len(), "partition"), estimate.unwrap_or_default());
+        let (moving, estimate) = (format_counted_noun(all.len(), "partition"), estimate.unwrap_or_default());
         lines.push(format!("{moving} · {} of {} to copy{estimate}", format_bytes(left), format_bytes(total_bytes)));
     }
     Ok(Reply::done_with_data(lines.join("\n"), Value::Array(data)))

@@ -120,14 +120,14 @@ impl Reassigner {
     }
 
     /// A reassigner without moves: it waits until all current moves have ended, and removes the throttles.
-    pub fn cleanup_only() -> Reassigner {
+    pub fn new_cleanup_only() -> Reassigner {
         let nothing = ReassignmentPlan { moves: Vec::new(), throttle: None, batch_size: 1, obstacles: Vec::new() };
         Reassigner { idle_polls_required: Some(IDLE_POLLS_AFTER_CANCEL), ..Reassigner::new(&nothing) }
     }
 
     /// The same for a process that does not know whether others are about to start moves.
-    pub fn watch_only() -> Reassigner {
-        Reassigner { idle_polls_required: Some(IDLE_POLLS), ..Reassigner::cleanup_only() }
+    pub fn new_watch_only() -> Reassigner {
+        Reassigner { idle_polls_required: Some(IDLE_POLLS), ..Reassigner::new_cleanup_only() }
     }
 
     pub fn progress(&self) -> ReassignmentProgress {
@@ -167,7 +167,7 @@ impl Reassigner {
     }
 
     /// Whether it has removed throttles that an earlier move had left.
-    pub fn removed_stale_throttles(&self) -> bool {
+    pub fn has_removed_stale_throttles(&self) -> bool {
         self.removed_stale_throttles
     }
 
@@ -187,7 +187,7 @@ impl Reassigner {
     }
 
     /// Starts no further moves.
-    pub fn stop(&mut self) {
+    pub fn cancel_pending_moves(&mut self) {
         for state in self.states.iter_mut().filter(|state| **state == PartitionMoveState::Pending) {
             *state = PartitionMoveState::Cancelled;
         }
@@ -204,7 +204,7 @@ impl Reassigner {
     /// Checks all moves, and takes the next step.
     pub(super) fn try_poll(&self, transport: &mut dyn Transport) -> Result<Reassigner, AdminError> {
         let mut next = Reassigner { failures: 0, ..self.clone() };
-        let in_progress = partitions::moving_partitions(transport)?;
+        let in_progress = partitions::fetch_moving_partitions(transport)?;
         next.record_ended_moves(&in_progress, transport)?;
         let moving = next.progress().moving;
         let chosen: Vec<usize> = next
@@ -236,7 +236,7 @@ impl Reassigner {
         if ended.is_empty() {
             return Ok(());
         }
-        let now = self.current_replicas(&ended, transport)?;
+        let now = self.fetch_current_replicas(&ended, transport)?;
         for index in ended {
             let replicas = now.get(self.partition(index));
             self.states[index] = match self.states[index] {
@@ -249,13 +249,13 @@ impl Reassigner {
             };
         }
         if !started.is_empty() && started.iter().all(|index| self.states[*index] == PartitionMoveState::Cancelled) {
-            self.stop();
+            self.cancel_pending_moves();
         }
         Ok(())
     }
 
     /// The current replicas of these partitions.
-    fn current_replicas(
+    fn fetch_current_replicas(
         &self,
         indexes: &[usize],
         transport: &mut dyn Transport,
@@ -271,7 +271,7 @@ impl Reassigner {
         is_only_move: bool,
         transport: &mut dyn Transport,
     ) -> Result<(), AdminError> {
-        let known = self.current_replicas(chosen, transport)?;
+        let known = self.fetch_current_replicas(chosen, transport)?;
         let (chosen, deleted): (Vec<usize>, Vec<usize>) =
             chosen.iter().partition(|index| known.contains_key(self.partition(**index)));
         deleted.iter().for_each(|index| self.states[*index] = PartitionMoveState::TopicDeleted);
@@ -321,7 +321,7 @@ impl Reassigner {
             let mut found = throttle::fetch(transport)?;
             if let Some(AppliedThrottles { brokers: own, .. }) = &mut self.throttled {
                 // Only a broker itself can change its settings (`validateResourceNameIsCurrentNodeId`).
-                let running = throttle::running_brokers(transport)?;
+                let running = throttle::fetch_running_brokers(transport)?;
                 let reached = own.extract_if(.., |broker| running.contains(broker)).collect();
                 // With a permanent throttle, the brokers had no rates before.
                 found.brokers = if found.permanent.is_empty() { found.brokers } else { reached };
@@ -339,7 +339,7 @@ impl Reassigner {
             .collect();
         if !done.is_empty() {
             // Kafka elects the others later, when it checks for an imbalance.
-            let _ = partitions::elect(&done, partitions::PREFERRED, transport);
+            let _ = partitions::elect_leaders(&done, partitions::PREFERRED, transport);
         }
         let was_cancelled = self.states.contains(&PartitionMoveState::Cancelled);
         self.outcome = Some(match self.rejection_summary() {
@@ -388,10 +388,10 @@ impl ReassignmentRunner {
     }
 
     /// Starts no further moves.
-    pub fn stop(&mut self) {
+    pub fn cancel_pending_moves(&mut self) {
         // The next check finds the results of the interrupted one again.
         self.last_request_id = self.runner.take().map_or(self.last_request_id, |runner| runner.next_request_id());
-        self.reassigner.stop();
+        self.reassigner.cancel_pending_moves();
     }
 
     /// The time of the next check, in milliseconds; `None` during a check.

@@ -393,7 +393,7 @@ fn a_plan_reports_what_blocks_it() {
 fn a_watcher_of_an_ongoing_move_removes_its_throttles_at_the_end() {
     let mut fake = FakeCluster::new(3, 1);
     drop(fake.start_command("topic replicate orders 3 --throttle 2MB/s"));
-    let mut watching = Reassigner::watch_only();
+    let mut watching = Reassigner::new_watch_only();
     for _ in 0..10 {
         watching = watching.poll(&mut fake);
     }

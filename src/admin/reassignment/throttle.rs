@@ -53,7 +53,7 @@ fn new_setting(key: &str, value: String) -> KeyValueArg {
 }
 
 /// The brokers that are running.
-pub(super) fn running_brokers(transport: &mut dyn Transport) -> Result<Vec<BrokerId>, AdminError> {
+pub(super) fn fetch_running_brokers(transport: &mut dyn Transport) -> Result<Vec<BrokerId>, AdminError> {
     let found = fetch_metadata(None, transport)?;
     Ok(found.brokers.iter().map(|broker| BrokerId(broker.node_id.0)).collect())
 }
@@ -76,7 +76,7 @@ pub(super) fn set(
     before: Option<&AppliedThrottles>,
     transport: &mut dyn Transport,
 ) -> Result<AppliedThrottles, AdminError> {
-    let brokers = running_brokers(transport)?;
+    let brokers = fetch_running_brokers(transport)?;
     let permanent = match before {
         Some(before) => before.permanent.clone(),
         // Without the right to read settings we assume no permanent throttle.
@@ -177,7 +177,7 @@ pub(super) fn fetch(transport: &mut dyn Transport) -> Result<ClusterThrottles, A
         )?;
         brokers.extend((!rates.is_empty()).then_some(broker));
     }
-    let (topics, mut permanent) = throttled_topics(&cluster, transport)?;
+    let (topics, mut permanent) = fetch_throttled_topics(&cluster, transport)?;
     if brokers.is_empty() {
         // Without rates they have no effect.
         permanent.clear();
@@ -188,7 +188,7 @@ pub(super) fn fetch(transport: &mut dyn Transport) -> Result<ClusterThrottles, A
 }
 
 /// Topics with a throttle for some replicas, and those with one for all.
-fn throttled_topics(
+fn fetch_throttled_topics(
     cluster: &MetadataResponse,
     transport: &mut dyn Transport,
 ) -> Result<(Vec<String>, Vec<String>), AdminError> {
@@ -213,13 +213,13 @@ fn throttled_topics(
 }
 
 /// Topics that a move has left throttled, if nothing moves: a quick check, which skips clusters with more topics than one request asks for.
-pub(super) fn stale_topics(transport: &mut dyn Transport) -> Result<Vec<String>, AdminError> {
+pub(super) fn fetch_stale_throttled_topics(transport: &mut dyn Transport) -> Result<Vec<String>, AdminError> {
     let cluster = fetch_metadata(None, transport)?;
     if cluster.topics.len() > TOPICS_PER_REQUEST {
         return Ok(Vec::new());
     }
-    let (topics, _) = throttled_topics(&cluster, transport)?;
-    let is_needed = !topics.is_empty() && !partitions::moving_partitions(transport)?.is_empty();
+    let (topics, _) = fetch_throttled_topics(&cluster, transport)?;
+    let is_needed = !topics.is_empty() && !partitions::fetch_moving_partitions(transport)?.is_empty();
     Ok(if is_needed { Vec::new() } else { topics })
 }
 

@@ -57,7 +57,7 @@ impl CopySourceChanges {
     }
 
     /// Whether this command has already written to the target topic.
-    pub fn has_copied(&self, to: &str) -> bool {
+    pub fn has_written_to(&self, to: &str) -> bool {
         lock(&self.copied).contains(to)
     }
 
@@ -157,7 +157,7 @@ impl CopySourceWatcher {
             while stopped.recv_timeout(POLL_INTERVAL) == Err(mpsc::RecvTimeoutError::Timeout) {
                 // The next attempt may succeed; the copy itself reports that it waits.
                 let source = topic_copy::describe_cluster(&mut transport);
-                if source.is_ok_and(|source| has_changed(&known, &source, &is_selected)) {
+                if source.is_ok_and(|source| has_new_partitions(&known, &source, &is_selected)) {
                     return changes.request_restart();
                 }
             }
@@ -177,7 +177,7 @@ impl Drop for CopySourceWatcher {
 }
 
 /// Whether the source has selected topics or partitions that the plan lacks.
-fn has_changed(known: &[TopicCopyPlan], source: &ClusterInfo, is_selected: &dyn Fn(&str) -> bool) -> bool {
+fn has_new_partitions(known: &[TopicCopyPlan], source: &ClusterInfo, is_selected: &dyn Fn(&str) -> bool) -> bool {
     // In one cluster the copies are among the topics.
     let is_same_cluster = known.iter().any(|topic| source.topics.contains_key(&topic.to) && topic.to != topic.from);
     source.topics.iter().filter(|(_, topic)| !topic.is_internal).any(|(name, topic)| {

@@ -52,7 +52,7 @@ pub fn fetch_group_offsets(
         // A connection tries again for a while, and no longer.
         let mut transport = transport()?;
         for name in names {
-            let mut found = offsets::committed_offsets(name, &mut transport).map_err(CliError::failed)?;
+            let mut found = offsets::fetch_committed_offsets(name, &mut transport).map_err(CliError::failed)?;
             found.retain(|at, _| plan.offset_ranges.contains_key(at));
             if !found.is_empty() {
                 groups.insert(name.clone(), found);
@@ -134,7 +134,7 @@ impl GroupOffsetSync {
                     continue;
                 }
                 let Ok(mut transport) = to.open_transport() else { break };
-                if let Reply::Done { .. } = offsets::reset_to(&name, &offsets, true, &mut transport) {
+                if let Reply::Done { .. } = offsets::reset_to_offsets(&name, &offsets, true, &mut transport) {
                     put.insert(name, offsets);
                 }
             }

@@ -46,10 +46,10 @@ impl CopyLock {
                     TopicLockError::Other(reason) => reason,
                 })
             })?;
-        CopyLock::fence(topic_lock, plan, to)
+        CopyLock::fence_previous_copy(topic_lock, plan, to)
     }
 
-    fn fence(topic_lock: TopicLock, plan: &CopyPlan, to: &ConnectionArgs) -> Result<CopyLock, CliError> {
+    fn fence_previous_copy(topic_lock: TopicLock, plan: &CopyPlan, to: &ConnectionArgs) -> Result<CopyLock, CliError> {
         // Earlier versions wrote all copies under the group's name, and it may be the only one that we may use.
         let names = [plan.transactional_id.as_str(), plan.group_id.as_str()];
         let transactional_id =
@@ -63,7 +63,11 @@ impl CopyLock {
     /// # Errors
     /// If another copy has taken over meanwhile.
     pub fn renew(self, plan: &CopyPlan, to: &ConnectionArgs) -> Result<CopyLock, CliError> {
-        if self.topic_lock.is_held() { CopyLock::fence(self.topic_lock, plan, to) } else { CopyLock::acquire(plan, to) }
+        if self.topic_lock.is_held() {
+            CopyLock::fence_previous_copy(self.topic_lock, plan, to)
+        } else {
+            CopyLock::acquire(plan, to)
+        }
     }
 }
 

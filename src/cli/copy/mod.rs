@@ -153,12 +153,12 @@ impl CopyArgs {
         let groups = groups::fetch_group_offsets(&self.groups, &plan, &clusters.from, true)?;
         let lock = (!self.dry_run).then(|| CopyLock::acquire(&plan, &clusters.to)).transpose()?;
         let stored = fetch_stored_progress(&plan, &clusters.to)?;
-        let progress = plan.progress(&stored);
+        let progress = plan.resolve_checkpoints(&stored);
         if !self.append {
             plan.check_target_empty(&progress, self, &clusters.to)?;
         }
         let Some(lock) = lock else { return self.print_dry_run(&plan, &progress, &groups) };
-        create_topics(&plan, &clusters.to)?;
+        create_missing_topics(&plan, &clusters.to)?;
         store_start_offsets(&plan, &progress, &lock, &clusters.to)?;
         let (copies, end) = self.copy_with_offset_sync(&plan, &filter, &groups, &clusters, lock)?;
         self.print_summary(&plan, &copies)?;
@@ -211,13 +211,13 @@ impl CopyArgs {
     }
 
     /// The range to copy of each partition, as far as it is known.
-    fn partition_ranges(
+    fn build_partition_tasks(
         &self,
         plan: &CopyPlan,
         groups: &OffsetsByGroup,
         clusters: &SourceAndTarget,
     ) -> Result<BTreeMap<TopicPartition, PartitionCopyTask>, CliError> {
-        let mut progress = plan.progress(&fetch_stored_progress(plan, &clusters.to)?);
+        let mut progress = plan.resolve_checkpoints(&fetch_stored_progress(plan, &clusters.to)?);
         let names: Vec<String> = plan.topics.iter().map(|topic| topic.to.clone()).collect();
         let settings = topic_copy::fetch_readable_configs(&names, &mut clusters.to.open_retrying_transport()?)
             .map_err(CliError::failed)?;
@@ -289,7 +289,7 @@ impl CopyArgs {
         let (mut attempts, mut progress) = (0, CopyProgressLine::new());
         loop {
             options.transactional_id.clone_from(&lock.transactional_id);
-            let mut copier = TopicCopier::new(self.partition_ranges(plan, groups, clusters)?);
+            let mut copier = TopicCopier::new(self.build_partition_tasks(plan, groups, clusters)?);
             let before = offset_sum(&copier);
             let mut on_progress = |status: TopicCopyProgress<'_>| {
                 progress.update(status, start, self.follow);
@@ -363,7 +363,7 @@ impl CopyArgs {
                     "{name} has moved since the copy began: some of its records come again there."
                 ));
             }
-            match offsets::reset_to(name, &offsets, true, &mut to.open_transport()?) {
+            match offsets::reset_to_offsets(name, &offsets, true, &mut to.open_transport()?) {
                 Reply::Done { data, .. } if self.output == OutputFormat::Json => output::print_json(&data)?,
                 Reply::Done { text, .. } => output::print_text(&format!("\n{name}\n{text}"))?,
                 Reply::Failed { reason, .. } => {
@@ -386,7 +386,7 @@ fn offset_sum(copier: &TopicCopier) -> i64 {
 }
 
 /// Creates the missing topics in the target.
-fn create_topics(plan: &CopyPlan, to: &ConnectionArgs) -> CliResult {
+fn create_missing_topics(plan: &CopyPlan, to: &ConnectionArgs) -> CliResult {
     changes::add_partitions(plan, to)?;
     for topic in plan.topics.iter().filter(|topic| !topic.exists) {
         let partitions = i32::try_from(topic.partition_count).unwrap_or(i32::MAX);

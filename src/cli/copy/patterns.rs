@@ -29,7 +29,7 @@ impl NamePattern {
     }
 
     /// The text that the star matches; nothing if the pattern has no star.
-    fn wildcard_match<'a>(&self, name: &'a str) -> Option<&'a str> {
+    fn wildcard_capture<'a>(&self, name: &'a str) -> Option<&'a str> {
         match &self.suffix {
             None => (name == self.prefix).then_some(""),
             Some(suffix) => name.strip_prefix(self.prefix.as_str())?.strip_suffix(suffix.as_str()),
@@ -38,7 +38,7 @@ impl NamePattern {
 
     /// Whether a name fits.
     pub fn matches(&self, name: &str) -> bool {
-        self.wildcard_match(name).is_some()
+        self.wildcard_capture(name).is_some()
     }
 }
 
@@ -64,7 +64,7 @@ impl FromStr for TopicRenameRule {
 impl TopicRenameRule {
     /// The new name, if the rule matches.
     pub fn apply(&self, name: &str) -> Option<String> {
-        let star = self.from.wildcard_match(name)?;
+        let star = self.from.wildcard_capture(name)?;
         Some(format!("{}{star}{}", self.to.prefix, self.to.suffix.as_deref().unwrap_or_default()))
     }
 }

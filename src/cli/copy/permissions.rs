@@ -11,7 +11,7 @@ pub fn explain_missing_acl(plan: &CopyPlan, clusters: &SourceAndTarget, reason: 
         return reason;
     }
     let lacks = |side: &ConnectionArgs, rights: Vec<RequiredAcl>| {
-        let lacking = permissions::first_missing_acl(rights, &mut side.open_retrying_transport().ok()?)?;
+        let lacking = permissions::find_missing_acl(rights, &mut side.open_retrying_transport().ok()?)?;
         Some(side.connection_config().ok()?.denial_message(&lacking))
     };
     let read = plan.topics.iter().map(|topic| RequiredAcl::topic_read(&topic.from)).collect();

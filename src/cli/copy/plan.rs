@@ -10,7 +10,7 @@ use crate::cli::output;
 use kafkarium_admin::topic_copy::{self, ClusterInfo, OffsetSpec, TopicConfigs};
 use kafkarium_client::copying::CopyCheckpoint;
 use kafkarium_client::metadata::TopicPartition;
-use kafkarium_command::values::{StartPosition, pluralize};
+use kafkarium_command::values::{StartPosition, format_counted_noun};
 use kafkarium_net::wall_ms;
 use std::collections::{BTreeMap, BTreeSet};
 use uuid::Uuid;
@@ -60,9 +60,12 @@ impl CopyPlan {
         let target = topic_copy::describe_cluster(&mut to.open_retrying_transport()?).map_err(CliError::failed)?;
         let selected = select_topics(copy, &source)?;
         if copy.topics.is_empty() {
-            output::print_notice(&format!("{}: all but the cluster's own.", pluralize(selected.len(), "topic")));
+            output::print_notice(&format!(
+                "{}: all but the cluster's own.",
+                format_counted_noun(selected.len(), "topic")
+            ));
         }
-        let pairs = target_names(copy, &selected, source.id.is_some() && source.id == target.id)?;
+        let pairs = resolve_target_names(copy, &selected, source.id.is_some() && source.id == target.id)?;
         let exists = |(_, to): &(String, String)| target.topics.contains_key(to);
         let (old, new): (Vec<_>, Vec<_>) = pairs.iter().cloned().partition(exists);
         let names = |topics: Vec<(String, String)>| topics.into_iter().map(|(name, _)| name).collect::<Vec<_>>();
@@ -79,7 +82,7 @@ impl CopyPlan {
             let exists = target.topics.get(&to);
             if let Some(found) = exists.filter(|found| found.leaders.len() < topic.leaders.len()) {
                 let (has, needs) = (found.leaders.len(), topic.leaders.len());
-                if !copy.changes.has_copied(&to) {
+                if !copy.changes.has_written_to(&to) {
                     return Err(CliError::failed(format!(
                         "{to} has {has} partitions there, and {name} has {needs}: --rename it, \
                          or give it more with `topics alter {to} --partitions {needs}`"
@@ -103,8 +106,10 @@ impl CopyPlan {
             .iter()
             .filter(|topic| !topic.exists && topic.replication_factor < source.topics[&topic.from].replication_factor);
         if let (Some(first), None) = (fewer.max_by_key(|topic| topic.replication_factor), copy.replication_factor) {
-            let (brokers, replicas) =
-                (pluralize(target.broker_count, "broker"), pluralize(first.replication_factor, "replica"));
+            let (brokers, replicas) = (
+                format_counted_noun(target.broker_count, "broker"),
+                format_counted_noun(first.replication_factor, "replica"),
+            );
             output::print_notice(&format!("The other cluster has {brokers}: copies get {replicas} at most."));
         }
         let offset_ranges = fetch_offset_ranges(copy, &selected, from)?;
@@ -133,7 +138,7 @@ impl CopyPlan {
     }
 
     /// The progress of each partition, from the group in the target; new ones start at their first offset.
-    pub fn progress(
+    pub fn resolve_checkpoints(
         &self,
         stored: &BTreeMap<TopicPartition, (i64, String)>,
     ) -> BTreeMap<TopicPartition, (CopyCheckpoint, bool)> {
@@ -171,7 +176,7 @@ impl CopyPlan {
         };
         let found: BTreeSet<String> = self.partition_pairs().filter(has_others).map(|(_, at, _)| at.topic).collect();
         // A recreated topic continues after the records of the previous one.
-        let found: Vec<String> = found.into_iter().filter(|topic| !copy.changes.has_copied(topic)).collect();
+        let found: Vec<String> = found.into_iter().filter(|topic| !copy.changes.has_written_to(topic)).collect();
         if found.is_empty() {
             return Ok(());
         }
@@ -199,7 +204,11 @@ fn select_topics(copy: &CopyArgs, source: &ClusterInfo) -> Result<Vec<String>, C
 }
 
 /// The source name and the target name of each topic.
-fn target_names(copy: &CopyArgs, names: &[String], is_same_cluster: bool) -> Result<Vec<(String, String)>, CliError> {
+fn resolve_target_names(
+    copy: &CopyArgs,
+    names: &[String],
+    is_same_cluster: bool,
+) -> Result<Vec<(String, String)>, CliError> {
     let mut taken: BTreeMap<String, &String> = BTreeMap::new();
     let mut pairs = Vec::new();
     for name in names {

@@ -1,6 +1,6 @@
 //! The progress of a copy: one line that is updated in a terminal, and a line now and then elsewhere.
 
-use crate::cli::progress::{ProgressPrinter, StallReporter, format_eta, format_rate, report_interval};
+use crate::cli::progress::{ProgressPrinter, StallReporter, format_eta, format_rate, reporting_interval};
 use kafkarium_client::copying::PartitionCopyTask;
 use kafkarium_workload::transfer::copy::TopicCopyProgress;
 
@@ -22,7 +22,7 @@ fn copied_and_total(copy: &PartitionCopyTask, start: i64) -> (u64, u64) {
 impl CopyProgressLine {
     /// Nothing was shown yet.
     pub fn new() -> CopyProgressLine {
-        let (timer, stall) = (ProgressPrinter::new(report_interval()), StallReporter::new("Nothing has come"));
+        let (timer, stall) = (ProgressPrinter::new(reporting_interval()), StallReporter::new("Nothing has come"));
         CopyProgressLine { timer, stall, initial_done: u64::MAX }
     }
 
@@ -32,8 +32,8 @@ impl CopyProgressLine {
         let (done, all) =
             copies().map(|copy| copied_and_total(copy, start(copy))).fold((0, 0), |a, b| (a.0 + b.0, a.1 + b.1));
         self.initial_done = self.initial_done.min(done);
-        self.stall.update(status.received + done, || status.last_error.map(str::to_owned));
-        self.timer.update(|elapsed| {
+        self.stall.report_if_stalled(status.received + done, || status.last_error.map(str::to_owned));
+        self.timer.print_if_due(|elapsed| {
             let copied: u64 = copies().map(|copy| copy.progress.copied).sum();
             let rate = (done - self.initial_done) as f64 / elapsed.as_secs_f64();
             let left = match all - done {

@@ -19,9 +19,9 @@ const PARTS: [GeneratedDocSection; 8] = [
     ("console.md", "everywhere", keys::global_keys_section),
     ("http.md", "endpoints", http::endpoints_table),
     ("http.md", "metrics", http::metrics_table),
-    ("settings.md", "topics", settings::topic_table),
-    ("settings.md", "groups", settings::group_table),
-    ("settings.md", "brokers", settings::broker_table),
+    ("settings.md", "topics", settings::topic_settings_table),
+    ("settings.md", "groups", settings::group_settings_table),
+    ("settings.md", "brokers", settings::broker_settings_table),
 ];
 
 /// The text of every generated page in a folder as it ought to be, beside its path. A page that is generated in parts has to be there already.
@@ -46,7 +46,12 @@ pub fn generate_pages(folder: &Path) -> Result<Vec<(PathBuf, String)>, CliError>
             }
         };
         let filled = replace_part(&pages[at].1, part, &text()).ok_or_else(|| {
-            let reason = format!("{} has no lines `{}` and `{}`", path.display(), begin_marker(part), end_marker(part));
+            let reason = format!(
+                "{} has no lines `{}` and `{}`",
+                path.display(),
+                format_begin_marker(part),
+                format_end_marker(part)
+            );
             CliError::failed(reason)
         })?;
         pages[at].1 = filled;
@@ -54,19 +59,19 @@ pub fn generate_pages(folder: &Path) -> Result<Vec<(PathBuf, String)>, CliError>
     Ok(pages)
 }
 
-fn begin_marker(part: &str) -> String {
+fn format_begin_marker(part: &str) -> String {
     format!("<!-- generated: {part} -->")
 }
 
-fn end_marker(part: &str) -> String {
+fn format_end_marker(part: &str) -> String {
     format!("<!-- end: {part} -->")
 }
 
 /// A page with other text between the markers of a part; `None` if they are not there.
 fn replace_part(page: &str, part: &str, text: &str) -> Option<String> {
-    let (before, rest) = page.split_once(&begin_marker(part))?;
-    let (_, after) = rest.split_once(&end_marker(part))?;
-    Some(format!("{before}{}\n\n{}\n\n{}{after}", begin_marker(part), text.trim(), end_marker(part)))
+    let (before, rest) = page.split_once(&format_begin_marker(part))?;
+    let (_, after) = rest.split_once(&format_end_marker(part))?;
+    Some(format!("{before}{}\n\n{}\n\n{}{after}", format_begin_marker(part), text.trim(), format_end_marker(part)))
 }
 
 #[cfg(test)]

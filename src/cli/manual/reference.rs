@@ -223,7 +223,7 @@ fn language_command_rows(command: &Command, docs: &[CommandDoc]) -> Vec<String> 
     let name = command.get_name();
     let subcommand = || command.get_subcommands().filter(|subcommand| subcommand.get_name() != "help");
     let first = docs.iter().find(|doc| doc.name.split(' ').next() == Some(name.trim_end_matches('s')));
-    let (title, anchor) = first.map(section_of).unwrap_or_default();
+    let (title, anchor) = first.map(section_title_and_anchor).unwrap_or_default();
     let what = escape_cell(&about_text(command));
     let mut rows = vec![format!("| **`kafkarium {name}`** | {what}: [{title}](#{anchor}). |")];
     for subcommand in subcommand() {
@@ -376,7 +376,7 @@ fn is_self_explanatory(name: &str, help: &str) -> bool {
 }
 
 /// The title and the anchor of the group that has the command.
-fn section_of(doc: &CommandDoc) -> (&'static str, String) {
+fn section_title_and_anchor(doc: &CommandDoc) -> (&'static str, String) {
     let first = doc.name.split(' ').next().unwrap_or_default();
     let section = SECTIONS.iter().find(|section| section.commands.contains(&first));
     section.map(|section| (section.title, section.title.to_lowercase().replace(' ', "-"))).unwrap_or_default()

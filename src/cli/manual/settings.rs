@@ -26,17 +26,17 @@ const TIMES: [(u64, &str); 3] = [(86_400_000, "d"), (3_600_000, "h"), (60_000, "
 const SIZES: [(u64, &str); 3] = [(1 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB")];
 
 /// The configurations of topics.
-pub(super) fn topic_table() -> String {
+pub(super) fn topic_settings_table() -> String {
     settings_table(TOPIC_CONFIGS, false)
 }
 
 /// The configurations of consumer groups.
-pub(super) fn group_table() -> String {
+pub(super) fn group_settings_table() -> String {
     settings_table(GROUP_CONFIGS, false)
 }
 
 /// The configurations of brokers, and when each may change.
-pub(super) fn broker_table() -> String {
+pub(super) fn broker_settings_table() -> String {
     let list = format!(
         "Kafka's {} other settings are shown with their defaults (`kafka-configs --describe --all`). Except those for \
          [listeners of your own](security.md#listeners-of-your-own), they have no effect here, and are refused at start.",
@@ -73,7 +73,7 @@ fn settings_table(defs: &[ConfigDef], is_broker_table: bool) -> String {
         let [lab, kafka] = default_values(def);
         let kafka = if kafka == lab { "" } else { &kafka };
         let column = if is_broker_table { format_update_mode(def).to_owned() } else { format_synonyms(def) };
-        let (name, values, what) = (def.name, allowed_values(def), quote_setting_names(def.doc));
+        let (name, values, what) = (def.name, format_allowed_values(def), quote_setting_names(def.doc));
         let _ = writeln!(text, "| `{name}` | {values} | {lab} | {kafka} | {column} | {what} |");
     }
     let mut list = |title: &str, is_in: &dyn Fn(&ConfigDef) -> bool| {
@@ -148,14 +148,14 @@ fn is_cluster_assigned(def: &ConfigDef) -> bool {
     if def.scope != ConfigScope::Broker {
         return false;
     }
-    let mut scratch = ClusterConfig::preset(Timing::Lab, "", BROKERS);
+    let mut scratch = ClusterConfig::for_timing(Timing::Lab, "", BROKERS);
     matches!(static_config::set_static(&mut scratch, def.name, ""), Err(StaticConfigError::Reserved { .. }))
 }
 
 /// The default with `--timing lab`, and with `--timing kafka`.
 fn default_values(def: &ConfigDef) -> [String; 2] {
     [Timing::Lab, Timing::Kafka].map(|timing| {
-        let cluster = ClusterConfig::preset(timing, "", BROKERS);
+        let cluster = ClusterConfig::for_timing(timing, "", BROKERS);
         let own = static_config::static_value(&cluster, def.name).filter(|_| def.synonyms.is_empty());
         // A topic or a group that has no value takes the brokers'.
         let inherited = || {
@@ -191,7 +191,7 @@ fn format_value(name: &str, value: &str) -> String {
 }
 
 /// Which values are allowed, in a few words.
-fn allowed_values(def: &ConfigDef) -> String {
+fn format_allowed_values(def: &ConfigDef) -> String {
     let kind = match def.kind {
         ConfigType::Boolean => return "`true`, `false`".to_owned(),
         ConfigType::String | ConfigType::Class => "text",

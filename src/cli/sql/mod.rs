@@ -14,7 +14,7 @@ use super::exit::{CliError, CliResult};
 use super::formulas::{CsvFormulaEscaper, EXACT_CELLS_HELP};
 use super::input::BomDecodingReader;
 use super::output;
-use super::progress::report_interval;
+use super::progress::reporting_interval;
 use super::schemas::RegistryUrlArgs;
 use super::signals::register_shutdown_flag;
 use chart::ChartPrinter;
@@ -23,7 +23,7 @@ use kafkarium_client::consumer::OffsetResetStrategy;
 use kafkarium_cluster::control_socket::ControlSocketClient;
 use kafkarium_cluster::data_dir;
 use kafkarium_command::AutoOffsetReset;
-use kafkarium_command::values::pluralize;
+use kafkarium_command::values::format_counted_noun;
 use kafkarium_sql::decoding::CellDecoder;
 use kafkarium_sql::follow::StreamQueryProgress;
 use kafkarium_sql::{QueryError, QueryMonitor, RowSink, SqlSession};
@@ -101,7 +101,7 @@ impl SqlArgs {
         let sql = self.read_statements()?;
         let monitor = Arc::new(QueryMonitor::new(register_shutdown_flag().map_err(CliError::internal)?));
         let config = self.cluster.connection_config()?;
-        let decoder = Arc::new(CellDecoder::new(self.schemas.schema_cache(&self.cluster)?));
+        let decoder = Arc::new(CellDecoder::new(self.schemas.build_schema_cache(&self.cluster)?));
         let opened = SqlSession::open(config, self.db.as_deref(), Arc::clone(&decoder), Arc::clone(&monitor));
         let mut session = opened.map_err(CliError::failed)?;
         session.set_event_source(Arc::new(fetch_events));
@@ -110,14 +110,14 @@ impl SqlArgs {
         }
         let ticker = QueryProgressPrinter::start(Arc::clone(&monitor)).map_err(CliError::internal)?;
         let mut formulas = CsvFormulaEscaper::new(self.exact_cells);
-        let mut rows = self.row_sink(&ticker, &mut formulas);
+        let mut rows = self.build_row_sink(&ticker, &mut formulas);
         let result = session.run(&sql, &mut *rows).map_err(|failure| self.to_cli_error(failure));
         drop(rows);
         ticker.stop();
         formulas.print_escaped_count();
         print_query_warnings(&monitor);
         if let Some((errors, message)) = decoder.schema_errors() {
-            let some = pluralize(usize::try_from(errors).unwrap_or(usize::MAX), "value");
+            let some = format_counted_noun(usize::try_from(errors).unwrap_or(usize::MAX), "value");
             output::print_notice(&format!("{some} could not be decoded, and stays in bytes; the first: {message}"));
         }
         result
@@ -132,7 +132,7 @@ impl SqlArgs {
         };
         let group =
             self.group.clone().unwrap_or_else(|| format!("kafkarium-sql-{:08x}", crc32c::crc32c(sql.as_bytes())));
-        let pause = report_interval();
+        let pause = reporting_interval();
         let mut last_report = (StreamQueryProgress::default(), Instant::now());
         let describe = |progress: StreamQueryProgress| {
             format!("{group}: {} records read, {} written", progress.read, progress.written)
@@ -179,7 +179,7 @@ impl SqlArgs {
         }
     }
 
-    fn row_sink<'a>(
+    fn build_row_sink<'a>(
         &self,
         ticker: &'a QueryProgressPrinter,
         formulas: &'a mut CsvFormulaEscaper,
@@ -195,7 +195,7 @@ impl SqlArgs {
 
 /// The events of a cluster, from the kafkarium on this machine that runs it.
 fn fetch_events(cluster_id: Option<&str>) -> Result<Vec<Value>, String> {
-    let socket = cluster_id.and_then(data_dir::socket_of_cluster).ok_or(
+    let socket = cluster_id.and_then(data_dir::socket_by_cluster_id).ok_or(
         "kafkarium_facts: only a cluster that kafkarium hosts reports its history; \
          the console of `kafkarium attach` has what it sees (`S`)",
     )?;
@@ -205,9 +205,9 @@ fn fetch_events(cluster_id: Option<&str>) -> Result<Vec<Value>, String> {
 
 /// Prints notes about a result.
 fn print_query_warnings(monitor: &QueryMonitor) {
-    if let (values, not_json @ 1..) = monitor.json_check_counts() {
+    if let (values, not_json @ 1..) = monitor.checked_and_non_json_counts() {
         let (is, them) = if not_json == 1 { ("is", "it") } else { ("are", "them") };
-        let some = pluralize(usize::try_from(not_json).unwrap_or(usize::MAX), "value");
+        let some = format_counted_noun(usize::try_from(not_json).unwrap_or(usize::MAX), "value");
         output::print_notice(&format!(
             "{some} of {values} {is} no JSON: -> and ->> give null for {them}, and json_each no rows."
         ));

@@ -6,7 +6,7 @@
 use super::progress::QueryProgressPrinter;
 use crate::cli::formulas::CsvFormulaEscaper;
 use crate::cli::output;
-use kafkarium_command::values::pluralize;
+use kafkarium_command::values::format_counted_noun;
 use kafkarium_sql::cell::format_cell;
 use kafkarium_sql::{RowSink, ValueRef};
 use kafkarium_text::escape::{self, EscapingWriter};
@@ -41,7 +41,10 @@ impl<'a> SqlStdout<'a> {
 }
 
 pub(super) fn print_written_count(records: u64) {
-    output::print_notice(&format!("{} written.", pluralize(usize::try_from(records).unwrap_or(usize::MAX), "record")));
+    output::print_notice(&format!(
+        "{} written.",
+        format_counted_noun(usize::try_from(records).unwrap_or(usize::MAX), "record")
+    ));
 }
 
 /// A table in columns. The first rows determine their widths.

@@ -1,7 +1,7 @@
 //! The progress of a query: one line that is updated in a terminal, and a line now and then elsewhere.
 
 use crate::cli::output;
-use crate::cli::progress::{format_eta, format_rate, report_interval};
+use crate::cli::progress::{format_eta, format_rate, reporting_interval};
 use kafkarium_sql::{QueryMonitor, QueryProgress};
 use std::io::{self, IsTerminal};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -38,7 +38,7 @@ impl QueryProgressPrinter {
         let is_suppressed = Arc::new(AtomicBool::new(false));
         let (suppressed, started_at) = (Arc::clone(&is_suppressed), Instant::now());
         let thread = std::thread::Builder::new().name("progress".to_owned()).spawn(move || {
-            while ended.recv_timeout(report_interval()) == Err(mpsc::RecvTimeoutError::Timeout) {
+            while ended.recv_timeout(reporting_interval()) == Err(mpsc::RecvTimeoutError::Timeout) {
                 let progress = monitor.progress();
                 if progress.done < progress.total && !suppressed.load(Ordering::Acquire) {
                     output::print_progress(&format_progress(progress, started_at.elapsed().as_secs_f64()));

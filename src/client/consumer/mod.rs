@@ -177,7 +177,7 @@ impl PartitionFetchState {
     }
 
     /// Looks up a new position, as `auto.offset.reset` says.
-    fn reset(&mut self, reset: OffsetResetStrategy) {
+    fn reset_position(&mut self, reset: OffsetResetStrategy) {
         self.start = if reset == OffsetResetStrategy::Latest { StartOffset::Latest } else { StartOffset::Earliest };
         (self.next, self.leader_epoch) = (None, -1);
     }
@@ -245,12 +245,12 @@ impl Consumer {
     }
 
     /// A consumer without assigned partitions.
-    pub fn unassigned(options: ConsumerOptions) -> Consumer {
+    pub fn new_unassigned(options: ConsumerOptions) -> Consumer {
         Consumer { is_manually_assigned: true, needs_metadata: false, ..Consumer::new(&[], options) }
     }
 
     /// Assigns a partition, with a start position and the leader epoch of the record before it (−1 if that is unknown):
-    /// older leaders are ignored. Only for a consumer that was created [`unassigned`](Consumer::unassigned).
+    /// older leaders are ignored. Only for a consumer that was created [`new_unassigned`](Consumer::new_unassigned).
     pub fn assign(&mut self, partition: TopicPartition, start: StartOffset, leader_epoch: i32) {
         assert!(self.is_manually_assigned, "partitions come with their topics");
         if !self.topics.contains(&partition.topic) {
@@ -270,7 +270,7 @@ impl Consumer {
     }
 
     /// Whether a partition is assigned.
-    pub fn is_assigned_to(&self, partition: &TopicPartition) -> bool {
+    pub fn has_partition(&self, partition: &TopicPartition) -> bool {
         self.positions.contains_key(partition)
     }
 
@@ -308,7 +308,7 @@ impl Consumer {
     }
 
     /// Whether every partition's leader has reported, since a time, that no transaction is open.
-    pub fn is_stable_since(&self, at_ms: u64) -> bool {
+    pub fn is_transaction_free_since(&self, at_ms: u64) -> bool {
         self.positions.values().all(|position| position.stable_at_ms.is_some_and(|stable_ms| stable_ms >= at_ms))
     }
 
@@ -437,7 +437,7 @@ impl Consumer {
             for topic in &response.topics {
                 for part in &topic.partitions {
                     let partition = TopicPartition::new(&topic.name.0, part.partition_index);
-                    self.check_stale_metadata(&partition, ErrorCode::from_code(part.error_code));
+                    self.detect_stale_metadata(&partition, ErrorCode::from_code(part.error_code));
                     let Some(position) = self.positions.get_mut(&partition) else { continue };
                     if part.error_code == 0 && position.assignment <= assignments {
                         let offset = part.offset.max(0);
@@ -473,7 +473,7 @@ impl Consumer {
     fn send_fetches(&mut self, now_ms: u64, output: &mut PollOutput) {
         let mut by_leader: BTreeMap<BrokerId, Vec<FetchTopic>> = BTreeMap::new();
         let mut requested: BTreeMap<BrokerId, BTreeMap<TopicPartition, i64>> = BTreeMap::new();
-        let (first, max_bytes) = (self.sizer.first_partition(), i32::try_from(self.sizer.limit()).unwrap_or(i32::MAX));
+        let (first, max_bytes) = (self.sizer.rotation_start(), i32::try_from(self.sizer.limit()).unwrap_or(i32::MAX));
         let later = self.positions.range::<TopicPartition, _>((Bound::Included(first), Bound::Unbounded));
         for (partition, position) in later.chain(self.positions.range::<TopicPartition, _>(..first)) {
             let Some(next) = position.next else { continue };
@@ -604,7 +604,7 @@ impl Consumer {
         let hinted = part.current_leader.and_then(|hint| Some((hint.broker?, hint.epoch)));
         let is_known = hinted.is_some_and(|(leader, epoch)| self.metadata.apply_leader_hint(partition, leader, epoch));
         self.needs_metadata |= !is_known;
-        self.check_stale_metadata(partition, error);
+        self.detect_stale_metadata(partition, error);
         let Some(position) = self.positions.get_mut(partition) else { return };
         if error == ErrorCode::OffsetOutOfRange {
             // The requested offset was deleted, or does not exist yet.
@@ -612,7 +612,7 @@ impl Consumer {
                 OffsetResetStrategy::Fail => self.errors.push(ConsumerError::from_code(partition, error)),
                 reset => {
                     let is_first = position.next.map(StartOffset::Offset) == Some(self.options.start);
-                    position.reset(reset);
+                    position.reset_position(reset);
                     if reset == OffsetResetStrategy::Earliest && is_first {
                         // A start position beyond the end returns new records.
                         position.start = self.options.start;
@@ -626,7 +626,7 @@ impl Consumer {
     }
 
     /// The leader does not know the epoch of the last record, so the metadata is old.
-    fn check_stale_metadata(&mut self, partition: &TopicPartition, error: ErrorCode) {
+    fn detect_stale_metadata(&mut self, partition: &TopicPartition, error: ErrorCode) {
         let newest = self.positions.get(partition).map_or(-1, |position| position.newest_epoch);
         self.has_stale_metadata |=
             error == ErrorCode::UnknownLeaderEpoch && newest > self.metadata.leader_epoch(partition);
@@ -732,7 +732,7 @@ impl Client for Consumer {
             }
             (ConsumerRequestKind::Fetch(leader, requested, sent_ms), RequestResult::Response(response)) => {
                 self.fetching_from.remove(&leader);
-                self.throttled.record(now_ms, leader, &response);
+                self.throttled.on_response(now_ms, leader, &response);
                 if let Response::Fetch(reply) = *response {
                     self.adapt_fetch_size(now_ms.saturating_sub(sent_ms), &reply);
                     self.on_fetch_response(now_ms, leader, &requested, reply);

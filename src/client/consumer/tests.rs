@@ -147,7 +147,7 @@ fn validation_is_retried_if_the_leader_does_not_know_its_epoch_yet() {
 fn validation_is_skipped_if_the_cluster_does_not_support_it() {
     let (mut consumer, call) = consumer_after_election(OffsetResetStrategy::Earliest);
     let Request::OffsetForLeaderEpoch(request) = &call.request else { panic!("{call:?}") };
-    respond(&mut consumer, 100, &call, validation::unsupported_response(request));
+    respond(&mut consumer, 100, &call, validation::build_unsupported_response(request));
     assert_eq!(fetch_offset(&only_request(&mut consumer, 100)), 5);
 }
 
@@ -174,7 +174,7 @@ fn a_recreated_topic_has_its_own_epochs() {
 #[test]
 fn a_consumer_of_raw_batches_skips_a_compacted_gap_at_the_end() {
     let options = ConsumerOptions { raw_batches: true, ..ConsumerOptions::default() };
-    let mut consumer = Consumer::unassigned(options);
+    let mut consumer = Consumer::new_unassigned(options);
     consumer.assign(partition(), StartOffset::Offset(3), -1);
     let call = only_request(&mut consumer, 0);
     respond(&mut consumer, 0, &call, metadata(1, 1));

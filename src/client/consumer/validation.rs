@@ -160,14 +160,14 @@ impl Consumer {
                 position.leader_epoch = end.epoch;
                 position.validated_with = Some(pending.leadership);
             }
-            reset => position.reset(reset),
+            reset => position.reset_position(reset),
         }
     }
 
     /// The broker is not the leader, or does not know yet that it is.
     fn on_validation_error(&mut self, now_ms: u64, partition: &TopicPartition, error: ErrorCode) {
         self.needs_metadata = true;
-        self.check_stale_metadata(partition, error);
+        self.detect_stale_metadata(partition, error);
         if !is_retriable(error) {
             self.errors.push(ConsumerError::from_code(partition, error));
         }
@@ -194,7 +194,7 @@ fn build_request(pending: &BTreeMap<TopicPartition, PositionValidation>) -> Offs
 }
 
 /// The response for a cluster that does not support the request.
-pub fn unsupported_response(request: &OffsetForLeaderEpochRequest) -> Response {
+pub fn build_unsupported_response(request: &OffsetForLeaderEpochRequest) -> Response {
     let part = |part: &OffsetForLeaderPartition| {
         let code = ErrorCode::UnsupportedVersion.code();
         EpochEndOffset::default().with_partition(part.partition).with_error_code(code)

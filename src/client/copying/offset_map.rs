@@ -90,13 +90,13 @@ impl CopyOffsetMap {
         let mut keeps_pinned = true;
         while self.runs.len() > max_runs {
             let before = self.runs.len();
-            self.drop_old_runs(if keeps_pinned { pinned } else { &[] }, before - max_runs);
+            self.thin_old_ranges(if keeps_pinned { pinned } else { &[] }, before - max_runs);
             keeps_pinned &= self.runs.len() < before;
         }
     }
 
     /// Removes every second run of the older half that no mark needs, up to the excess.
-    fn drop_old_runs(&mut self, pinned: &[i64], mut excess: usize) {
+    fn thin_old_ranges(&mut self, pinned: &[i64], mut excess: usize) {
         let (half, last) = ((self.runs.len() / 2).max(2), self.runs.len() - 1);
         let (mut at, mut was_retained) = (0, false);
         self.runs.retain(|run| {

@@ -105,7 +105,7 @@ impl GroupMember {
             }
             ClassicMemberPhase::Stable => {
                 self.send_classic_heartbeat(now_ms, output);
-                self.check_topic_metadata(now_ms, output);
+                self.poll_watched_topics(now_ms, output);
             }
             ClassicMemberPhase::Releasing { .. } => self.send_classic_heartbeat(now_ms, output),
         }
@@ -130,7 +130,7 @@ impl GroupMember {
         }
     }
 
-    pub(super) fn group_id(&self) -> GroupId {
+    pub(super) fn wire_group_id(&self) -> GroupId {
         GroupId(to_str_bytes(&self.options.group))
     }
 
@@ -154,7 +154,7 @@ impl GroupMember {
         let reason = (!self.classic.rejoin_reason.is_empty()).then(|| to_str_bytes(self.classic.rejoin_reason));
         Request::JoinGroup(
             JoinGroupRequest::default()
-                .with_group_id(self.group_id())
+                .with_group_id(self.wire_group_id())
                 .with_session_timeout_ms(milliseconds(self.options.session_timeout_ms))
                 .with_rebalance_timeout_ms(milliseconds(self.options.rebalance_timeout_ms))
                 .with_member_id(to_str_bytes(&self.member_id))
@@ -175,7 +175,7 @@ impl GroupMember {
             self.member_id = response.member_id.to_string();
             return;
         }
-        if self.handle_outcome(now_ms, GroupResponseStatus::from_code(response.error_code)) {
+        if self.handle_response_status(now_ms, GroupResponseStatus::from_code(response.error_code)) {
             self.member_id = response.member_id.to_string();
             self.generation = response.generation_id;
             self.begin_sync(&response);
@@ -224,7 +224,7 @@ impl GroupMember {
             return;
         };
         let topics = subscribed_topics(candidates);
-        let partitions = self.count_partitions(&topics, &response);
+        let partitions = self.read_partition_counts(&topics, &response);
         let ClassicMemberPhase::Assigning(candidates) = std::mem::take(&mut self.classic.phase) else { return };
         self.classic.phase = ClassicMemberPhase::Syncing(assignor.assign(&candidates, &partitions));
         let check_at_ms = now_ms + self.watch_interval_ms(&topics, &partitions);
@@ -232,7 +232,7 @@ impl GroupMember {
     }
 
     /// The number of partitions of each existing topic.
-    fn count_partitions(&mut self, topics: &[String], response: &Response) -> BTreeMap<String, i32> {
+    fn read_partition_counts(&mut self, topics: &[String], response: &Response) -> BTreeMap<String, i32> {
         let mut metadata = MetadataCache::default();
         self.addresses.extend(metadata.update(response));
         let count = |topic: &String| i32::try_from(metadata.partitions(topic).len()).unwrap_or(i32::MAX);
@@ -258,7 +258,7 @@ impl GroupMember {
         };
         Request::SyncGroup(
             SyncGroupRequest::default()
-                .with_group_id(self.group_id())
+                .with_group_id(self.wire_group_id())
                 .with_generation_id(self.generation)
                 .with_member_id(to_str_bytes(&self.member_id))
                 .with_group_instance_id(self.wire_instance_id())
@@ -281,7 +281,7 @@ impl GroupMember {
         if outcome != GroupResponseStatus::Success {
             self.classic.phase = ClassicMemberPhase::Joining;
         }
-        if !self.handle_outcome(now_ms, outcome) {
+        if !self.handle_response_status(now_ms, outcome) {
             return;
         }
         match decode_assignment(response.assignment) {
@@ -362,7 +362,7 @@ impl GroupMember {
         self.send_unless_in_flight(output, pending, |member| {
             Request::Heartbeat(
                 HeartbeatRequest::default()
-                    .with_group_id(member.group_id())
+                    .with_group_id(member.wire_group_id())
                     .with_generation_id(member.generation)
                     .with_member_id(to_str_bytes(&member.member_id))
                     .with_group_instance_id(member.wire_instance_id()),
@@ -380,10 +380,10 @@ impl GroupMember {
         if outcome == GroupResponseStatus::Rejoin && self.classic.rejoin_reason.is_empty() {
             self.classic.rejoin_reason = "the group is rebalancing";
         }
-        self.handle_outcome(now_ms, outcome);
+        self.handle_response_status(now_ms, outcome);
     }
 
-    fn check_topic_metadata(&mut self, now_ms: u64, output: &mut PollOutput) {
+    fn poll_watched_topics(&mut self, now_ms: u64, output: &mut PollOutput) {
         let Some(watched) = &self.classic.watched else { return };
         if now_ms < watched.check_at_ms {
             return output.wake_at(watched.check_at_ms);
@@ -392,7 +392,9 @@ impl GroupMember {
             return self.send_unless_in_flight(
                 output,
                 MemberRequestKind::DescribeGroup { generation: self.generation },
-                |member| Request::DescribeGroups(DescribeGroupsRequest::default().with_groups(vec![member.group_id()])),
+                |member| {
+                    Request::DescribeGroups(DescribeGroupsRequest::default().with_groups(vec![member.wire_group_id()]))
+                },
             );
         }
         let pending = MemberRequestKind::Watch { generation: self.generation };
@@ -436,7 +438,7 @@ impl GroupMember {
         }
         let Some(mut watched) = self.classic.watched.take() else { return };
         if let Some(response) = response {
-            let found = self.count_partitions(&watched.topics, &response);
+            let found = self.read_partition_counts(&watched.topics, &response);
             let has_changed = watched.partitions.as_ref().is_some_and(|before| *before != found);
             watched.check_at_ms = now_ms + self.watch_interval_ms(&watched.topics, &found);
             watched.partitions = Some(found);
@@ -454,7 +456,7 @@ impl GroupMember {
         let own = MemberIdentity::default()
             .with_member_id(to_str_bytes(&self.member_id))
             .with_reason(Some(to_str_bytes("the consumer is being closed")));
-        Request::LeaveGroup(LeaveGroupRequest::default().with_group_id(self.group_id()).with_members(vec![own]))
+        Request::LeaveGroup(LeaveGroupRequest::default().with_group_id(self.wire_group_id()).with_members(vec![own]))
     }
 }
 

@@ -98,7 +98,7 @@ impl GroupMember {
     }
 
     /// Handles the meaning of any response of the coordinator. True if it is a success.
-    pub(super) fn handle_outcome(&mut self, now_ms: u64, outcome: GroupResponseStatus) -> bool {
+    pub(super) fn handle_response_status(&mut self, now_ms: u64, outcome: GroupResponseStatus) -> bool {
         match outcome {
             GroupResponseStatus::Success => return true,
             GroupResponseStatus::Retry => self.not_before_ms = now_ms + RETRY_BACKOFF_MS,

@@ -293,12 +293,12 @@ impl GroupMember {
     }
 
     /// The last known committed offsets of its partitions.
-    pub fn committed(&self) -> impl Iterator<Item = (&TopicPartition, OffsetAndEpoch)> {
+    pub fn committed_offsets(&self) -> impl Iterator<Item = (&TopicPartition, OffsetAndEpoch)> {
         self.committed.iter().map(|(partition, position)| (partition, *position))
     }
 
     /// Commits processed offsets as soon as possible.
-    pub fn commit(&mut self) {
+    pub fn request_commit(&mut self) {
         self.is_commit_requested = true;
     }
 
@@ -418,7 +418,7 @@ impl GroupMember {
         }
     }
 
-    fn leave_group(&mut self, now_ms: u64, until_ms: u64, output: &mut PollOutput) {
+    fn advance_leave(&mut self, now_ms: u64, until_ms: u64, output: &mut PollOutput) {
         let commits = self.options.auto_commit_interval_ms.is_some() || self.is_commit_requested;
         let is_past_deadline = now_ms >= until_ms;
         if self.is_in_generation() && commits && !self.is_committed() && !is_past_deadline {
@@ -468,7 +468,7 @@ impl Client for GroupMember {
             GroupLeaveState::Left => return output,
             GroupLeaveState::Until(until_ms) => {
                 self.find_coordinator(now_ms, &mut output);
-                self.leave_group(now_ms, until_ms, &mut output);
+                self.advance_leave(now_ms, until_ms, &mut output);
                 return output;
             }
             GroupLeaveState::Staying => {}
@@ -479,7 +479,7 @@ impl Client for GroupMember {
             } else {
                 self.poll_classic(now_ms, &mut output);
             }
-            self.fetch_committed_offsets(now_ms, &mut output);
+            self.request_committed_offsets(now_ms, &mut output);
             self.commit_when_due(now_ms, &mut output);
         }
         output

@@ -20,7 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 impl GroupMember {
     /// Requests the committed offsets of new partitions.
-    pub(super) fn fetch_committed_offsets(&mut self, now_ms: u64, output: &mut PollOutput) {
+    pub(super) fn request_committed_offsets(&mut self, now_ms: u64, output: &mut PollOutput) {
         let Some(coordinator) = self.coordinator else { return };
         if self.awaiting_offsets.is_empty() || !self.is_in_generation() {
             return;
@@ -44,7 +44,7 @@ impl GroupMember {
             (None, -1)
         };
         let group = OffsetFetchRequestGroup::default()
-            .with_group_id(self.group_id())
+            .with_group_id(self.wire_group_id())
             .with_member_id(member_id)
             .with_member_epoch(epoch)
             .with_topics(Some(topics.into_iter().map(topic).collect()));
@@ -64,7 +64,7 @@ impl GroupMember {
         let Some(Response::OffsetFetch(OffsetFetchResponse { groups, .. })) = response else { return };
         let Some(group) = groups.into_iter().next() else { return };
         if generation != self.generation
-            || !self.handle_outcome(now_ms, GroupResponseStatus::from_code(group.error_code))
+            || !self.handle_response_status(now_ms, GroupResponseStatus::from_code(group.error_code))
         {
             return;
         }
@@ -172,7 +172,7 @@ impl GroupMember {
         };
         Request::OffsetCommit(
             OffsetCommitRequest::default()
-                .with_group_id(self.group_id())
+                .with_group_id(self.wire_group_id())
                 .with_generation_id_or_member_epoch(self.generation)
                 .with_member_id(to_str_bytes(&self.member_id))
                 .with_group_instance_id(self.wire_instance_id())
@@ -215,7 +215,7 @@ impl GroupMember {
             }
         }
         let is_refused = worst == GroupResponseStatus::Rejoin;
-        self.handle_outcome(now_ms, worst);
+        self.handle_response_status(now_ms, worst);
         if is_refused && self.is_revoking() && !self.uses_consumer_protocol() {
             // The other members have already rejoined: records since the last commit are read again.
             self.finish_revocation();

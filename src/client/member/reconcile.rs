@@ -84,7 +84,7 @@ impl GroupMember {
                 self.apply_target_assignment(now_ms, output);
             }
         }
-        self.send_heartbeat(now_ms, output);
+        self.send_consumer_heartbeat(now_ms, output);
     }
 
     fn apply_target_assignment(&mut self, now_ms: u64, output: &mut PollOutput) {
@@ -124,7 +124,7 @@ impl GroupMember {
         self.not_before_ms = self.not_before_ms.max(now_ms + RETRY_BACKOFF_MS);
     }
 
-    fn send_heartbeat(&mut self, now_ms: u64, output: &mut PollOutput) {
+    fn send_consumer_heartbeat(&mut self, now_ms: u64, output: &mut PollOutput) {
         if self.has_in_flight(|pending| matches!(pending, MemberRequestKind::ConsumerHeartbeat { .. })) {
             return;
         }
@@ -153,7 +153,7 @@ impl GroupMember {
 
     fn build_heartbeat_request(&self, epoch: i32, is_full: bool, owned: Option<&BTreeSet<TopicPartition>>) -> Request {
         let mut request = ConsumerGroupHeartbeatRequest::default()
-            .with_group_id(self.group_id())
+            .with_group_id(self.wire_group_id())
             .with_member_id(to_str_bytes(&self.member_id))
             .with_member_epoch(epoch)
             .with_instance_id(self.wire_instance_id())
@@ -208,7 +208,7 @@ impl GroupMember {
         if outcome != GroupResponseStatus::Success {
             self.reconciling.reported = None;
         }
-        if !self.handle_outcome(now_ms, outcome) {
+        if !self.handle_response_status(now_ms, outcome) {
             return;
         }
         if self.generation < 0 {

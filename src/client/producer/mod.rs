@@ -510,7 +510,7 @@ impl Producer {
         }
     }
 
-    fn retry(&mut self, now_ms: u64, partition: &TopicPartition, backoff: bool) {
+    fn schedule_retry(&mut self, now_ms: u64, partition: &TopicPartition, backoff: bool) {
         if let Some(queue) = self.queues.get_mut(partition) {
             queue.in_flight = false;
             queue.not_before_ms = if backoff { now_ms + self.options.retry_backoff_ms } else { now_ms };
@@ -539,17 +539,17 @@ impl Producer {
                         if let Some(queue) = self.queues.get_mut(&partition) {
                             queue.last_error = Some(error);
                         }
-                        self.retry(now_ms, &partition, !is_hinted);
+                        self.schedule_retry(now_ms, &partition, !is_hinted);
                     }
                     ErrorCode::OutOfOrderSequenceNumber => {
                         self.on_out_of_order(&partition);
                         self.needs_metadata = true;
-                        self.retry(now_ms, &partition, true);
+                        self.schedule_retry(now_ms, &partition, true);
                     }
                     ErrorCode::MessageTooLarge
                         if self.queues.get_mut(&partition).is_some_and(|queue| queue.split_batch(&partition)) =>
                     {
-                        self.retry(now_ms, &partition, false);
+                        self.schedule_retry(now_ms, &partition, false);
                     }
                     error => self.complete_batch(&partition, Err(error)),
                 }
@@ -558,7 +558,7 @@ impl Producer {
         // Partitions that are missing in the response are retried.
         for partition in partitions {
             if self.queues.get(partition).is_some_and(|queue| queue.in_flight) {
-                self.retry(now_ms, partition, true);
+                self.schedule_retry(now_ms, partition, true);
             }
         }
     }
@@ -631,12 +631,12 @@ impl Client for Producer {
                 self.busy_brokers.retain(|busy| *busy != leader);
                 match result {
                     RequestResult::Response(response) => {
-                        self.throttled.record(now_ms, leader, &response);
+                        self.throttled.on_response(now_ms, leader, &response);
                         self.on_produce_response(now_ms, &partitions, &response);
                     }
                     RequestResult::Failed(_) => {
                         self.needs_metadata = true;
-                        partitions.iter().for_each(|partition| self.retry(now_ms, partition, true));
+                        partitions.iter().for_each(|partition| self.schedule_retry(now_ms, partition, true));
                     }
                 }
             }

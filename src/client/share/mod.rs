@@ -212,7 +212,7 @@ impl ShareConsumer {
     }
 
     /// The records that it has acquired since the last call.
-    pub fn take_acquired(&mut self) -> Vec<AcquiredOffsetRange> {
+    pub fn take_acquired_ranges(&mut self) -> Vec<AcquiredOffsetRange> {
         std::mem::take(&mut self.delivered)
     }
 
@@ -240,7 +240,7 @@ impl ShareConsumer {
     }
 
     /// Whether it holds no records, and several responses of each leader were empty.
-    pub fn is_idle(&self) -> bool {
+    pub fn is_drained(&self) -> bool {
         let is_drained = |session: &ShareSessionState| session.empty_responses >= EMPTY_RESPONSES_MAX;
         self.unacknowledged.is_empty() && !self.sessions.is_empty() && self.sessions.values().all(is_drained)
     }
@@ -374,7 +374,7 @@ impl ShareConsumer {
         let topics = || self.options.topics.iter().map(|name| to_topic_name(name)).collect();
         let epoch = if is_last { FINAL_EPOCH } else { self.epoch };
         let request = ShareGroupHeartbeatRequest::default()
-            .with_group_id(self.group_id())
+            .with_group_id(self.wire_group_id())
             .with_member_id(StrBytes::from_string(self.options.member_id.clone()))
             .with_member_epoch(epoch)
             .with_subscribed_topic_names((epoch == 0 || (epoch > 0 && !self.has_heartbeat_response)).then(topics));
@@ -387,7 +387,7 @@ impl ShareConsumer {
         );
     }
 
-    fn group_id(&self) -> GroupId {
+    fn wire_group_id(&self) -> GroupId {
         GroupId(StrBytes::from_string(self.options.group.clone()))
     }
 
@@ -481,7 +481,7 @@ impl ShareConsumer {
             self.drop_session_records(number);
         }
         let request = ShareAcknowledgeRequest::default()
-            .with_group_id(Some(self.group_id()))
+            .with_group_id(Some(self.wire_group_id()))
             .with_member_id(Some(StrBytes::from_string(self.options.member_id.clone())))
             .with_share_session_epoch(epoch)
             .with_topics(topics.into_iter().map(topic).collect());
@@ -524,7 +524,7 @@ impl ShareConsumer {
             fetch::ForgottenTopic::default().with_topic_id(id_of(partition)).with_partitions(vec![partition.partition])
         });
         let request = ShareFetchRequest::default()
-            .with_group_id(Some(self.group_id()))
+            .with_group_id(Some(self.wire_group_id()))
             .with_member_id(Some(StrBytes::from_string(self.options.member_id.clone())))
             .with_share_session_epoch(session.epoch)
             .with_max_wait_ms(i32::try_from(self.options.max_wait_ms).unwrap_or(i32::MAX))

@@ -24,7 +24,7 @@ impl TransactionalProducer {
     }
 
     /// Whether a request of this type has to wait, because one is in flight or was postponed.
-    fn must_wait(&self, kind: &TxnRequestKind, now_ms: u64, output: &mut PollOutput) -> bool {
+    fn defer_if_blocked(&self, kind: &TxnRequestKind, now_ms: u64, output: &mut PollOutput) -> bool {
         if now_ms < self.not_before_ms {
             output.wake_at(self.not_before_ms);
         }
@@ -39,7 +39,7 @@ impl TransactionalProducer {
         producer: (i64, i16),
         output: &mut PollOutput,
     ) {
-        if self.must_wait(&TxnRequestKind::AddPartitions, now_ms, output) {
+        if self.defer_if_blocked(&TxnRequestKind::AddPartitions, now_ms, output) {
             return;
         }
         let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
@@ -66,7 +66,7 @@ impl TransactionalProducer {
         producer: (i64, i16),
         output: &mut PollOutput,
     ) {
-        if self.must_wait(&TxnRequestKind::AddOffsets, now_ms, output) {
+        if self.defer_if_blocked(&TxnRequestKind::AddOffsets, now_ms, output) {
             return;
         }
         let offsets = self.active.as_ref().and_then(|active| active.transaction.offsets.as_ref());

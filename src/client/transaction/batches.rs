@@ -15,7 +15,7 @@ impl TransactionalProducer {
     /// If another transaction has not ended.
     pub fn begin_with_batches(&mut self, batches: BTreeMap<TopicPartition, Vec<Batch>>) {
         assert!(!self.has_transaction(), "one transaction at a time");
-        batches.keys().for_each(|partition| self.add_topic(&partition.topic));
+        batches.keys().for_each(|partition| self.track_topic(&partition.topic));
         let transaction = TransactionContent { records: Vec::new(), offsets: None, commits: true };
         let (awaits_offsets, are_offsets_committed) = (true, false);
         self.active = Some(ActiveTransaction {
@@ -56,7 +56,7 @@ pub(super) fn stamp_batches(
     let part = |(partition, batches): (&TopicPartition, &Vec<Batch>)| {
         let mut sequence = 0;
         let stamped = batches.iter().map(|batch| {
-            let of_producer = batch.with_transaction(id, epoch, sequence);
+            let of_producer = batch.with_transactional_producer(id, epoch, sequence);
             sequence += batch.header.last_offset_delta + 1;
             of_producer
         });
@@ -181,7 +181,7 @@ mod tests {
                 });
             }
         }
-        assert_eq!((most, broker.log.len(), producer.unexpected_error()), (5, 9, None));
+        assert_eq!((most, broker.log.len(), producer.last_unexpected_error()), (5, 9, None));
         assert_eq!(producer.take_outcome(), Some(TransactionOutcome::Committed(vec![(at, 100)])));
         let index_of = |name: &str| broker.requested.iter().position(|requested| *requested == name);
         assert!(

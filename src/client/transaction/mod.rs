@@ -113,7 +113,7 @@ impl TxnPartitionBatches {
     }
 
     /// The batches that can be sent now, in order.
-    fn sendable(&mut self) -> &[Batch] {
+    fn sendable_batches(&mut self) -> &[Batch] {
         self.is_recovering &= self.in_flight > 0;
         let sent = self.base_offsets.len() + self.in_flight;
         let capacity = if self.is_recovering { 0 } else { IN_FLIGHT_MAX - self.in_flight };
@@ -222,7 +222,7 @@ impl TransactionalProducer {
         assert!(self.active.is_none() && self.outcome.is_none(), "one transaction at a time");
         for record in &transaction.records {
             assert!(record.partition.is_some(), "a record of a transaction names its partition");
-            self.add_topic(&record.topic);
+            self.track_topic(&record.topic);
         }
         self.active = Some(ActiveTransaction::new(transaction));
     }
@@ -235,7 +235,7 @@ impl TransactionalProducer {
         self.active.as_mut().expect("a transaction is in progress").commit_metadata = commit_metadata;
     }
 
-    fn add_topic(&mut self, topic: &str) {
+    fn track_topic(&mut self, topic: &str) {
         if !self.topics.iter().any(|known| known == topic) {
             self.topics.push(topic.to_owned());
             self.needs_metadata = true;
@@ -253,12 +253,12 @@ impl TransactionalProducer {
     }
 
     /// The reason why the last transaction was aborted, as Kafka's error.
-    pub fn abort_reason(&self) -> Option<ErrorCode> {
+    pub fn last_abort_reason(&self) -> Option<ErrorCode> {
         self.abort_reason
     }
 
     /// An error that a correct producer never gets from a correct cluster.
-    pub fn unexpected_error(&self) -> Option<ErrorCode> {
+    pub fn last_unexpected_error(&self) -> Option<ErrorCode> {
         self.unexpected_error
     }
 
@@ -356,7 +356,7 @@ impl TransactionalProducer {
         let active = self.active.as_mut().expect("there is something to do");
         let mut ready = Vec::new();
         for (partition, part) in &mut active.parts {
-            if part.sendable().is_empty() {
+            if part.sendable_batches().is_empty() {
                 continue;
             }
             if now_ms < part.not_before_ms {
@@ -366,7 +366,9 @@ impl TransactionalProducer {
             match self.metadata.leader(partition) {
                 Some(leader) => {
                     let before = ready.len();
-                    ready.extend(part.sendable().iter().map(|batch| (leader, partition.clone(), batch.to_bytes())));
+                    ready.extend(
+                        part.sendable_batches().iter().map(|batch| (leader, partition.clone(), batch.to_bytes())),
+                    );
                     part.in_flight += ready.len() - before;
                 }
                 None => self.needs_metadata = true,
@@ -472,7 +474,7 @@ impl TransactionalProducer {
         }
     }
 
-    fn end(&mut self, outcome: TransactionOutcome) {
+    fn finish_with_outcome(&mut self, outcome: TransactionOutcome) {
         self.active = None;
         // Requests in flight belong to a transaction that has ended.
         self.calls.pending.retain(|_, pending| {
@@ -487,7 +489,11 @@ impl TransactionalProducer {
         let may_be_committed = active.is_ending && active.transaction.commits;
         self.abort_reason = Some(error);
         self.producer = None;
-        self.end(if may_be_committed { TransactionOutcome::Unknown(error) } else { TransactionOutcome::Aborted });
+        self.finish_with_outcome(if may_be_committed {
+            TransactionOutcome::Unknown(error)
+        } else {
+            TransactionOutcome::Aborted
+        });
     }
 
     fn back_off(&mut self, now_ms: u64) {
@@ -510,7 +516,7 @@ impl TransactionalProducer {
     fn on_produce_response(&mut self, now_ms: u64, partition: &TopicPartition, response: &Response) {
         let Response::Produce(response) = response else { return };
         let found = response.responses.first().and_then(|topic| topic.partition_responses.first());
-        let Some(result) = found else { return self.retry_write(now_ms, partition) };
+        let Some(result) = found else { return self.schedule_write_retry(now_ms, partition) };
         let Some(part) = self.active.as_mut().and_then(|active| active.parts.get_mut(partition)) else { return };
         let error = ErrorCode::from_code(result.error_code);
         let is_written = matches!(error, ErrorCode::None | ErrorCode::DuplicateSequenceNumber);
@@ -537,7 +543,7 @@ impl TransactionalProducer {
             let (leader, epoch) = (result.current_leader.leader_id.0, result.current_leader.leader_epoch);
             let is_hinted = leader >= 0 && self.metadata.apply_leader_hint(partition, BrokerId(leader), epoch);
             self.needs_metadata |= !is_hinted;
-            return self.retry_write(now_ms, partition);
+            return self.schedule_write_retry(now_ms, partition);
         }
         if matches!(error, ErrorCode::OutOfOrderSequenceNumber | ErrorCode::UnknownProducerId) {
             self.unexpected_error.get_or_insert(error);
@@ -545,7 +551,7 @@ impl TransactionalProducer {
         self.fail(error);
     }
 
-    fn retry_write(&mut self, now_ms: u64, partition: &TopicPartition) {
+    fn schedule_write_retry(&mut self, now_ms: u64, partition: &TopicPartition) {
         let not_before_ms = now_ms + self.options.retry_backoff_ms;
         if let Some(part) = self.active.as_mut().and_then(|active| active.parts.get_mut(partition)) {
             part.in_flight -= 1;
@@ -554,7 +560,7 @@ impl TransactionalProducer {
     }
 
     /// The coordinator in the response, if there is one.
-    fn read_coordinator(&mut self, response: &FindCoordinatorResponse) -> Option<BrokerId> {
+    fn extract_coordinator(&mut self, response: &FindCoordinatorResponse) -> Option<BrokerId> {
         let found = response.coordinators.first().filter(|found| found.error_code == 0)?;
         let broker = BrokerId(found.node_id.0);
         self.addresses.push((broker, found.host.to_string(), u16::try_from(found.port).unwrap_or(0)));
@@ -569,7 +575,7 @@ impl TransactionalProducer {
             }
             (TxnRequestKind::Coordinator, Response::FindCoordinator(response)) => {
                 self.back_off(now_ms);
-                if let Some(broker) = self.read_coordinator(&response) {
+                if let Some(broker) = self.extract_coordinator(&response) {
                     self.coordinator = Some(broker);
                     self.not_before_ms = now_ms;
                 }
@@ -583,7 +589,7 @@ impl TransactionalProducer {
             (TxnRequestKind::Produce(partition), response) => self.on_produce_response(now_ms, &partition, &response),
             (TxnRequestKind::GroupCoordinator, Response::FindCoordinator(response)) => {
                 self.back_off(now_ms);
-                if let Some(broker) = self.read_coordinator(&response) {
+                if let Some(broker) = self.extract_coordinator(&response) {
                     self.group_coordinator = Some(broker);
                     self.not_before_ms = now_ms;
                 }
@@ -605,7 +611,7 @@ impl TransactionalProducer {
                     // The response of version 1 has no new epoch: the producer requests one.
                     let given = (response.producer_id.0, response.producer_epoch);
                     self.producer = Some(given).filter(|(id, _)| *id >= 0);
-                    self.end(outcome);
+                    self.finish_with_outcome(outcome);
                 }
                 error => {
                     if !self.on_coordinator_error(now_ms, error) {
@@ -638,7 +644,7 @@ impl TransactionalProducer {
             }
             TxnRequestKind::Produce(partition) => {
                 self.needs_metadata = true;
-                self.retry_write(now_ms, &partition);
+                self.schedule_write_retry(now_ms, &partition);
             }
         }
     }

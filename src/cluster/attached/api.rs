@@ -15,7 +15,7 @@ use std::time::Duration;
 
 impl AttachedCluster {
     /// Access for other programs. From now on everything that can be counted is requested, in view or not.
-    pub fn open_api(&self) -> Arc<dyn ClusterApi> {
+    pub fn enable_api(&self) -> Arc<dyn ClusterApi> {
         self.inner.lock_state().polls_everything = true;
         Arc::new(self.clone())
     }
@@ -24,12 +24,12 @@ impl AttachedCluster {
 impl ClusterApi for AttachedCluster {
     fn execute(&self, command: Command) -> Reply {
         let reply = self.execute_command(command);
-        self.refresh();
+        self.request_refresh();
         reply
     }
 
     fn recording(&self) -> Result<Vec<u8>, String> {
-        let recording = self.inner.lock_state().recording();
+        let recording = self.inner.lock_state().build_recording();
         recording.to_bytes()
     }
 

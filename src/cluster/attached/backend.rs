@@ -48,7 +48,7 @@ fn offered_commands() -> Vec<CommandDoc> {
 
 impl AttachedBackend {
     /// Creates a console backend for a cluster.
-    pub fn open(cluster: &AttachedCluster) -> AttachedBackend {
+    pub fn new(cluster: &AttachedCluster) -> AttachedBackend {
         AttachedBackend {
             cluster: cluster.clone(),
             commands: offered_commands(),
@@ -68,7 +68,7 @@ impl AttachedBackend {
 
 impl Drop for AttachedBackend {
     fn drop(&mut self) {
-        self.requests.close(&self.cluster.inner.workload);
+        self.requests.close_all_tails(&self.cluster.inner.workload);
     }
 }
 
@@ -79,7 +79,7 @@ impl ConsoleBackend for AttachedBackend {
         let is_paused = request.at_ms.is_none() && self.paused_at_ms.is_some();
         let effective = ViewRequest { at_ms: request.at_ms.or(self.paused_at_ms), ..request.clone() };
         let mut observed = self.cluster.inner.lock_state();
-        let mut view = observed.view(&effective, now_ms);
+        let mut view = observed.build_view(&effective, now_ms);
         let last_response_ms = observed.coverage.last_response_ms.unwrap_or(0);
         drop(observed);
         let stale_ms =
@@ -135,14 +135,14 @@ impl ConsoleBackend for AttachedBackend {
     }
 
     fn preview_deletion(&self, line: &str) -> Option<DeletionPreview> {
-        self.cluster.preview(&parse_line(line).ok()?)
+        self.cluster.preview_if_destructive(&parse_line(line).ok()?)
     }
 
     fn refresh(&mut self) {
-        self.cluster.refresh();
+        self.cluster.request_refresh();
     }
 
-    fn complete(&self, line: &str) -> LineCompletion {
+    fn complete_line(&self, line: &str) -> LineCompletion {
         complete(line, &self.cluster.inner.lock_state().observer)
     }
 
@@ -174,12 +174,12 @@ impl ConsoleBackend for AttachedBackend {
         self.requests.close_tail(&self.cluster.inner.workload, tail);
     }
 
-    fn send_query(&mut self, line: &str) {
+    fn submit_read_only(&mut self, line: &str) {
         let cluster = self.cluster.clone();
         self.requests.run_in_background(line, move |command| cluster.execute(command));
     }
 
-    fn poll_query(&mut self) -> Option<(String, Reply)> {
+    fn poll_read_only_reply(&mut self) -> Option<(String, Reply)> {
         self.requests.take_background_reply()
     }
 
@@ -194,7 +194,7 @@ impl ConsoleBackend for AttachedBackend {
     fn set_sql_query(&mut self, query: Option<&str>) {
         let cluster = self.cluster.clone();
         let witness = Arc::new(move |_: Option<&str>| Ok(cluster.inner.lock_state().observer.event_log_json()));
-        self.requests.set_sql_query(&self.cluster.inner.workload, query, SQL_MIN_INTERVAL, witness);
+        self.requests.set_repeating_query(&self.cluster.inner.workload, query, SQL_MIN_INTERVAL, witness);
     }
 
     fn sql_state(&self) -> Option<SqlQueryState> {

@@ -144,13 +144,13 @@ impl AttachedCluster {
                 self.with_predicate_polled(predicate, || self.wait_for_predicate(predicate, *within))
             }
             Command::Expect { predicate } => self.with_predicate_polled(predicate, || {
-                let PredicateResult { holds, observed } = predicate.check(&self.inner.lock_state().observer);
+                let PredicateResult { holds, observed } = predicate.evaluate_on(&self.inner.lock_state().observer);
                 match holds {
                     true => Reply::done_with_data(format!("{observed}."), json!({ "seen": observed })),
                     false => Reply::failed(format!("expected {predicate}, but {observed}")),
                 }
             }),
-            Command::Pipelines { name, tapping } => self.execute_pipelines(name.as_deref(), tapping),
+            Command::Pipelines { name, tapping } => self.execute_pipelines_command(name.as_deref(), tapping),
             Command::Produce(command) => match (commands::execute_produce(&mut clients, command), command) {
                 (reply, ProduceCommand::Records(produce)) => {
                     self.explain_missing_acl(reply, RequiredAcl::topic_write(&produce.topic), None)
@@ -187,7 +187,7 @@ impl AttachedCluster {
     pub(super) fn set_password(&self, new: &NewPassword) -> Reply {
         match (self.read_only_reason(), self.open_transport()) {
             (Some(reason), _) => Reply::unavailable(reason),
-            (None, Ok(transport)) => transport.set_password(new, DEFAULT_ITERATIONS),
+            (None, Ok(transport)) => transport.set_scram_password(new, DEFAULT_ITERATIONS),
             (None, Err(error)) => Reply::failed(error.to_string()),
         }
     }
@@ -220,7 +220,7 @@ impl AttachedCluster {
     fn wait_for_predicate(&self, predicate: &ClusterPredicate, within: Duration) -> Reply {
         let mut last = String::new();
         let is_satisfied = self.inner.wait_until(within, |watch| {
-            let PredicateResult { holds, observed } = predicate.check(&watch.observer);
+            let PredicateResult { holds, observed } = predicate.evaluate_on(&watch.observer);
             last = observed;
             holds
         });

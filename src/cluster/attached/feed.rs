@@ -66,7 +66,7 @@ fn election_reason(
 
 impl PollEventEmitter {
     /// Reports new responses to the observer.
-    pub(super) fn update_observer(&mut self, poller: &mut Poller, observer: &mut Observer, now_ms: u64, wall_ms: i64) {
+    pub(super) fn report_changes(&mut self, poller: &mut Poller, observer: &mut Observer, now_ms: u64, wall_ms: i64) {
         let clock = ClockMode::Live { speed_permille: 1_000 };
         observer.set_time(ClusterTime { at_ms: now_ms, wall_ms, clock });
         self.report_nodes(&poller.remote, observer);
@@ -82,7 +82,7 @@ impl PollEventEmitter {
                 is_ongoing: false,
             });
         }
-        observer.sync_selected_range();
+        observer.refresh_detail_range();
         let mut updated = std::mem::take(&mut poller.remote.updated_brokers);
         if has_changed {
             // Includes brokers that were not asked yet: a broker without a snapshot counts as starting.
@@ -97,7 +97,7 @@ impl PollEventEmitter {
         let offset_times = groups.filter_map(|(name, group)| Some((Arc::clone(name), group.offsets_ms?)));
         observer.set_offsets_reported_at(offset_times.collect());
         let snapshots: Vec<_> =
-            responding.iter().map(|broker| self.broker_snapshot(&poller.remote, *broker, now_ms)).collect();
+            responding.iter().map(|broker| self.build_broker_snapshot(&poller.remote, *broker, now_ms)).collect();
         observer.apply_snapshots(&snapshots);
         for broker in updated {
             if let Some(disk) = poller.remote.disks.get(&broker) {
@@ -117,7 +117,7 @@ impl PollEventEmitter {
             if !known.contains(id) {
                 observer.add_broker(*id, node.port);
             }
-            observer.set_port(*id, node.port);
+            observer.set_broker_port(*id, node.port);
         }
         if Arc::ptr_eq(&remote.image, &self.image) {
             return;
@@ -181,7 +181,7 @@ impl PollEventEmitter {
     }
 
     fn emit_event(&self, observer: &mut Observer, source: BrokerId, cause: Option<EventId>, kind: EventKind) {
-        let (id, at) = (observer.next_event_id(source), Instant::from_millis(observer.time().at_ms));
+        let (id, at) = (observer.allocate_event_id(source), Instant::from_millis(observer.time().at_ms));
         observer.apply_event(&BrokerEvent { id, cause, at, kind });
     }
 
@@ -230,7 +230,7 @@ impl PollEventEmitter {
     }
 
     /// The event that a broker fell silent, if it did.
-    fn unresponsive_event(&self, broker: &BrokerId) -> Option<EventId> {
+    fn unresponsive_event_id(&self, broker: &BrokerId) -> Option<EventId> {
         self.unresponsive_events.get(broker).copied()
     }
 
@@ -248,7 +248,7 @@ impl PollEventEmitter {
         };
         if (old.leader, old.leader_epoch) != (new.leader, new.leader_epoch) {
             let reason = election_reason(old, new, is_silent);
-            let cause = old.leader.as_ref().and_then(|leader| self.unresponsive_event(leader));
+            let cause = old.leader.as_ref().and_then(|leader| self.unresponsive_event_id(leader));
             let (leader, leader_epoch) = (new.leader, new.leader_epoch);
             let kind = EventKind::LeaderElected { partition, leader, leader_epoch, reason };
             self.emit_event(observer, EventId::HOST, cause, kind);
@@ -268,7 +268,7 @@ impl PollEventEmitter {
         };
         if !same(&old.isr, &new.isr) {
             let left = old.isr.iter().filter(|broker| !new.isr.contains(broker));
-            let cause = left.into_iter().find_map(|broker| self.unresponsive_event(broker));
+            let cause = left.into_iter().find_map(|broker| self.unresponsive_event_id(broker));
             let (isr, elr, shrunk) = (new.isr.clone(), new.elr.clone(), new.isr.len() < old.isr.len());
             self.emit_event(observer, EventId::HOST, cause, EventKind::IsrChanged { partition, isr, elr, shrunk });
         }
@@ -307,7 +307,7 @@ impl PollEventEmitter {
                     generation: group.snapshot.generation,
                     cause: cause.clone(),
                 };
-                let id = observer.next_event_id(broker);
+                let id = observer.allocate_event_id(broker);
                 observer.apply_event(&BrokerEvent { id, cause: None, at: *at, kind: EventKind::Group(event) });
                 observer.set_earliest_event_time(None);
                 self.rebalances.insert(Arc::clone(name), at.as_millis());
@@ -316,7 +316,7 @@ impl PollEventEmitter {
     }
 
     /// A broker's snapshot, as far as clients can request it.
-    fn broker_snapshot(&self, remote: &RemoteState, broker: BrokerId, now_ms: u64) -> BrokerSnapshot {
+    fn build_broker_snapshot(&self, remote: &RemoteState, broker: BrokerId, now_ms: u64) -> BrokerSnapshot {
         let log_detail = remote
             .producers
             .as_ref()
@@ -336,7 +336,7 @@ impl PollEventEmitter {
             broker_epoch: Some(BROKER_EPOCH),
             is_fenced: false,
             is_shutting_down: false,
-            quorum: remote.quorum_snapshot(broker),
+            quorum: remote.quorum_node_status(broker),
             sessions: Vec::new(),
             image: Arc::clone(&remote.image),
             bytes_in: 0,

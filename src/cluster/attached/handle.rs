@@ -151,7 +151,7 @@ pub struct AttachedCluster {
     pub(super) inner: Arc<AttachedShared>,
 }
 
-fn observer_config(options: &AttachOptions) -> ObserverConfig {
+fn build_observer_config(options: &AttachOptions) -> ObserverConfig {
     let capabilities =
         HostCapabilities { pause: true, recall: true, refresh: true, sql: true, ..HostCapabilities::default() };
     ObserverConfig {
@@ -161,7 +161,7 @@ fn observer_config(options: &AttachOptions) -> ObserverConfig {
         quit_loses: None,
         utc_offset_s: 0,
         // The settings that a broker returns replace these.
-        cluster: ClusterConfig::preset(Timing::Kafka, "", 1),
+        cluster: ClusterConfig::for_timing(Timing::Kafka, "", 1),
         brokers: Vec::new(),
     }
 }
@@ -171,7 +171,7 @@ impl AttachedCluster {
     ///
     /// # Errors
     /// If the operating system gives no threads.
-    pub fn open(options: AttachOptions) -> io::Result<AttachedCluster> {
+    pub fn start_observing(options: AttachOptions) -> io::Result<AttachedCluster> {
         let first = options.config.addresses.first().map(BrokerAddress::to_string).unwrap_or_default();
         let name = if options.name.is_empty() { first } else { options.name.clone() };
         let is_read_only = options.config.is_read_only;
@@ -182,18 +182,18 @@ impl AttachedCluster {
         let handle = runtime.handle().clone();
         let driver = {
             let _context = runtime.enter();
-            TcpDriver::open(Poller::new(options.requests_per_s), options.config.clone())
+            TcpDriver::from_config(Poller::new(options.requests_per_s), options.config.clone())
         };
         let observed = AttachedState {
             servers: options.config.bootstrap_servers(),
-            observer: Observer::for_attached(observer_config(&options)),
+            observer: Observer::for_attached(build_observer_config(&options)),
             recorder: StateRecorder::default(),
             feed: PollEventEmitter::default(),
             coverage: PollCoverage {
                 attached: AttachedClusterStatus {
                     may_change,
                     is_locked: is_read_only,
-                    is_insecure: options.config.is_insecure(),
+                    is_insecure: options.config.skips_certificate_check(),
                     needs_config: options.config.tls.is_some() || options.config.account.is_some(),
                     ..AttachedClusterStatus::default()
                 },
@@ -220,13 +220,13 @@ impl AttachedCluster {
         handle.spawn(poll_loop(Arc::downgrade(&inner), driver));
         if may_change {
             // The program that started moves may have ended before them.
-            (&inner.workload).start_reassigner(Reassigner::watch_only());
+            (&inner.workload).start_reassigner(Reassigner::new_watch_only());
         }
         Ok(AttachedCluster { inner })
     }
 
     /// Requests everything in view at once.
-    pub fn refresh(&self) {
+    pub fn request_refresh(&self) {
         let mut observed = self.inner.lock_state();
         observed.needs_refresh = true;
         observed.coverage.attached.is_loading = true;
@@ -245,7 +245,7 @@ impl AttachedCluster {
     /// A client for any request.
     pub(super) fn open_transport(&self) -> io::Result<TcpTransport> {
         let options = &self.inner.options;
-        Ok(TcpTransport::open(options.config.clone())?.with_changes_allowed(options.may_change))
+        Ok(TcpTransport::from_config(options.config.clone())?.with_changes_allowed(options.may_change))
     }
 }
 
@@ -262,10 +262,10 @@ async fn poll_loop(inner: Weak<AttachedShared>, mut driver: TcpDriver<Poller>) {
             }
             if updated_at.is_none_or(|at| at.elapsed() >= UPDATE_INTERVAL) {
                 updated_at = Some(Instant::now());
-                inner.workload.set_clock(inner.now_ms());
+                inner.workload.set_cluster_time(inner.now_ms());
                 let mut observed = inner.lock_state();
                 observed.update(&mut driver.client, &inner.workload, inner.now_ms());
-                let scope = observed.poll_scope(inner.now_ms());
+                let scope = observed.compute_poll_scope(inner.now_ms());
                 drop(observed);
                 inner.updated.notify_all();
                 driver.client.set_scope(scope);
@@ -280,7 +280,7 @@ impl AttachedState {
     /// Applies new responses, and the results of our own loads.
     fn update(&mut self, poller: &mut Poller, workload: &Workload, now_ms: u64) {
         poller.remote.set_generations(&workload.group_generations());
-        self.feed.update_observer(poller, &mut self.observer, now_ms, wall_ms());
+        self.feed.report_changes(poller, &mut self.observer, now_ms, wall_ms());
         if workload.take_throttles_cleared() {
             let text = "throttles that an earlier move had left are removed".to_owned();
             self.observer.record_host_event(HostEventDescription {
@@ -296,8 +296,8 @@ impl AttachedState {
             self.observer.set_ledger_report(workload.ledger_report());
         }
         deleted.iter().for_each(|topic| workload.on_topic_deleted(topic));
-        self.recorder.record(&self.observer);
-        let scope = self.poll_scope(now_ms);
+        self.recorder.record_if_due(&self.observer);
+        let scope = self.compute_poll_scope(now_ms);
         let (remote, coverage) = (&poller.remote, &mut self.coverage);
         coverage.last_response_ms =
             poller.responding.values().copied().chain(remote.metadata_ms).max().or(coverage.last_response_ms);
@@ -352,7 +352,7 @@ impl AttachedState {
     }
 
     /// The data that is wanted now.
-    fn poll_scope(&mut self, now_ms: u64) -> PollScope {
+    fn compute_poll_scope(&mut self, now_ms: u64) -> PollScope {
         if self.polls_everything {
             let partitions = self.observer.partition_ids();
             let groups = Some(self.observer.group_names(usize::MAX));
@@ -405,12 +405,12 @@ impl AttachedState {
     }
 
     /// The recording up to now.
-    pub(super) fn recording(&self) -> Recording {
+    pub(super) fn build_recording(&self) -> Recording {
         self.recorder.to_recording(&self.observer)
     }
 
     /// The present, or the moment of the recording that is wanted.
-    pub(super) fn view(&mut self, request: &ViewRequest, now_ms: u64) -> ClusterView {
+    pub(super) fn build_view(&mut self, request: &ViewRequest, now_ms: u64) -> ClusterView {
         let past = request.at_ms.and_then(|at_ms| self.recorder.view_at(&mut self.observer, request, at_ms));
         let is_present = past.is_none();
         let mut view = past.unwrap_or_else(|| {

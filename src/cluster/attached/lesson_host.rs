@@ -169,7 +169,7 @@ impl AttachedLessonHost {
                 _ => {}
             }
         }
-        let backend = AttachedBackend::open(&cluster);
+        let backend = AttachedBackend::new(&cluster);
         let there: BTreeSet<String> =
             backend.topics("", usize::MAX).into_iter().map(|topic| topic.name.to_string()).collect();
         if let Some(name) = topics.iter().find(|name| there.contains(*name)) {
@@ -272,7 +272,7 @@ impl AttachedLessonHost {
         let recovered = parse_line("wait under-replicated = 0").expect("a command");
         let topics = self.topics.iter().map(|name| Command::Topic(TopicCommand::Delete { name: name.clone() }));
         let groups = self.groups.iter().map(|name| Command::Group(GroupCommand::Delete { name: name.clone() }));
-        for command in topics.chain(groups).chain([with_timeouts(recovered)]) {
+        for command in topics.chain(groups).chain([with_attached_timeouts(recovered)]) {
             match self.execute_with_retry(&command) {
                 // The lesson did not get that far, or deleted it itself.
                 Reply::Failed { reason, error_code, .. }
@@ -288,7 +288,7 @@ impl AttachedLessonHost {
 }
 
 /// The same, with timeouts for an attached cluster, and sessions that its brokers allow.
-fn with_timeouts(mut command: Command) -> Command {
+fn with_attached_timeouts(mut command: Command) -> Command {
     let consume = match &mut command {
         Command::Consume(ConsumeCommand::Join(join)) => Some(&mut join.consume),
         Command::Consume(ConsumeCommand::Records(consume)) => Some(consume),
@@ -306,7 +306,7 @@ fn with_timeouts(mut command: Command) -> Command {
 }
 
 /// The same, for any number of records.
-fn ignore_record_count(predicate: &ClusterPredicate) -> ClusterPredicate {
+fn with_any_record_count(predicate: &ClusterPredicate) -> ClusterPredicate {
     let mut predicate = predicate.clone();
     match &mut predicate {
         ClusterPredicate::GroupMetric { metric: GroupMetric::Lag, comparison, value, .. }
@@ -357,7 +357,7 @@ impl LessonHost for AttachedLessonHost {
             ) => Some((name.clone(), *partitions)),
             _ => None,
         };
-        let reply = self.cluster.execute_command(with_timeouts(command));
+        let reply = self.cluster.execute_command(with_attached_timeouts(command));
         if let Some((name, partitions)) = topic.filter(|_| reply.is_success()) {
             let view = self.backend.view(&ViewRequest::default());
             let up = view.brokers.iter().map(|card| card.id).filter(|id| !self.downed.contains_key(id));
@@ -375,7 +375,7 @@ impl LessonHost for AttachedLessonHost {
     }
 
     fn check_predicate(&mut self, condition: &ClusterPredicate) -> PredicateResult {
-        let predicate = if self.has_load { ignore_record_count(condition) } else { condition.clone() };
+        let predicate = if self.has_load { with_any_record_count(condition) } else { condition.clone() };
         match self.cluster.execute_command(Command::Expect { predicate }) {
             Reply::Done { text, .. } => {
                 PredicateResult { holds: true, observed: text.trim_end_matches('.').to_owned() }
@@ -384,7 +384,7 @@ impl LessonHost for AttachedLessonHost {
         }
     }
 
-    fn match_timeout(&self) -> Duration {
+    fn output_match_timeout(&self) -> Duration {
         WAIT_TIMEOUT
     }
 

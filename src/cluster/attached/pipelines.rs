@@ -10,7 +10,7 @@ const POLL_GROUPS_MS: u64 = 10_000;
 
 impl AttachedCluster {
     /// Executes the `pipelines` command.
-    pub(super) fn execute_pipelines(&self, name: Option<&str>, records_args: &PipelineRecordsArgs) -> Reply {
+    pub(super) fn execute_pipelines_command(&self, name: Option<&str>, records_args: &PipelineRecordsArgs) -> Reply {
         let now_ms = self.inner.now_ms();
         {
             let mut watch = self.inner.lock_state();

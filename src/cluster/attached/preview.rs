@@ -171,7 +171,7 @@ fn preview_access_change(command: &Command, observer: &Observer, server: &str) -
             users: Vec::new(),
             request: format!("DeleteAcls {} {} on {}", change.principal, change.operations, change.resource),
             to: controller(),
-            same_as: tool("kafka-acls", change.kafka_acls_options("remove")),
+            same_as: tool("kafka-acls", change.format_kafka_acls_flags("remove")),
         },
         Command::User(UserCommand::Scram(CredentialCommand::Remove { name })) => DeletionPreview {
             name: name.clone(),
@@ -190,7 +190,7 @@ fn preview_access_change(command: &Command, observer: &Observer, server: &str) -
             to: controller(),
             same_as: tool(
                 "kafka-configs",
-                format!("--alter {} --delete-config {}", whose.kafka_configs_options(), keys.join(",")),
+                format!("--alter {} --delete-config {}", whose.format_kafka_configs_flags(), keys.join(",")),
             ),
         },
         _ => return None,
@@ -222,7 +222,7 @@ fn format_reset_flag(to: &StartPosition) -> String {
 
 impl AttachedState {
     /// Why a topic may have users that are not known.
-    fn unknown_users_warning(&self, command: &Command) -> Option<String> {
+    fn unknown_consumers_warning(&self, command: &Command) -> Option<String> {
         let is_read =
             matches!(command, Command::Topic(TopicCommand::Delete { .. } | TopicCommand::DeleteRecords { .. }));
         let unavailable = |part| self.coverage.attached.missing.iter().any(|unavailable| unavailable.kind == part);
@@ -244,12 +244,12 @@ impl AttachedState {
 
 impl AttachedCluster {
     /// The preview of a command, if it is destructive.
-    pub(super) fn preview(&self, command: &Command) -> Option<DeletionPreview> {
+    pub(super) fn preview_if_destructive(&self, command: &Command) -> Option<DeletionPreview> {
         let now_ms = self.inner.now_ms();
         let mut observed = self.inner.lock_state();
         let server = self.inner.options.config.kafka_tool_options();
         let mut preview = preview_command(command, &observed.observer, &server)?;
-        preview.users.extend(observed.unknown_users_warning(command));
+        preview.users.extend(observed.unknown_consumers_warning(command));
         // Groups are requested from now on, and are not known yet.
         observed.coverage.attached.is_loading |= observed.all_groups_until_ms <= now_ms;
         observed.all_groups_until_ms = now_ms + POLL_GROUPS_MS;
@@ -294,7 +294,7 @@ mod tests {
             can: Default::default(),
             quit_loses: None,
             utc_offset_s: 0,
-            cluster: kafkarium_command::timeouts::kafka_defaults(),
+            cluster: kafkarium_command::timeouts::kafka_default_config(),
             brokers: Vec::new(),
         };
         let observer = Observer::for_attached(setup);

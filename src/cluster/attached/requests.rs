@@ -57,46 +57,46 @@ pub(super) fn build_list_offsets(partitions: PartitionsByTopic<'_>, replica: i32
 }
 
 /// The sizes of these logs, or of all; with none of them, the disks alone.
-pub(super) fn describe_log_dirs(partitions: Option<PartitionsByTopic<'_>>) -> Request {
+pub(super) fn build_describe_log_dirs(partitions: Option<PartitionsByTopic<'_>>) -> Request {
     let topic =
         |(name, numbers)| DescribableLogDirTopic::default().with_topic(to_topic_name(name)).with_partitions(numbers);
     let topics = partitions.map(|partitions| partitions.into_iter().map(topic).collect());
     Request::DescribeLogDirs(m::DescribeLogDirsRequest::default().with_topics(topics))
 }
 
-pub(super) fn describe_quorum() -> Request {
+pub(super) fn build_describe_quorum() -> Request {
     let partitions = vec![PartitionData::default().with_partition_index(0)];
     let topic = TopicData::default().with_topic_name(to_topic_name(METADATA_TOPIC)).with_partitions(partitions);
     Request::DescribeQuorum(m::DescribeQuorumRequest::default().with_topics(vec![topic]))
 }
 
 /// The eligible leader replicas of topics (KIP-966).
-pub(super) fn describe_topic_partitions(topics: &[String]) -> Request {
+pub(super) fn build_describe_topic_partitions(topics: &[String]) -> Request {
     let topics = topics.iter().map(|name| TopicRequest::default().with_name(to_topic_name(name))).collect();
     let request = m::DescribeTopicPartitionsRequest::default();
     Request::DescribeTopicPartitions(request.with_topics(topics).with_response_partition_limit(PARTITIONS_MAX))
 }
 
-pub(super) fn list_reassignments() -> Request {
+pub(super) fn build_list_reassignments() -> Request {
     let request = m::ListPartitionReassignmentsRequest::default().with_timeout_ms(TIMEOUT_MS).with_topics(None);
     Request::ListPartitionReassignments(request)
 }
 
-pub(super) fn list_groups() -> Request {
+pub(super) fn build_list_groups() -> Request {
     Request::ListGroups(m::ListGroupsRequest::default())
 }
 
-pub(super) fn describe_groups(names: &[Arc<str>]) -> Request {
+pub(super) fn build_describe_groups(names: &[Arc<str>]) -> Request {
     let groups = names.iter().map(|name| to_group_id(name)).collect();
     Request::DescribeGroups(m::DescribeGroupsRequest::default().with_groups(groups))
 }
 
-pub(super) fn describe_consumer_groups(names: &[Arc<str>]) -> Request {
+pub(super) fn build_consumer_group_describe(names: &[Arc<str>]) -> Request {
     let groups = names.iter().map(|name| to_group_id(name)).collect();
     Request::ConsumerGroupDescribe(m::ConsumerGroupDescribeRequest::default().with_group_ids(groups))
 }
 
-pub(super) fn offset_fetch(names: &[Arc<str>]) -> Request {
+pub(super) fn build_offset_fetch(names: &[Arc<str>]) -> Request {
     let group = |name: &Arc<str>| {
         OffsetFetchRequestGroup::default().with_group_id(to_group_id(name)).with_member_epoch(-1).with_topics(None)
     };
@@ -104,25 +104,25 @@ pub(super) fn offset_fetch(names: &[Arc<str>]) -> Request {
 }
 
 /// The same of one group, as clusters before 3.0 understand it.
-pub(super) fn offset_fetch_single(name: &str) -> Request {
+pub(super) fn build_single_offset_fetch(name: &str) -> Request {
     Request::OffsetFetch(m::OffsetFetchRequest::default().with_group_id(to_group_id(name)).with_topics(None))
 }
 
-pub(super) fn list_transactions() -> Request {
+pub(super) fn build_list_transactions() -> Request {
     Request::ListTransactions(m::ListTransactionsRequest::default())
 }
 
-pub(super) fn describe_transactions(ids: &[Arc<str>]) -> Request {
+pub(super) fn build_describe_transactions(ids: &[Arc<str>]) -> Request {
     let ids = ids.iter().map(|id| m::TransactionalId(str_bytes(id))).collect();
     Request::DescribeTransactions(m::DescribeTransactionsRequest::default().with_transactional_ids(ids))
 }
 
-pub(super) fn describe_producers(topic: &str, partition: i32) -> Request {
+pub(super) fn build_describe_producers(topic: &str, partition: i32) -> Request {
     let topic = ProducersOfTopic::default().with_name(to_topic_name(topic)).with_partition_indexes(vec![partition]);
     Request::DescribeProducers(m::DescribeProducersRequest::default().with_topics(vec![topic]))
 }
 
-fn describe_configs(kind: i8, names: impl Iterator<Item = String>) -> Request {
+fn build_describe_configs(kind: i8, names: impl Iterator<Item = String>) -> Request {
     let resource = |name: String| {
         let resource = DescribeConfigsResource::default().with_resource_type(kind);
         resource.with_resource_name(StrBytes::from_string(name)).with_configuration_keys(None)
@@ -130,10 +130,10 @@ fn describe_configs(kind: i8, names: impl Iterator<Item = String>) -> Request {
     Request::DescribeConfigs(m::DescribeConfigsRequest::default().with_resources(names.map(resource).collect()))
 }
 
-pub(super) fn describe_topic_configs(topics: &[String]) -> Request {
-    describe_configs(TOPIC_RESOURCE, topics.iter().cloned())
+pub(super) fn build_describe_topic_configs(topics: &[String]) -> Request {
+    build_describe_configs(TOPIC_RESOURCE, topics.iter().cloned())
 }
 
-pub(super) fn describe_broker_configs(broker: BrokerId) -> Request {
-    describe_configs(BROKER_RESOURCE, std::iter::once(broker.to_string()))
+pub(super) fn build_describe_broker_configs(broker: BrokerId) -> Request {
+    build_describe_configs(BROKER_RESOURCE, std::iter::once(broker.to_string()))
 }

@@ -5,7 +5,7 @@ use crate::execute::{ClusterStatus, PartitionCounts, with_http_url};
 use kafkarium_command::Reply;
 use kafkarium_command::placement::format_bytes;
 use kafkarium_command::predicate::{ClusterMetric, ClusterStateSource};
-use kafkarium_command::values::pluralize;
+use kafkarium_command::values::format_counted_noun;
 use kafkarium_observer::view::{
     AttachedClusterStatus, BrokerState, PartitionTotals, UnavailableClusterData, ViewRequest,
 };
@@ -36,7 +36,7 @@ impl ClusterHealth {
 /// A cluster's health, and a summary.
 pub(super) fn cluster_status(cluster: &AttachedCluster) -> (ClusterHealth, Reply) {
     let now_ms = cluster.inner.now_ms();
-    let view = cluster.inner.lock_state().view(&ViewRequest::default(), now_ms);
+    let view = cluster.inner.lock_state().build_view(&ViewRequest::default(), now_ms);
     let attached = view.host.attached.clone().unwrap_or_default();
     let (name, totals) = (&view.host.name, view.totals);
     let up = view.brokers.iter().filter(|card| card.state == BrokerState::Running).count();
@@ -94,7 +94,7 @@ fn format_reassignment_progress(totals: &PartitionTotals) -> Option<String> {
     // Sizes are known later than moves.
     let far =
         if total > 0 { format!(": {} of {} copied", format_bytes(copied), format_bytes(total)) } else { String::new() };
-    (totals.moving > 0).then(|| format!("{} {verb}{far}", pluralize(totals.moving as usize, "partition")))
+    (totals.moving > 0).then(|| format!("{} {verb}{far}", format_counted_noun(totals.moving as usize, "partition")))
 }
 
 /// The parts that are missing, with the right that would show each: in lines, and as data.

@@ -16,7 +16,7 @@ use kafka_protocol::messages::offset_fetch_response::{
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::metadata::to_topic_name;
 use kafkarium_client::{Client, OutgoingRequest, RequestError, RequestErrorKind, RequestResult, RequestTarget};
-use kafkarium_command::timeouts::kafka_defaults;
+use kafkarium_command::timeouts::kafka_default_config;
 use kafkarium_observer::observation::{GroupLag, Observer, ObserverConfig};
 use kafkarium_observer::view::{
     BrokerState, ClusterDataKind, ClusterView, ExplainSubject, PartitionRow, PartitionSeverity, TimelineEventKind,
@@ -211,7 +211,7 @@ impl PollerHarness {
             can: Default::default(),
             quit_loses: None,
             utc_offset_s: 0,
-            cluster: kafka_defaults(),
+            cluster: kafka_default_config(),
             brokers: Vec::new(),
         };
         let (poller, feed, observer) =
@@ -227,7 +227,7 @@ impl PollerHarness {
                 let result = self.cluster.respond(self.now_ms, &call);
                 self.poller.on_result(self.now_ms, call.id, result);
             }
-            self.feed.update_observer(
+            self.feed.report_changes(
                 &mut self.poller,
                 &mut self.observer,
                 self.now_ms,
@@ -490,7 +490,7 @@ fn group_lag_is_polled_when_groups_come_into_view() {
     ]);
     let Response::OffsetFetch(response) = harness.cluster.committed(&requested) else { unreachable!("it answers so") };
     harness.poller.remote.on_offset_fetch(now_ms, coordinator, &[], &response);
-    harness.feed.update_observer(&mut harness.poller, &mut harness.observer, now_ms, 1_700_000_000_000);
+    harness.feed.report_changes(&mut harness.poller, &mut harness.observer, now_ms, 1_700_000_000_000);
     assert_eq!(harness.observer.group_lag(last), GroupLag::Pending);
 }
 

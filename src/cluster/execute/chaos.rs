@@ -109,7 +109,7 @@ pub(super) fn run(host: &mut impl ClusterHost, seed: Option<u64>, total: Duratio
         })?;
         wait_for_recovery(host, heals, seed, &format!("`{last}`"))?;
     }
-    Ok(chaos_report(seed, total, &done))
+    Ok(build_report(seed, total, &done))
 }
 
 fn execute_line(host: &mut impl ClusterHost, line: &str) -> Result<(), String> {
@@ -126,7 +126,7 @@ fn wait_for_recovery(host: &mut impl ClusterHost, heals: u64, seed: u64, after: 
     let polls = RECOVERY_TIMEOUT.as_millis() / POLL_INTERVAL.as_millis();
     for _ in 0..polls {
         let counts = [ClusterMetric::Leaderless, ClusterMetric::UnderReplicated];
-        let is_recovered = host.query_cluster(&ReportScope::BROKERS, |cluster| {
+        let is_recovered = host.query_state(&ReportScope::BROKERS, |cluster| {
             counts.iter().all(|count| cluster.cluster_metric(*count) == Some(0))
         });
         if is_recovered || !host.sleep_unless_healed(POLL_INTERVAL, heals) {
@@ -139,7 +139,7 @@ fn wait_for_recovery(host: &mut impl ClusterHost, heals: u64, seed: u64, after: 
     )))
 }
 
-fn chaos_report(seed: u64, total: Duration, done: &[(Duration, String)]) -> Reply {
+fn build_report(seed: u64, total: Duration, done: &[(Duration, String)]) -> Reply {
     let again = format!("chaos --seed {seed} --for {}", format_duration_arg(total));
     let count = done.len();
     let faults = if count == 1 { "1 fault".to_owned() } else { format!("{count} faults") };

@@ -1,7 +1,7 @@
 //! Commands that inject and remove faults of links and disks.
 
 use super::{
-    ClusterHost, CommandResult, DiskFault, brokers_json, for_each_broker, format_ids, lifecycle, partition_id,
+    ClusterHost, CommandResult, DiskFault, brokers_json, for_each_broker, format_ids, lifecycle, resolve_partition,
 };
 use kafkarium_command::link_faults::CLIENTS;
 use kafkarium_command::{BrokerSelector, CertCommand, Command, DiskCommand, LinkCommand, Reply};
@@ -10,7 +10,8 @@ use serde_json::json;
 
 /// Executes `link …`.
 pub(super) fn execute_link(host: &mut impl ClusterHost, command: &LinkCommand) -> CommandResult {
-    let mut ends = command.link().from.iter().chain(&command.link().to).filter(|end| **end != CLIENTS);
+    let mut ends =
+        command.link_selector().from.iter().chain(&command.link_selector().to).filter(|end| **end != CLIENTS);
     if let Some(unknown) = ends.find(|id| host.process_state(**id).is_none()) {
         return Err(Reply::failed(format!("there is no broker {unknown}")));
     }
@@ -26,7 +27,7 @@ pub(super) fn execute_disk(host: &mut impl ClusterHost, command: &DiskCommand) -
         DiskCommand::Fail { who: selector } => (selector, DiskFault::Failing),
         DiskCommand::Heal { who: selector } => (selector, DiskFault::None),
         DiskCommand::Corrupt { who: selector, partition, offset } => {
-            let partition = partition.as_ref().map(|named| partition_id(host, named)).transpose()?;
+            let partition = partition.as_ref().map(|named| resolve_partition(host, named)).transpose()?;
             return execute_corrupt(host, selector, partition, *offset);
         }
     };

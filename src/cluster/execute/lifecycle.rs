@@ -113,11 +113,11 @@ pub(super) fn execute_broker(host: &mut impl ClusterHost, command: &BrokerComman
                 brokers_json(&ids),
             ))
         }
-        BrokerCommand::List => Ok(format_broker_list(&host.list_brokers())),
+        BrokerCommand::List => Ok(broker_list_reply(&host.list_brokers())),
     }
 }
 
-fn format_broker_list(brokers: &[BrokerListEntry]) -> Reply {
+fn broker_list_reply(brokers: &[BrokerListEntry]) -> Reply {
     let line = |broker: &BrokerListEntry| {
         let BrokerListEntry { id, port, leaders, .. } = broker;
         let rack = broker.rack.as_ref().map(|rack| format!("rack {rack:<4}  ")).unwrap_or_default();
@@ -152,7 +152,7 @@ fn remove_broker(host: &mut impl ClusterHost, id: BrokerId) -> Result<(), Reply>
     host.stop_broker(id, BrokerStopMode::Stop);
     let request = UnregisterBrokerRequest::default().with_broker_id(kafka_protocol::messages::BrokerId(id.0));
     let result =
-        host.transport()?.send(RequestTarget::Any, Request::UnregisterBroker(request)).map_err(Reply::failed)?;
+        host.new_transport()?.send(RequestTarget::Any, Request::UnregisterBroker(request)).map_err(Reply::failed)?;
     match result {
         Response::UnregisterBroker(response) if response.error_code == 0 => Ok(host.remove_broker(id)?),
         Response::UnregisterBroker(response) => {

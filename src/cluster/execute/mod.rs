@@ -81,7 +81,7 @@ pub trait ClusterHost {
     fn resolve_brokers(&mut self, selector: &BrokerSelector) -> Result<Vec<BrokerId>, String>;
     /// Queries the present state of the cluster. Offsets and groups outside the scope cost nothing, and may be out of
     /// date.
-    fn query_cluster<T>(&mut self, scope: &ReportScope, query: impl FnOnce(&dyn ClusterStateSource) -> T) -> T;
+    fn query_state<T>(&mut self, scope: &ReportScope, query: impl FnOnce(&dyn ClusterStateSource) -> T) -> T;
     /// What clients do with topics.
     fn pipelines(&mut self) -> PipelineGraph;
     /// Reads existing records, `max` at most, and waits for none.
@@ -209,7 +209,7 @@ pub trait ClusterHost {
     ///
     /// # Errors
     /// If no broker can be asked.
-    fn transport(&mut self) -> Result<Box<dyn Transport + '_>, String>;
+    fn new_transport(&mut self) -> Result<Box<dyn Transport + '_>, String>;
 }
 
 /// The error if there are neither certificates nor users.
@@ -265,7 +265,7 @@ fn try_execute(host: &mut impl ClusterHost, command: &Command) -> CommandResult 
         Command::Chaos { seed, lasts } => chaos::run(host, *seed, *lasts),
         Command::Heal => faults::execute_heal(host),
         Command::Undo => match host.take_undo()? {
-            Some(undo) => Ok(undo_reply(&undo, execute(host, &undo))),
+            Some(undo) => Ok(label_undo_reply(&undo, execute(host, &undo))),
             None => Err(Reply::failed("there is nothing to undo")),
         },
         Command::Demo => Ok(commands::execute_demo(&mut *host.workload_clients())),
@@ -289,7 +289,7 @@ fn try_execute(host: &mut impl ClusterHost, command: &Command) -> CommandResult 
             if other.cancels_all_moves() {
                 host.workload_clients().stop_reassigners();
             }
-            let mut transport = host.transport()?;
+            let mut transport = host.new_transport()?;
             if let Some((reply, rest)) = kafkarium_admin::reassignment::start(other, &mut *transport) {
                 drop(transport);
                 rest.into_iter().for_each(|reassigner| host.workload_clients().start_reassigner(reassigner));
@@ -304,10 +304,10 @@ fn try_execute(host: &mut impl ClusterHost, command: &Command) -> CommandResult 
 }
 
 /// The reply of `undo`: the command, and its result.
-fn undo_reply(undo: &Command, reply: Reply) -> Reply {
+fn label_undo_reply(undo: &Command, reply: Reply) -> Reply {
     match reply {
         Reply::Done { text, data } => Reply::Done { text: format!("`{undo}`: {text}"), data },
-        Reply::Failed { reason, exit_code, .. } => Reply::failed_with(exit_code, format!("`{undo}`: {reason}")),
+        Reply::Failed { reason, exit_code, .. } => Reply::failed_with_code(exit_code, format!("`{undo}`: {reason}")),
     }
 }
 
@@ -320,7 +320,7 @@ fn execute_wait(host: &mut impl ClusterHost, predicate: &ClusterPredicate, withi
 }
 
 /// The offsets and groups that a condition needs. Leaders, replicas and counts come from the metadata.
-pub(super) fn predicate_scope(predicate: &ClusterPredicate) -> ReportScope {
+pub(super) fn required_report_scope(predicate: &ClusterPredicate) -> ReportScope {
     match predicate {
         // Applications are distinguished by their groups.
         ClusterPredicate::Applications { .. } => ReportScope::default(),
@@ -336,7 +336,7 @@ pub(super) fn predicate_scope(predicate: &ClusterPredicate) -> ReportScope {
 
 fn execute_expect(host: &mut impl ClusterHost, predicate: &ClusterPredicate) -> Reply {
     let PredicateResult { holds, observed } =
-        host.query_cluster(&predicate_scope(predicate), |cluster| predicate.check(cluster));
+        host.query_state(&required_report_scope(predicate), |cluster| predicate.evaluate_on(cluster));
     if holds {
         return Reply::done_with_data(format!("{observed}."), json!({ "seen": observed }));
     }
@@ -356,7 +356,7 @@ fn for_each_broker<H: ClusterHost>(
     Ok(Reply::done_with_data(format!("Done on {}.", format_ids(&ids)), brokers_json(&ids)))
 }
 
-fn partition_id(host: &mut impl ClusterHost, named: &PartitionArg) -> Result<PartitionId, String> {
+fn resolve_partition(host: &mut impl ClusterHost, named: &PartitionArg) -> Result<PartitionId, String> {
     let image = host.metadata_image();
     let found = image.as_ref().and_then(|image| {
         let id = PartitionId::new(*image.topic_ids.get(&named.topic)?, named.partition);

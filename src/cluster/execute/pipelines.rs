@@ -2,7 +2,7 @@
 
 use super::{CommandResult, record_sample};
 use kafkarium_admin::format_table;
-use kafkarium_command::values::pluralize;
+use kafkarium_command::values::format_counted_noun;
 use kafkarium_command::{PipelineRecordsArgs, Reply};
 use kafkarium_engine::time::format_duration;
 use kafkarium_observer::view::{PipelineApplication, PipelineEdge, PipelineGraph, format_client_metrics};
@@ -21,7 +21,7 @@ pub fn execute_pipelines(
     records_args: &PipelineRecordsArgs,
     read: record_sample::ReadRecordsFn,
 ) -> CommandResult {
-    let Some(name) = name else { return Ok(format_overview(pipelines)) };
+    let Some(name) = name else { return Ok(overview_reply(pipelines)) };
     let Some(one) = pipelines.application(name) else {
         let names: Vec<&str> = pipelines.applications.iter().map(|one| &*one.name).collect();
         let there =
@@ -39,7 +39,7 @@ fn to_json(value: impl serde::Serialize) -> Value {
     serde_json::to_value(value).unwrap_or_else(|error| json!({ "error": error.to_string() }))
 }
 
-fn format_overview(pipelines: &PipelineGraph) -> Reply {
+fn overview_reply(pipelines: &PipelineGraph) -> Reply {
     if pipelines.applications.is_empty() {
         return Reply::done_with_data("No client has written or read in the last minute.", to_json(pipelines));
     }
@@ -81,7 +81,7 @@ fn format_application(one: &PipelineApplication) -> String {
     let details = [
         (!one.kind.label().is_empty()).then(|| format!("runs on {}", one.kind.label())),
         (!one.groups.is_empty())
-            .then(|| format!("group {}, {}", joined(&one.groups), pluralize(one.members, "member"))),
+            .then(|| format!("group {}, {}", joined(&one.groups), format_counted_noun(one.members, "member"))),
         (!one.software.is_empty()).then(|| format!("uses {}", joined(&one.software))),
         (!one.processes.is_empty()).then(|| format!("process {}", processes.collect::<Vec<_>>().join(", "))),
         one.guessed.as_ref().map(|reason| format!("a guess: {reason}")),

@@ -47,7 +47,7 @@ pub fn execute_sample(
     let mut notes = Vec::new();
     let reads = select_topics(one, TopicAccessKind::Read, &options.reads, &mut notes)?;
     let writes = select_topics(one, TopicAccessKind::Write, &options.writes, &mut notes)?;
-    let mut sampler = PipelineSampler { read, notes, lag_ms: lag_ms(pipelines, one) };
+    let mut sampler = PipelineRecordSampler { read, notes, lag_ms: lag_ms(pipelines, one) };
     let pairs = match (reads.is_empty(), writes.is_empty()) {
         (_, true) => sampler.sample_inputs(&reads, options.max),
         (true, false) => {
@@ -61,7 +61,7 @@ pub fn execute_sample(
     };
     sampler.notes.extend(writes.iter().filter_map(|topic| {
         let others: Vec<String> = pipelines
-            .applications_of(TopicAccessKind::Write, topic)
+            .applications_accessing(TopicAccessKind::Write, topic)
             .into_iter()
             .filter(|name| *name != *one.name)
             .collect();
@@ -100,7 +100,7 @@ fn select_topics(
     Ok(all(&edges))
 }
 
-struct PipelineSampler<'a> {
+struct PipelineRecordSampler<'a> {
     read: ReadRecordsFn<'a>,
     notes: Vec<String>,
     /// How old records are when the application reads them, in milliseconds.
@@ -117,7 +117,7 @@ fn lag_ms(pipelines: &PipelineGraph, one: &PipelineApplication) -> i64 {
     i64::try_from(lag_ms).unwrap_or(0)
 }
 
-impl PipelineSampler<'_> {
+impl PipelineRecordSampler<'_> {
     /// The records of topics, and whether there are more.
     fn read_records(&mut self, topics: &[String], from: TailStart, max: usize) -> (Vec<SampledRecord>, bool) {
         let (mut all, mut is_truncated) = (Vec::new(), false);

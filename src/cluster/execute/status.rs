@@ -4,7 +4,7 @@ use super::ClusterHost;
 use crate::racks;
 use kafkarium_command::Reply;
 use kafkarium_command::predicate::ClusterMetric;
-use kafkarium_command::values::pluralize;
+use kafkarium_command::values::format_counted_noun;
 use kafkarium_observer::cluster_api::ReportScope;
 use kafkarium_observer::view::BrokerState;
 use kafkarium_protocol::ids::BrokerId;
@@ -29,7 +29,7 @@ pub struct PartitionCounts {
 }
 
 impl ClusterStatus<'_> {
-    pub fn running_brokers(&self) -> usize {
+    pub fn running_broker_count(&self) -> usize {
         self.brokers.iter().filter(|(_, state, _)| **state == BrokerState::Running).count()
     }
 
@@ -42,7 +42,7 @@ impl ClusterStatus<'_> {
         lines.extend(self.partitions.map(|PartitionCounts { all, leaderless, under_replicated }| {
             format!(
                 "{}, {leaderless} without a leader, {under_replicated} under-replicated",
-                pluralize(all as usize, "partition")
+                format_counted_noun(all as usize, "partition")
             )
         }));
         let states = self.brokers.iter().map(|(id, state, _)| (id.to_string(), json!(state.name())));
@@ -71,18 +71,17 @@ pub fn with_http_url(status: Reply, url: Option<&str>) -> Reply {
 pub(super) fn execute_status(host: &mut impl ClusterHost) -> Reply {
     let brokers = host.list_brokers();
     let partitions = host.metadata_image().map_or(0, |image| image.partitions().count());
-    let (controller, [leaderless, out_of_sync, faults], ledger) =
-        host.query_cluster(&ReportScope::BROKERS, |cluster| {
-            let counts = |wanted: [ClusterMetric; 3]| wanted.map(|what| cluster.cluster_metric(what).unwrap_or(0));
-            let ledger = cluster.cluster_metric(ClusterMetric::Acked).map(|acked| {
-                (acked, counts([ClusterMetric::Lost, ClusterMetric::Duplicated, ClusterMetric::Reordered]))
-            });
-            (
-                cluster.controller().flatten(),
-                counts([ClusterMetric::Leaderless, ClusterMetric::UnderReplicated, ClusterMetric::Faults]),
-                ledger,
-            )
-        });
+    let (controller, [leaderless, out_of_sync, faults], ledger) = host.query_state(&ReportScope::BROKERS, |cluster| {
+        let counts = |wanted: [ClusterMetric; 3]| wanted.map(|what| cluster.cluster_metric(what).unwrap_or(0));
+        let ledger = cluster
+            .cluster_metric(ClusterMetric::Acked)
+            .map(|acked| (acked, counts([ClusterMetric::Lost, ClusterMetric::Duplicated, ClusterMetric::Reordered])));
+        (
+            cluster.controller().flatten(),
+            counts([ClusterMetric::Leaderless, ClusterMetric::UnderReplicated, ClusterMetric::Faults]),
+            ledger,
+        )
+    });
     // If no broker answers, the partitions are not known.
     let is_known = brokers.iter().any(|broker| broker.state.is_responsive());
     let status = ClusterStatus {
@@ -94,7 +93,7 @@ pub(super) fn execute_status(host: &mut impl ClusterHost) -> Reply {
             under_replicated: out_of_sync,
         }),
     };
-    let (up, all) = (status.running_brokers(), brokers.len());
+    let (up, all) = (status.running_broker_count(), brokers.len());
     let headline = match controller {
         Some(id) => format!("{up} of {all} brokers are up, {id} is the controller"),
         None => format!("{up} of {all} brokers are up, there is no controller"),

@@ -64,7 +64,7 @@ async fn accept_loop(port: ListeningSocket, service: Arc<SocketServer>, endpoint
                     }
                     continue;
                 };
-                if let Some(delay) = service.connection_limiter.throttle(service.host.clock.now(), peer.ip()) {
+                if let Some(delay) = service.connection_limiter.record_connection(service.host.clock.now(), peer.ip()) {
                     tokio::spawn(async move {
                         tokio::time::sleep(delay).await;
                         drop((stream, permit));

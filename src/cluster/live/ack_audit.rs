@@ -108,7 +108,7 @@ impl UnackedBatches {
                 let repeated =
                     || batch_at(broker, store, id, partition.base_offset).filter(|it| !audit.contains(id, *it));
                 if let Some(fingerprint) = own.or_else(repeated) {
-                    audit.record(id, fingerprint);
+                    audit.track_batch(id, fingerprint);
                 }
             }
         }
@@ -197,13 +197,13 @@ impl AckAudit {
         self.is_enabled.load(Ordering::Relaxed)
     }
 
-    fn partitions(&self) -> MutexGuard<'_, BTreeMap<PartitionId, PartitionAckAudit>> {
+    fn lock_partitions(&self) -> MutexGuard<'_, BTreeMap<PartitionId, PartitionAckAudit>> {
         self.partitions.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Whether a batch was acknowledged before.
     fn contains(&self, id: PartitionId, fingerprint: BatchFingerprint) -> bool {
-        let partitions = self.partitions();
+        let partitions = self.lock_partitions();
         partitions.get(&id).is_some_and(|audit| {
             // A repeated batch is among the last.
             let followed = audit.unchecked.iter().rev().chain(audit.present.iter().rev()).chain(&audit.missing);
@@ -211,8 +211,8 @@ impl AckAudit {
         })
     }
 
-    fn record(&self, id: PartitionId, fingerprint: BatchFingerprint) {
-        let mut partitions = self.partitions();
+    fn track_batch(&self, id: PartitionId, fingerprint: BatchFingerprint) {
+        let mut partitions = self.lock_partitions();
         let audit = partitions.entry(id).or_default();
         audit.acked += fingerprint.record_count();
         audit.unchecked.push_back(fingerprint);
@@ -237,7 +237,7 @@ impl AckAudit {
 
     /// Drops batches beyond the limit, and partitions that were deleted.
     fn prune(&self, image: &MetadataImage) {
-        let mut partitions = self.partitions();
+        let mut partitions = self.lock_partitions();
         partitions.retain(|id, audit| {
             let is_there = image.partition(*id).is_some();
             audit.is_known |= is_there;
@@ -247,14 +247,14 @@ impl AckAudit {
     }
 
     /// The batches that each leader checks next. `all`: also for partitions where none wait, which may have a new leader. `silent`: partitions to leave out.
-    fn next_checks(
+    fn build_audit_requests(
         &self,
         image: &MetadataImage,
         all: bool,
         silent: &BTreeSet<PartitionId>,
     ) -> BTreeMap<BrokerId, AuditRequest> {
         let mut requests: BTreeMap<BrokerId, (AuditRequest, usize)> = BTreeMap::new();
-        for (id, audit) in self.partitions().iter().filter(|(id, _)| !silent.contains(id)) {
+        for (id, audit) in self.lock_partitions().iter().filter(|(id, _)| !silent.contains(id)) {
             let Some(leader) = image.partition(*id).and_then(|state| state.leader) else { continue };
             let (request, count) = requests.entry(leader).or_default();
             let fingerprints: Vec<BatchFingerprint> =
@@ -272,7 +272,7 @@ impl AckAudit {
     }
 
     fn apply_results(&self, results: Vec<(PartitionId, AuditResult)>) {
-        let mut partitions = self.partitions();
+        let mut partitions = self.lock_partitions();
         for (id, result) in results {
             if let Some(audit) = partitions.get_mut(&id) {
                 audit.apply_results(result);
@@ -283,7 +283,7 @@ impl AckAudit {
     /// The results so far, by topic; `responded`: the partitions whose leaders have responded.
     fn report(&self, image: &MetadataImage, responded: &BTreeSet<PartitionId>) -> Vec<TopicLedger> {
         let mut topics: BTreeMap<String, TopicLedger> = BTreeMap::new();
-        for (id, audit) in &*self.partitions() {
+        for (id, audit) in &*self.lock_partitions() {
             let Some(topic) = image.topics.get(&id.topic) else { continue };
             let ledger = topics
                 .entry(topic.name.clone())
@@ -322,7 +322,7 @@ fn batch_at(broker: &Broker, store: &BrokerStore, id: PartitionId, base_offset: 
         });
         ControlFlow::Break(())
     };
-    store.scan_headers(broker.leader_log(id)?.log, base_offset, visit).ok()?;
+    store.scan_headers(broker.leader_log_status(id)?.log, base_offset, visit).ok()?;
     found.filter(|fingerprint| fingerprint.base_offset == base_offset)
 }
 
@@ -333,7 +333,7 @@ fn check_partition(
     id: PartitionId,
     fingerprints: &[BatchFingerprint],
 ) -> Option<AuditResult> {
-    let led = broker.leader_log(id)?;
+    let led = broker.leader_log_status(id)?;
     let statuses =
         find_batches(fingerprints, led.clean_end, |from, visit| store.scan_headers(led.log, from, visit).is_ok())?;
     Some(AuditResult { epoch: led.leader_epoch, statuses })
@@ -375,9 +375,9 @@ impl Supervisor {
         let (mut is_first, mut silent, mut responded) = (true, BTreeSet::new(), BTreeSet::new());
         loop {
             self.refresh_groups(Some(Vec::new()));
-            let image = std::sync::Arc::clone(self.host.live_observer().observer.image());
+            let image = std::sync::Arc::clone(self.host.lock_observer().observer.image());
             ack_audit.prune(&image);
-            let requests = ack_audit.next_checks(&image, is_first, &silent);
+            let requests = ack_audit.build_audit_requests(&image, is_first, &silent);
             silent.extend(requests.values().flatten().map(|(id, _)| *id));
             let receivers: Vec<_> =
                 requests.into_iter().filter_map(|(leader, request)| self.send_audit_request(leader, request)).collect();
@@ -409,7 +409,7 @@ impl Supervisor {
             // The caller may have given up.
             drop(reply.send(compared.collect()));
         };
-        let slots = self.broker_handles();
+        let slots = self.lock_brokers();
         slots.get(&leader)?.mailbox.send_control(BrokerControl::Inspect(Box::new(check))).then_some(receiver)
     }
 }
@@ -482,9 +482,9 @@ mod tests {
         let audit = AckAudit::default();
         let partition = PartitionId::new(kafkarium_protocol::ids::TopicId(uuid::Uuid::from_u128(1)), 0);
         for first in 0..2 * TRACKED_MAX as i64 + 10 {
-            audit.record(partition, fingerprint(first * 10, 1));
+            audit.track_batch(partition, fingerprint(first * 10, 1));
         }
-        let partitions = audit.partitions();
+        let partitions = audit.lock_partitions();
         assert!(partitions[&partition].len() <= 2 * TRACKED_MAX);
         assert_eq!(partitions[&partition].unchecked.back(), Some(&fingerprint((2 * TRACKED_MAX as i64 + 9) * 10, 1)));
     }

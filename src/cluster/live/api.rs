@@ -30,7 +30,7 @@ struct LiveClusterApi {
 }
 
 impl LiveCluster {
-    /// Access for the control socket. Unlike [`LiveCluster::open_api`], it starts no recording and no audit of acknowledgements.
+    /// Access for the control socket. Unlike [`LiveCluster::observed_api`], it starts no recording and no audit of acknowledgements.
     pub fn control_api(&self) -> Arc<dyn ClusterApi> {
         Arc::new(LiveClusterApi {
             cluster: self.clone(),
@@ -41,7 +41,7 @@ impl LiveCluster {
     }
 
     /// Access for other programs.
-    pub fn open_api(&self) -> Arc<dyn ClusterApi> {
+    pub fn observed_api(&self) -> Arc<dyn ClusterApi> {
         let max_connections = self.inner.host.connection_limit.reserve_for_api(CONNECTIONS_MAX);
         self.inner.host.ack_audit.enable();
         let _observer = self.ensure_observer_thread().ok();
@@ -66,20 +66,20 @@ impl ClusterApi for LiveClusterApi {
         let supervisor = &self.cluster.inner;
         supervisor.refresh_scope(scope);
         let mut report = if scope.is_bounded() {
-            supervisor.host.live_observer().observer.report(scope)
+            supervisor.host.lock_observer().observer.report(scope)
         } else {
             // On a copy: no other thread waits for it.
-            let copy = supervisor.host.live_observer().observer.clone_for_recording();
+            let copy = supervisor.host.lock_observer().observer.clone_for_recording();
             copy.report(scope)
         };
         let host = supervisor.options.advertised_host();
-        let slots = supervisor.broker_handles();
+        let slots = supervisor.lock_brokers();
         for broker in &mut report.brokers {
             let Some((_, slot)) = slots.iter().find(|(id, _)| id.0 == broker.id) else { continue };
             broker.address = Some(format_host_port(&host, slot.address.port()));
             if let (Some(counts), Some(service)) = (&mut broker.counts, &slot.service) {
                 (counts.requests, counts.took) =
-                    (service.request_metrics.counts_by_api(), service.request_metrics.latency());
+                    (service.request_metrics.counts_by_api(), service.request_metrics.latency_by_api());
             }
         }
         report
@@ -102,7 +102,7 @@ impl ClusterApi for LiveClusterApi {
         };
         let mut page = EventPage { events: Vec::new(), has_gap, last_id: after };
         let mut lines = self.encoder.lock().unwrap_or_else(PoisonError::into_inner);
-        lines.encode(&self.cluster, &events, |event, json| {
+        lines.encode_each(&self.cluster, &events, |event, json| {
             page.last_id = event.number;
             page.events.extend(json.map(|json| JsonEvent { at_ms: event.at.as_millis(), json }));
             true
@@ -112,13 +112,13 @@ impl ClusterApi for LiveClusterApi {
 
     fn check_ready(&self) -> Result<(), String> {
         match self.cluster.wait_ready(Duration::ZERO) {
-            Err(error) if !error.is_partial() => Err(error.to_string()),
+            Err(error) if !error.has_serving_brokers() => Err(error.to_string()),
             _ => Ok(()),
         }
     }
 
     fn set_http_url(&self, url: &str) {
-        self.cluster.inner.host.live_observer().observer.set_http_url(url);
+        self.cluster.inner.host.lock_observer().observer.set_http_url(url);
     }
 
     fn max_connections(&self) -> usize {

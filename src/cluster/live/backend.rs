@@ -82,7 +82,7 @@ impl LiveBackend {
 impl Drop for LiveBackend {
     fn drop(&mut self) {
         self.set_capturing(false);
-        self.requests.close(&self.cluster.inner.workload);
+        self.requests.close_all_tails(&self.cluster.inner.workload);
     }
 }
 
@@ -105,7 +105,7 @@ impl LiveCluster {
         if let Some(observer) = observer.upgrade() {
             return Ok(observer);
         }
-        self.inner.host.live_observer().begin_recording();
+        self.inner.host.lock_observer().begin_recording();
         let is_stopped = Arc::new(AtomicBool::new(false));
         let (weak, stopped) = (Arc::downgrade(&self.inner), Arc::clone(&is_stopped));
         std::thread::Builder::new().name("observer".to_owned()).spawn(move || {
@@ -127,7 +127,7 @@ impl ConsoleBackend for LiveBackend {
     fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView> {
         self.set_capturing(request.wire.is_some());
         let host = &self.cluster.inner.host;
-        let mut view = host.live_observer().view(request);
+        let mut view = host.lock_observer().view(request);
         if let Some(request) = &request.wire {
             let clock = &host.clock;
             let mut wire = host.wire.view(request, clock.now(), clock.is_paused(), &host.running_brokers());
@@ -136,7 +136,7 @@ impl ConsoleBackend for LiveBackend {
             }
             view.wire = Some(wire);
         }
-        view.lesson = self.lesson.as_ref().map(|lesson| lesson.view());
+        view.lesson = self.lesson.as_ref().map(|lesson| lesson.take_view());
         let others = match self.cluster.inner.external_clients.load(Ordering::Relaxed) {
             0 => None,
             1 => Some("Another program is connected to the cluster.".to_owned()),
@@ -151,7 +151,7 @@ impl ConsoleBackend for LiveBackend {
         if self.lesson.as_ref().is_some_and(|lesson| lesson.has_changed()) {
             return ViewChange::State;
         }
-        self.cluster.inner.host.live_observer().observer.change_since_last_view()
+        self.cluster.inner.host.lock_observer().observer.change_since_last_view()
     }
 
     fn submit(&mut self, line: &str) -> CommandId {
@@ -174,30 +174,30 @@ impl ConsoleBackend for LiveBackend {
 
     fn predict_effect(&self, line: &str) -> Option<PredictedEffect> {
         let command = parse_line(line).ok()?;
-        self.cluster.inner.host.live_observer().observer.predict_effect(&command)
+        self.cluster.inner.host.lock_observer().observer.predict_effect(&command)
     }
 
     fn inverse_command(&self, line: &str) -> Option<String> {
         let command = parse_line(line).ok()?;
         let pinned = resolve_selector(command, |selector| {
-            self.cluster.inner.host.live_observer().observer.resolve_brokers(selector)
+            self.cluster.inner.host.lock_observer().observer.resolve_brokers(selector)
         })
         .ok()?;
         pinned.undo_command().map(|undo| undo.to_string())
     }
 
-    fn complete(&self, line: &str) -> LineCompletion {
-        complete(line, &self.cluster.inner.host.live_observer().observer)
+    fn complete_line(&self, line: &str) -> LineCompletion {
+        complete(line, &self.cluster.inner.host.lock_observer().observer)
     }
 
     fn command_history(&self) -> Result<CommandHistory, String> {
         let inner = &self.cluster.inner;
-        let topics = inner.host.live_observer().observer.topic_create_commands();
+        let topics = inner.host.lock_observer().observer.topic_create_commands();
         Ok(CommandHistory {
             topics,
             brokers: inner.options.brokers,
             seed: None,
-            entries: inner.faults().history().to_vec(),
+            entries: inner.lock_faults().history().to_vec(),
             now: Duration::from_millis(inner.host.clock.now().as_millis()),
         })
     }
@@ -211,7 +211,7 @@ impl ConsoleBackend for LiveBackend {
     }
 
     fn topics(&self, containing: &str, limit: usize) -> Vec<TopicSummary> {
-        self.cluster.inner.host.live_observer().observer.topic_summaries(containing, limit)
+        self.cluster.inner.host.lock_observer().observer.topic_summaries(containing, limit)
     }
 
     fn produce(&mut self, draft: &ProduceFormInput) -> CommandId {
@@ -232,12 +232,12 @@ impl ConsoleBackend for LiveBackend {
         self.requests.close_tail(&self.cluster.inner.workload, tail);
     }
 
-    fn send_query(&mut self, line: &str) {
+    fn submit_read_only(&mut self, line: &str) {
         let cluster = self.cluster.clone();
         self.requests.run_in_background(line, move |command| cluster.execute(command));
     }
 
-    fn poll_query(&mut self) -> Option<(String, Reply)> {
+    fn poll_read_only_reply(&mut self) -> Option<(String, Reply)> {
         self.requests.take_background_reply()
     }
 
@@ -245,14 +245,14 @@ impl ConsoleBackend for LiveBackend {
         let (cluster, new) = (self.cluster.clone(), new.clone());
         Some(
             self.requests
-                .spawn_command(&format!("user {}", new.user), move || cluster.set_password(&new).into_outcome()),
+                .spawn_command(&format!("user {}", new.user), move || cluster.set_scram_password(&new).into_outcome()),
         )
     }
 
     fn set_sql_query(&mut self, query: Option<&str>) {
         let cluster = self.cluster.clone();
-        let witness = Arc::new(move |_: Option<&str>| Ok(cluster.inner.host.live_observer().observer.event_log_json()));
-        self.requests.set_sql_query(&self.cluster.inner.workload, query, SQL_MIN_INTERVAL, witness);
+        let witness = Arc::new(move |_: Option<&str>| Ok(cluster.inner.host.lock_observer().observer.event_log_json()));
+        self.requests.set_repeating_query(&self.cluster.inner.workload, query, SQL_MIN_INTERVAL, witness);
     }
 
     fn sql_state(&self) -> Option<SqlQueryState> {

@@ -111,7 +111,7 @@ pub fn run_broker(setup: BrokerThreadSetup, ready: impl FnOnce()) -> BrokerThrea
     control.set_disk_delay(disk.delay);
     control.set_disk_full(disk.is_full);
     control.set_disk_failing(disk.is_failing);
-    status.set_store_control(control);
+    status.set_store_fault_control(control);
     let id = config.broker;
     let mut thread = BrokerThread {
         id,
@@ -217,7 +217,7 @@ impl BrokerThread {
         let recovered = Broker::recover(config, self.broker_and_ctx(cause).1);
         self.broker = Some(recovered.map_err(|error| LoopExit::Crash(error.to_string()))?);
         self.execute_effects();
-        self.report_persisted();
+        self.step_persisted();
         self.publish_status();
         Ok(())
     }
@@ -266,7 +266,7 @@ impl BrokerThread {
     /// Stores what the next start would have to find out.
     fn close_broker(&mut self) {
         let (broker, cx) = self.broker_and_ctx(None);
-        broker.as_mut().expect("recovered before anything else").close(cx);
+        broker.as_mut().expect("recovered before anything else").prepare_clean_shutdown(cx);
         self.execute_effects();
     }
 
@@ -306,7 +306,7 @@ impl BrokerThread {
     fn handle_mailbox_item(&mut self, item: MailboxItem) {
         match item {
             MailboxItem::Request { connection, token, header, mut request } => {
-                let is_lost = self.host.should_drop_client_message(self.id, false, request.api().name());
+                let is_lost = self.host.consume_client_drop(self.id, false, request.api().name());
                 if self.host.wire.is_enabled() {
                     let captured = CapturedRequest { header: &header, request: &request };
                     self.host.wire.record_request(self.host.clock.now(), self.id, connection.id, captured, is_lost);
@@ -333,7 +333,7 @@ impl BrokerThread {
                 self.in_flight.insert(token, connection);
                 let pending = QueuedClientRequest { token, connection: id, header, request };
                 if matches!(pending.request, Request::Produce(_))
-                    && !(self.blocked_produces.is_empty() && self.has_capacity())
+                    && !(self.blocked_produces.is_empty() && self.has_store_capacity())
                 {
                     self.blocked_produces.push_back(pending);
                 } else {
@@ -362,7 +362,7 @@ impl BrokerThread {
             MailboxItem::Store(StoreEvent::Persisted { seq }) => self.step(None, Input::Persisted { seq }),
             MailboxItem::Store(StoreEvent::HasCapacity) => {
                 self.step(None, Input::StoreHasCapacity);
-                while !self.blocked_produces.is_empty() && self.has_capacity() {
+                while !self.blocked_produces.is_empty() && self.has_store_capacity() {
                     if let Some(pending) = self.blocked_produces.pop_front() {
                         self.handle_request(pending);
                     }
@@ -373,7 +373,7 @@ impl BrokerThread {
         }
     }
 
-    fn has_capacity(&self) -> bool {
+    fn has_store_capacity(&self) -> bool {
         self.store.as_ref().is_some_and(BrokerStore::has_client_capacity)
     }
 
@@ -412,11 +412,11 @@ impl BrokerThread {
         let (broker, cx) = self.broker_and_ctx(cause);
         broker.as_mut().expect("recovered before anything else").step(cx, input);
         self.execute_effects();
-        self.report_persisted();
+        self.step_persisted();
     }
 
     /// Reports writes that were persisted at once, until no more follow.
-    fn report_persisted(&mut self) {
+    fn step_persisted(&mut self) {
         while let Some(seq) = self.persisted.take() {
             let (broker, cx) = self.broker_and_ctx(None);
             broker.as_mut().expect("recovered before anything else").step(cx, Input::Persisted { seq });
@@ -450,10 +450,10 @@ impl BrokerThread {
                         connection.respond(token, None);
                     }
                 }
-                Effect::Send { to, message } => self.host.send(self.id, to, message),
+                Effect::Send { to, message } => self.host.send_to_peer(self.id, to, message),
                 Effect::CloseConnection(id) => self.close_connection(id),
                 Effect::Mute { connection, milliseconds } => {
-                    if let Some(connection) = self.service.connections().get(&connection) {
+                    if let Some(connection) = self.service.lock_connections().get(&connection) {
                         connection.mute(milliseconds);
                     }
                 }
@@ -480,7 +480,7 @@ impl BrokerThread {
 
     fn respond(&mut self, token: RequestToken, response: &Response) {
         let Some(connection) = self.in_flight.remove(&token) else { return };
-        let is_lost = self.host.should_drop_client_message(self.id, true, response.api().name());
+        let is_lost = self.host.consume_client_drop(self.id, true, response.api().name());
         if self.host.wire.is_enabled()
             && let Some(header) = connection.header_of(token)
         {
@@ -510,7 +510,7 @@ impl BrokerThread {
     }
 
     fn close_connection(&self, id: ConnectionId) {
-        let connection = self.service.connections().get(&id).cloned();
+        let connection = self.service.lock_connections().get(&id).cloned();
         if let Some(connection) = connection {
             connection.close_after_response();
         }

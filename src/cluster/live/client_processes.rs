@@ -40,7 +40,7 @@ pub struct ClientProcessResolver {
 
 impl ClientProcessResolver {
     /// Adds connection reports. Returns those of connections whose process is known, or cannot be found.
-    pub fn resolve_pending(
+    pub fn resolve_reports(
         &mut self,
         activity: Vec<ConnectionTrafficReport>,
         addrs: &BTreeMap<ConnectionId, ConnectionAddrs>,

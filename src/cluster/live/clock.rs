@@ -67,7 +67,7 @@ impl Default for LiveClock {
 }
 
 impl LiveClock {
-    fn read(&self) -> LiveClockState {
+    fn state(&self) -> LiveClockState {
         *self.state.read().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -79,7 +79,7 @@ impl LiveClock {
 
     /// Cluster time now.
     pub fn now(&self) -> Instant {
-        self.read().time_at(RealInstant::now())
+        self.state().time_at(RealInstant::now())
     }
 
     /// Wall time now, `skew_ms` milliseconds off.
@@ -89,7 +89,7 @@ impl LiveClock {
 
     /// The real moment at which cluster time will be `at`, if its speed does not change; `None` while time is paused.
     pub fn real_deadline(&self, at: Instant) -> Option<RealInstant> {
-        let state = self.read();
+        let state = self.state();
         if state.is_paused {
             return None;
         }
@@ -112,7 +112,7 @@ impl LiveClock {
 
     /// Whether time is paused.
     pub fn is_paused(&self) -> bool {
-        self.read().is_paused
+        self.state().is_paused
     }
 
     /// Sets the speed in thousandths of real time.
@@ -129,7 +129,7 @@ impl LiveClock {
 
     /// The speed in thousandths of real time.
     pub fn speed_permille(&self) -> u32 {
-        self.read().speed_permille
+        self.state().speed_permille
     }
 
     /// To be called each [`TICK_INTERVAL`]. Returns how long the machine was stalled, if it was.
@@ -152,7 +152,7 @@ mod tests {
     /// A clock and the moment that its state calls now.
     fn state() -> (LiveClockState, RealInstant) {
         let clock = LiveClock::default();
-        let state = clock.read();
+        let state = clock.state();
         (state, state.since)
     }
 

@@ -198,7 +198,7 @@ impl ClientConnection {
             self.requests.record_response(header.api, slot.received_at);
         }
         let encoded = match slot.is_raw {
-            true => Ok(response.and_then(login::raw_response)),
+            true => Ok(response.and_then(login::encode_raw_response)),
             false => response.zip(header).map(|(response, header)| encode_response(&header, response)).transpose(),
         };
         match encoded {

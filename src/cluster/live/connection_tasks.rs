@@ -35,7 +35,7 @@ const LARGE_FRAME_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Serves a connection until it ends.
 pub async fn serve_connection(service: Arc<SocketServer>, connection: Arc<ClientConnection>) {
-    service.connections().insert(connection.id, Arc::clone(&connection));
+    service.lock_connections().insert(connection.id, Arc::clone(&connection));
     let writing = write_loop(&connection);
     let reading = read_loop(&service, &connection);
     let is_delayed =
@@ -57,7 +57,7 @@ pub async fn serve_connection(service: Arc<SocketServer>, connection: Arc<Client
             () = tokio::time::sleep(CLOSE_DELAY) => {}
         }
     }
-    service.connections().remove(&connection.id);
+    service.lock_connections().remove(&connection.id);
     let encode_error = connection.lock().encode_error.take().map(|error| error.to_string());
     let reason = match outcome {
         Err(ConnectionError::InvalidInput(reason)) => Some(reason),
@@ -150,7 +150,7 @@ async fn read_loop(service: &SocketServer, connection: &Arc<ClientConnection>) -
     let mut is_new = true;
     loop {
         while let Some(frame) = connection
-            .frame_splitter(service)
+            .current_splitter(service)
             .next_frame(&mut buffer)
             .map_err(|error| ConnectionError::InvalidInput(error.to_string()))?
         {
@@ -181,9 +181,9 @@ async fn read_loop(service: &SocketServer, connection: &Arc<ClientConnection>) -
         service.mailbox.push_all(&mut items, &service.host.clock);
         let length = buffer.first_chunk::<LENGTH_SIZE>().map_or(0, |length| u32::from_be_bytes(*length) as usize);
         if announced.is_none() && length > LARGE_FRAME_BYTES {
-            announced = service.budget.reserve(length).await;
+            announced = service.budget.reserve_for_frame(length).await;
         }
-        let capacity = connection.frame_splitter(service).next_read_size(&buffer, announced.is_some());
+        let capacity = connection.current_splitter(service).next_read_size(&buffer, announced.is_some());
         let capacity = capacity.map_err(|error| ConnectionError::InvalidInput(error.to_string()))?;
         if buffer.is_empty() {
             // An idle client needs no buffer.
@@ -302,7 +302,7 @@ impl ClientConnection {
     }
 
     /// The splitter with the size limit for its next frame.
-    fn frame_splitter(&self, service: &SocketServer) -> FrameSplitter {
+    fn current_splitter(&self, service: &SocketServer) -> FrameSplitter {
         if self.login.is_pending() { service.login_splitter } else { service.splitter }
     }
 }

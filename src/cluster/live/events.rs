@@ -29,16 +29,16 @@ pub struct JsonEventEncoder {
 
 impl JsonEventEncoder {
     /// Passes each event and its JSON line (`None`: it has none) to `emit`, until that returns false.
-    pub fn encode(
+    pub fn encode_each(
         &mut self,
         cluster: &LiveCluster,
         events: &[ClusterEvent],
         emit: impl FnMut(&ClusterEvent, Option<Value>) -> bool,
     ) {
-        self.encode_with(|| cluster.topic_names(), events, emit);
+        self.encode_each_with(|| cluster.fetch_topic_names(), events, emit);
     }
 
-    fn encode_with(
+    fn encode_each_with(
         &mut self,
         fetch_names: impl Fn() -> BTreeMap<TopicId, String>,
         events: &[ClusterEvent],
@@ -52,10 +52,12 @@ impl JsonEventEncoder {
                 self.names.insert(*id, topic.clone());
             }
             let line = match &event.kind {
-                ClusterEventKind::Broker(kind) => to_json((event.id, event.cause, event.at), kind, &|topic| {
-                    let known = self.names.get(&topic);
-                    known.or_else(|| fetched.get_or_init(&fetch_names).get(&topic)).map(String::as_str)
-                }),
+                ClusterEventKind::Broker(kind) => {
+                    broker_event_json((event.id, event.cause, event.at), kind, &|topic| {
+                        let known = self.names.get(&topic);
+                        known.or_else(|| fetched.get_or_init(&fetch_names).get(&topic)).map(String::as_str)
+                    })
+                }
                 ClusterEventKind::Host(host) => Some(host_event_json(event.id, event.cause, event.at, host)),
             };
             if !emit(event, line) {
@@ -67,7 +69,7 @@ impl JsonEventEncoder {
 }
 
 /// The line of an event that has this id and cause, and when it was; `None` if it is only progress. `topic_name` knows the topics.
-fn to_json<'n>(
+fn broker_event_json<'n>(
     (id, cause, at): (EventId, Option<EventId>, Instant),
     kind: &EventKind,
     topic_name: &dyn Fn(TopicId) -> Option<&'n str>,
@@ -77,7 +79,7 @@ fn to_json<'n>(
     }
     let (name, mut line) = name_and_fields(kind, topic_name);
     line["at_ms"] = json!(at.as_millis());
-    line["broker"] = broker_json(id.broker);
+    line["broker"] = broker_id_json(id.broker);
     line["event"] = json!(name);
     line["id"] = event_id_json(id);
     // A rebalance has its cause as text.
@@ -187,7 +189,7 @@ fn fault_name(category: FaultCategory) -> &'static str {
 }
 
 /// The host's own events have no broker.
-fn broker_json(broker: BrokerId) -> Value {
+fn broker_id_json(broker: BrokerId) -> Value {
     if broker == EventId::HOST { Value::Null } else { json!(broker) }
 }
 
@@ -246,9 +248,9 @@ mod tests {
             "at_ms": 412, "broker": 1, "event": "leader_elected", "id": "1:17", "cause": "0:3",
             "partition": "orders-0", "leader": 3, "leader_epoch": 4, "reason": "in_sync",
         });
-        assert_eq!(to_json(HEAD, &kind, &names), Some(expected));
+        assert_eq!(broker_event_json(HEAD, &kind, &names), Some(expected));
         let deleted = EventKind::NotEnoughReplicas { partition: PartitionId::new(TopicId(Uuid::from_u128(8)), 1) };
-        let line = to_json(HEAD, &deleted, &names).expect("a fact");
+        let line = broker_event_json(HEAD, &deleted, &names).expect("a fact");
         assert_eq!(line["partition"], json!(format!("{}-1", Uuid::from_u128(8).simple())));
     }
 
@@ -269,7 +271,7 @@ mod tests {
         let (mut lines, mut partitions) = (JsonEventEncoder::default(), Vec::new());
         // Read one by one, as they happen, and no broker has applied anything.
         for event in events {
-            lines.encode_with(BTreeMap::new, &[event], |_, line| {
+            lines.encode_each_with(BTreeMap::new, &[event], |_, line| {
                 partitions.push(line.expect("a fact")["partition"].clone());
                 true
             });
@@ -281,12 +283,12 @@ mod tests {
     fn a_rebalance_has_its_cause_as_text() {
         let (group, cause) = ("billing".to_owned(), "a member joined".to_owned());
         let kind = EventKind::Group(GroupEvent::Rebalancing { group, generation: 2, cause });
-        assert_eq!(to_json(HEAD, &kind, &|_| None).expect("a fact")["cause"], json!("a member joined"));
+        assert_eq!(broker_event_json(HEAD, &kind, &|_| None).expect("a fact")["cause"], json!("a member joined"));
     }
 
     #[test]
     fn progress_is_not_written() {
-        assert_eq!(to_json(HEAD, &EventKind::MetadataCommitted { offset: 3 }, &|_| None), None);
+        assert_eq!(broker_event_json(HEAD, &EventKind::MetadataCommitted { offset: 3 }, &|_| None), None);
     }
 
     #[test]

@@ -6,7 +6,7 @@
 //! Not here: the commands and their replies (`cluster/execute`), and the brokers' processes (`supervisor.rs`).
 
 use crate::execute::{
-    BrokerListEntry, BrokerProcessState, BrokerStopMode, ClusterHost, DiskFault, execute, predicate_scope,
+    BrokerListEntry, BrokerProcessState, BrokerStopMode, ClusterHost, DiskFault, execute, required_report_scope,
     with_http_url,
 };
 use crate::live::handle::LiveCluster;
@@ -58,21 +58,21 @@ impl LiveCluster {
         let started_at = supervisor.host.clock.now();
         let reply = execute(&mut host, &command);
         if command == Command::Status {
-            let url = supervisor.host.live_observer().observer.http_url().map(str::to_owned);
+            let url = supervisor.host.lock_observer().observer.http_url().map(str::to_owned);
             return with_http_url(reply, url.as_deref());
         }
         if !reply.is_success() {
             return reply;
         }
-        supervisor.faults().drop_obsolete_undo(&command);
+        supervisor.lock_faults().drop_obsolete_undo(&command);
         let is_undoable = !matches!(command, Command::Undo | Command::Run { .. } | Command::Resume { .. });
         if let Some(undo) = command.undo_command().filter(|_| is_undoable) {
-            supervisor.faults().push_undo(undo);
+            supervisor.lock_faults().push_undo(undo);
         }
         if !command.is_query() {
             let so_far = |moment: kafkarium_engine::time::Instant| Duration::from_millis(moment.as_millis());
             let ended_at = so_far(supervisor.host.clock.now());
-            supervisor.faults().record_command(HistoryEntry {
+            supervisor.lock_faults().record_command(HistoryEntry {
                 started_at: so_far(started_at),
                 ended_at,
                 command: command.redacted(),
@@ -83,21 +83,22 @@ impl LiveCluster {
 
     pub(super) fn encode_recording(&self) -> Result<Vec<u8>, String> {
         self.inner.refresh_groups(None);
-        let recording = self.inner.host.live_observer().recording();
+        let recording = self.inner.host.lock_observer().recording();
         recording.ok_or("nothing is recorded: a cluster is with a console, or with --http")?.to_bytes()
     }
 
     pub(super) fn recent_events(&self) -> Result<Vec<Value>, String> {
         self.inner.refresh_groups(Some(Vec::new()));
-        Ok(self.inner.host.live_observer().observer.event_log_json())
+        Ok(self.inner.host.lock_observer().observer.event_log_json())
     }
 
     /// Sets a user's SCRAM password.
-    pub(super) fn set_password(&self, new: &NewPassword) -> Reply {
+    pub(super) fn set_scram_password(&self, new: &NewPassword) -> Reply {
         if self.inner.host.clock.is_paused() {
             return Reply::failed(PAUSED_ERROR);
         }
-        self.tcp_transport().map_or_else(Reply::failed, |transport| transport.set_password(new, DEFAULT_ITERATIONS))
+        self.tcp_transport()
+            .map_or_else(Reply::failed, |transport| transport.set_scram_password(new, DEFAULT_ITERATIONS))
     }
 
     /// A transport that tries the controller first.
@@ -107,8 +108,8 @@ impl LiveCluster {
         if watching.is_none() {
             self.inner.refresh_scope(&ReportScope::BROKERS);
         }
-        let controller = self.inner.host.live_observer().observer.controller();
-        let servers = self.inner.internal_servers_preferring(controller);
+        let controller = self.inner.host.lock_observer().observer.controller();
+        let servers = self.inner.internal_bootstrap_preferring(controller);
         TcpTransport::new(&servers, "kafkarium").map_err(|error| error.to_string())
     }
 
@@ -164,7 +165,7 @@ impl ClusterHost for LiveCluster {
         let is_elected = match selector {
             BrokerSelector::Controller | BrokerSelector::CoordinatorOf(_) => true,
             BrokerSelector::LeaderOf(partition) => {
-                self.inner.host.live_observer().observer.partition_id(partition).is_some()
+                self.inner.host.lock_observer().observer.partition_id(partition).is_some()
             }
             BrokerSelector::Ids(_) | BrokerSelector::Killed => false,
         };
@@ -173,21 +174,21 @@ impl ClusterHost for LiveCluster {
             if !matches!(selector, BrokerSelector::Ids(_)) {
                 cluster.inner.refresh_scope(&ReportScope::BROKERS);
             }
-            let found = cluster.inner.host.live_observer().observer.resolve_brokers(selector);
+            let found = cluster.inner.host.lock_observer().observer.resolve_brokers(selector);
             (found.is_ok() || cluster.inner.host.clock.is_paused(), found)
         })?;
         if ids.is_empty() { Err("there is no such broker now".to_owned()) } else { Ok(ids) }
     }
 
-    fn query_cluster<T>(&mut self, scope: &ReportScope, check: impl FnOnce(&dyn ClusterStateSource) -> T) -> T {
+    fn query_state<T>(&mut self, scope: &ReportScope, check: impl FnOnce(&dyn ClusterStateSource) -> T) -> T {
         self.inner.refresh_scope(scope);
-        check(&self.inner.host.live_observer().observer)
+        check(&self.inner.host.lock_observer().observer)
     }
 
     fn pipelines(&mut self) -> PipelineGraph {
         self.poll_until(RATES_TIMEOUT, |cluster| {
             cluster.inner.refresh_groups(None);
-            let watch = cluster.inner.host.live_observer();
+            let watch = cluster.inner.host.lock_observer();
             (watch.observer.has_client_rates(), watch.observer.pipeline_graph(0))
         })
     }
@@ -201,18 +202,19 @@ impl ClusterHost for LiveCluster {
 
     fn wait_until(&mut self, predicate: &ClusterPredicate, within: Duration) -> PredicateResult {
         self.poll_until(within, |cluster| {
-            let result = cluster.clone().query_cluster(&predicate_scope(predicate), |query| predicate.check(query));
+            let result =
+                cluster.clone().query_state(&required_report_scope(predicate), |query| predicate.evaluate_on(query));
             (result.holds, result)
         })
     }
 
     fn metadata_image(&mut self) -> Option<Arc<MetadataImage>> {
         self.inner.refresh_scope(&ReportScope::BROKERS);
-        Some(Arc::clone(self.inner.host.live_observer().observer.image()))
+        Some(Arc::clone(self.inner.host.lock_observer().observer.image()))
     }
 
     fn process_state(&mut self, id: BrokerId) -> Option<BrokerProcessState> {
-        self.inner.broker_handles().get(&id).map(|slot| match (is_alive(slot), slot.status.is_suspended()) {
+        self.inner.lock_brokers().get(&id).map(|slot| match (is_alive(slot), slot.status.is_suspended()) {
             (false, _) => BrokerProcessState::Ended,
             (true, true) => BrokerProcessState::Suspended,
             (true, false) => BrokerProcessState::Running,
@@ -220,13 +222,13 @@ impl ClusterHost for LiveCluster {
     }
 
     fn directory_id(&mut self, id: BrokerId) -> Option<(DirectoryId, bool)> {
-        let directory = self.inner.broker_handles().get(&id)?.member.directory;
-        Some((directory, self.inner.manifest().initial_voters().contains_key(&id)))
+        let directory = self.inner.lock_brokers().get(&id)?.member.directory;
+        Some((directory, self.inner.lock_manifest().initial_voters().contains_key(&id)))
     }
 
     fn list_brokers(&mut self) -> Vec<BrokerListEntry> {
         self.inner.refresh_scope(&ReportScope::BROKERS);
-        let cards = self.inner.host.live_observer().observer.broker_cards(1);
+        let cards = self.inner.host.lock_observer().observer.broker_cards(1);
         let listed = |card: &BrokerCard| BrokerListEntry {
             id: card.id,
             port: card.port,
@@ -260,14 +262,14 @@ impl ClusterHost for LiveCluster {
     }
 
     fn start_broker(&mut self, id: BrokerId) -> Result<(), String> {
-        self.inner.restart(id).map(drop).map_err(|error| error.to_string())
+        self.inner.start_stopped_broker(id).map(drop).map_err(|error| error.to_string())
     }
 
     fn wait_serving(&mut self, id: BrokerId) -> Result<(), Reply> {
         if LiveCluster::wait_serving(self, id, START_TIMEOUT) {
             return Ok(());
         }
-        let phase = self.inner.broker_handles().get(&id).map(|slot| slot.status.phase());
+        let phase = self.inner.lock_brokers().get(&id).map(|slot| slot.status.phase());
         Err(match phase {
             Some(BrokerThreadPhase::Ended(BrokerExitReason::Crashed { message })) => {
                 Reply::failed(format!("broker {id} crashed: {message}"))
@@ -346,7 +348,7 @@ impl ClusterHost for LiveCluster {
     }
 
     fn heal_count(&mut self) -> u64 {
-        self.inner.faults().heal_count
+        self.inner.lock_faults().heal_count
     }
 
     fn cluster_time(&self) -> kafkarium_engine::time::Instant {
@@ -355,13 +357,13 @@ impl ClusterHost for LiveCluster {
 
     fn sleep_unless_healed(&mut self, time: Duration, heals: u64) -> bool {
         !self.poll_until(time, |cluster| {
-            let is_healed = cluster.inner.faults().heal_count > heals;
+            let is_healed = cluster.inner.lock_faults().heal_count > heals;
             (is_healed, is_healed)
         })
     }
 
     fn take_undo(&mut self) -> Result<Option<Command>, String> {
-        let mut faults = self.inner.faults();
+        let mut faults = self.inner.lock_faults();
         let needs_time = faults.peek_undo().is_some_and(Command::needs_running_clock);
         if needs_time && self.inner.host.clock.is_paused() {
             return Err(PAUSED_ERROR.to_owned());
@@ -370,14 +372,14 @@ impl ClusterHost for LiveCluster {
     }
 
     fn clear_undo(&mut self) {
-        self.inner.faults().clear_undo();
+        self.inner.lock_faults().clear_undo();
     }
 
     fn workload_clients(&mut self) -> Box<dyn WorkloadClients + '_> {
         Box::new(&self.inner.workload)
     }
 
-    fn transport(&mut self) -> Result<Box<dyn Transport + '_>, String> {
+    fn new_transport(&mut self) -> Result<Box<dyn Transport + '_>, String> {
         Ok(Box::new(self.tcp_transport()?))
     }
 }

@@ -113,7 +113,7 @@ impl ExtraListener {
         second.into_iter().chain(further).map(Arc::new).collect()
     }
 
-    fn ports(&self) -> MutexGuard<'_, BTreeMap<BrokerId, ListenerPort>> {
+    fn lock_ports(&self) -> MutexGuard<'_, BTreeMap<BrokerId, ListenerPort>> {
         self.ports.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -132,7 +132,7 @@ impl ExtraListener {
         if self.first_port > 0 {
             return AdvertisedListener { host: String::new(), first_port: self.first_port }.port_of(broker);
         }
-        self.ports().get(&broker).map_or(0, |entry| entry.port)
+        self.lock_ports().get(&broker).map_or(0, |entry| entry.port)
     }
 
     /// Binds a broker's port. `listen` is the address of the plain listener.
@@ -146,17 +146,17 @@ impl ExtraListener {
             && let Some(reserved) = ports::reserve_port(address)
         {
             address = reserved.address;
-            self.ports().entry(broker).or_default().reserved = Some(reserved);
+            self.lock_ports().entry(broker).or_default().reserved = Some(reserved);
         }
         let refused = |error| ClusterStartError::Listen { address, error };
         let bound = ports::bind(address).map_err(refused)?;
-        self.ports().entry(broker).or_default().port = bound.local_addr().map_err(refused)?.port();
+        self.lock_ports().entry(broker).or_default().port = bound.local_addr().map_err(refused)?.port();
         Ok(bound)
     }
 
     /// The [`BrokerListener`] of connections to a broker's port.
     pub fn for_broker(self: &Arc<Self>, broker: BrokerId) -> BrokerListener {
-        BrokerListener { listener: Arc::clone(self), cert_resolver: self.cert_resolver(broker) }
+        BrokerListener { listener: Arc::clone(self), cert_resolver: self.ensure_cert_resolver(broker) }
     }
 
     /// The host names in its certificates; `None`: it speaks plain text.
@@ -166,11 +166,11 @@ impl ExtraListener {
     }
 
     /// A broker's certificate there; `None`: it speaks plain text.
-    pub fn cert_resolver(&self, broker: BrokerId) -> Option<Arc<CertResolver>> {
+    pub fn ensure_cert_resolver(&self, broker: BrokerId) -> Option<Arc<CertResolver>> {
         let ListenerSecurity { tls: Some(authority), options, names, .. } = self.security.as_ref()? else {
             return None;
         };
-        let mut ports = self.ports();
+        let mut ports = self.lock_ports();
         let resolver = ports.entry(broker).or_default().cert_resolver.get_or_insert_with(|| {
             let name = format!("broker {broker}");
             Arc::new(CertResolver::new(Arc::clone(authority), name, names.clone(), options.client_auth))
@@ -182,7 +182,7 @@ impl ExtraListener {
 impl BrokerListener {
     /// The session of a new connection; `None`: it speaks plain text.
     pub fn new_tls_session(&self) -> Option<TlsSession> {
-        self.cert_resolver.as_ref().map(|cert_resolver| TlsSession::new(cert_resolver.config()))
+        self.cert_resolver.as_ref().map(|cert_resolver| TlsSession::new(cert_resolver.server_config()))
     }
 
     /// Whether clients have to log in with SASL.

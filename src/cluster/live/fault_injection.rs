@@ -24,12 +24,12 @@ use std::time::Duration;
 impl Supervisor {
     /// Executes a command about links.
     pub(super) fn apply_link_command(&self, command: &LinkCommand) {
-        for link in command.link().directed_links() {
+        for link in command.link_selector().directed_links() {
             self.host.change_link(link, |faults| command.apply_to(faults));
         }
-        let touches_clients = command.link().directed_links().iter().any(|(from, to)| [*from, *to].contains(&CLIENTS));
-        for service in
-            self.broker_handles().values().filter_map(|slot| slot.service.as_ref()).filter(|_| touches_clients)
+        let touches_clients =
+            command.link_selector().directed_links().iter().any(|(from, to)| [*from, *to].contains(&CLIENTS));
+        for service in self.lock_brokers().values().filter_map(|slot| slot.service.as_ref()).filter(|_| touches_clients)
         {
             service.reload_link_faults();
         }
@@ -39,11 +39,11 @@ impl Supervisor {
             _ => FaultCategory::LinkLossy,
         };
         let text = Command::Link(command.clone()).to_string();
-        self.host.live_observer().end_faults(|fault| self.has_fault_ended(fault));
+        self.host.lock_observer().end_faults(|fault| self.has_fault_ended(fault));
         self.emit(match command {
             LinkCommand::Release { .. } | LinkCommand::Heal { .. } => HostEvent::FaultEnded { text, broker: None },
             _ => {
-                let LinkSelector { from, to, .. } = command.link();
+                let LinkSelector { from, to, .. } = command.link_selector();
                 HostEvent::FaultBegan { category, text, brokers: from.iter().chain(to).copied().collect() }
             }
         });
@@ -52,15 +52,17 @@ impl Supervisor {
     /// Whether the link fault that a command began has ended, by any command.
     pub(super) fn has_fault_ended(&self, fault: &str) -> bool {
         self.host.with_links(|links| match parse_line(fault) {
-            Ok(Command::Link(began)) => {
-                began.link().directed_links().into_iter().all(|link| links.faults(link) == LinkFaults::default())
-            }
+            Ok(Command::Link(began)) => began
+                .link_selector()
+                .directed_links()
+                .into_iter()
+                .all(|link| links.faults(link) == LinkFaults::default()),
             Ok(Command::Drop(DropMessageCommand::Next { traffic, broker, .. })) => {
                 let (of_responses, api) = (traffic.direction == RequestOrResponse::Response, traffic.api.to_string());
                 let acts = |drops: &MessageDropRule| {
                     (drops.drops_responses, &drops.api, drops.sender) == (of_responses, &api, broker)
                 };
-                !links.drop_rules().iter().any(acts)
+                !links.pending_drop_rules().iter().any(acts)
             }
             _ => false,
         })
@@ -118,8 +120,8 @@ impl Supervisor {
         begins: Option<String>,
         change: impl FnOnce(&mut DiskFaults),
     ) {
-        let faults = self.faults().update_disk_faults(id, change);
-        if let Some(store) = self.broker_handles().get(&id).and_then(|slot| slot.status.store_control()) {
+        let faults = self.lock_faults().update_disk_faults(id, change);
+        if let Some(store) = self.lock_brokers().get(&id).and_then(|slot| slot.status.store_fault_control()) {
             store.set_disk_delay(faults.delay);
             store.set_disk_full(faults.is_full);
             store.set_disk_failing(faults.is_failing);
@@ -128,7 +130,7 @@ impl Supervisor {
             Some(text) => HostEvent::FaultBegan { category, text, brokers: vec![id] },
             None => {
                 let ended = ["slow", "full", "fail"].map(|fault| format!("disk {fault} {id}"));
-                self.host.live_observer().end_faults(|fault| ended.iter().any(|ended| fault.starts_with(ended)));
+                self.host.lock_observer().end_faults(|fault| ended.iter().any(|ended| fault.starts_with(ended)));
                 HostEvent::FaultEnded { text: format!("disk heal {id}"), broker: Some(id) }
             }
         });
@@ -147,10 +149,10 @@ impl Supervisor {
         if self.options.durability == crate::options::Durability::Memory {
             return Err("there are no files to damage in mode `memory`".to_owned());
         }
-        let store = match self.broker_handles().get(&id) {
+        let store = match self.lock_brokers().get(&id) {
             None => return Err(format!("there is no broker {id}")),
             Some(slot) if !is_alive(slot) => None,
-            Some(slot) => Some(slot.status.store_control().ok_or_else(|| format!("broker {id} is starting"))?),
+            Some(slot) => Some(slot.status.store_fault_control().ok_or_else(|| format!("broker {id} is starting"))?),
         };
         let damaged = match store {
             Some(store) => self.corrupt_running_broker(id, &store, partition, offset)?,
@@ -177,7 +179,7 @@ impl Supervisor {
         offset: Option<i64>,
     ) -> Result<Option<CorruptedBatch>, String> {
         let broker_state = self
-            .broker_snapshots(&BTreeMap::from([(
+            .fetch_snapshots(&BTreeMap::from([(
                 id,
                 BrokerSnapshotScope { groups: Some(Vec::new()), ..BrokerSnapshotScope::default() },
             )]))
@@ -221,12 +223,12 @@ impl Supervisor {
 
     /// Sets how far a broker's wall clock is wrong; zero corrects it.
     pub(super) fn skew_clock(&self, id: BrokerId, milliseconds: i64) {
-        if let Some(slot) = self.broker_handles().get(&id) {
+        if let Some(slot) = self.lock_brokers().get(&id) {
             slot.skew_ms.store(milliseconds, Ordering::Relaxed);
         }
         let text = format!("clock skew {id} {}", SkewMillis { millis: milliseconds });
         let before = format!("clock skew {id} ");
-        self.host.live_observer().end_faults(|fault| fault.starts_with(&before));
+        self.host.lock_observer().end_faults(|fault| fault.starts_with(&before));
         self.emit(if milliseconds == 0 {
             HostEvent::FaultEnded { text, broker: Some(id) }
         } else {
@@ -236,37 +238,37 @@ impl Supervisor {
 
     /// Ends every fault of links, messages, disks and clocks, and resumes suspended brokers.
     pub(super) fn heal(&self) {
-        self.faults().heal_count += 1;
+        self.lock_faults().heal_count += 1;
         let links: Vec<_> = self.host.with_links(|links| links.faulty_links().map(|(link, _)| link).collect());
         for link in links {
             self.host.change_link(link, |faults| *faults = LinkFaults::default());
         }
-        for service in self.broker_handles().values().filter_map(|slot| slot.service.as_ref()) {
+        for service in self.lock_brokers().values().filter_map(|slot| slot.service.as_ref()) {
             service.reload_link_faults();
         }
-        self.host.clear_drops();
-        let disks: Vec<BrokerId> = self.faults().faulty_disks().map(|(id, _)| id).collect();
+        self.host.clear_drop_rules();
+        let disks: Vec<BrokerId> = self.lock_faults().faulty_disks().map(|(id, _)| id).collect();
         for id in disks {
             self.heal_disk(id);
         }
-        let ids: Vec<BrokerId> = self.broker_handles().keys().copied().collect();
+        let ids: Vec<BrokerId> = self.lock_brokers().keys().copied().collect();
         for id in &ids {
             self.resume(*id);
-            let skew = self.broker_handles().get(id).map_or(0, |slot| slot.skew_ms.load(Ordering::Relaxed));
+            let skew = self.lock_brokers().get(id).map_or(0, |slot| slot.skew_ms.load(Ordering::Relaxed));
             if skew != 0 {
                 self.skew_clock(*id, 0);
             }
         }
         self.renew_expired_certs();
-        self.host.live_observer().end_all_faults();
+        self.host.lock_observer().end_all_faults();
         self.emit(HostEvent::FaultEnded { text: "everything healed".to_owned(), broker: None });
     }
 
     /// Every active fault, the newest first, with its text on the brokers' cards.
     pub(super) fn active_faults(&self) -> Vec<DisplayedFault> {
-        let mut found = self.broker_faults();
-        found.extend(self.host.with_links(active_faults::link_faults));
-        for (id, disk) in self.faults().faulty_disks() {
+        let mut found = self.process_faults();
+        found.extend(self.host.with_links(active_faults::describe_link_faults));
+        for (id, disk) in self.lock_faults().faulty_disks() {
             let undo = format!("disk heal {id}");
             if disk.is_full {
                 found.push(
@@ -288,18 +290,18 @@ impl Supervisor {
                 );
             }
         }
-        found.extend(self.access_faults());
+        found.extend(self.auth_faults());
         let now = self.host.clock.now();
-        let mut faults = self.faults();
+        let mut faults = self.lock_faults();
         let names: Vec<String> = found.iter().map(|found| found.text.clone()).collect();
-        faults.retain_active(&names);
+        faults.prune_start_times(&names);
         let since = |text: &str| faults.ensure_start_time(text, now).as_millis();
         active_faults::to_displayed_faults(found, since)
     }
 
-    fn broker_faults(&self) -> Vec<FaultDescription> {
+    fn process_faults(&self) -> Vec<FaultDescription> {
         let mut found = Vec::new();
-        for (id, slot) in self.broker_handles().iter() {
+        for (id, slot) in self.lock_brokers().iter() {
             let down = match slot.status.phase() {
                 BrokerThreadPhase::Ended(BrokerExitReason::Stopped) => Some("stopped"),
                 BrokerThreadPhase::Ended(BrokerExitReason::Killed) => Some("killed"),

@@ -71,13 +71,13 @@ impl LiveFaultState {
     }
 
     /// Forgets the beginnings of faults that have ended.
-    pub fn retain_active(&mut self, names: &[String]) {
+    pub fn prune_start_times(&mut self, names: &[String]) {
         self.since.retain(|name, _| names.contains(name));
     }
 
     /// Forgets the undo commands whose effect a command already had.
     pub fn drop_obsolete_undo(&mut self, done: &Command) {
-        self.undo.retain(|undo| !done.covers_undo(undo));
+        self.undo.retain(|undo| !done.supersedes_undo(undo));
     }
 
     /// Adds the command that undoes an intervention.

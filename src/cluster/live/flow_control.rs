@@ -41,7 +41,7 @@ impl RequestMemoryPool {
     }
 
     /// Waits for capacity for a frame that was announced.
-    pub async fn reserve(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
+    pub async fn reserve_for_frame(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
         Arc::clone(&self.reservations).acquire_many_owned(self.permits_for(bytes)).await.ok()
     }
 }

@@ -43,7 +43,7 @@ pub struct LiveCluster {
 
 impl ClusterNotReadyError {
     /// Whether there is a cluster all the same: a broker has ended, and the others serve. It can be given a new disk.
-    pub fn is_partial(&self) -> bool {
+    pub fn has_serving_brokers(&self) -> bool {
         self.is_final && self.any_serving
     }
 }
@@ -87,8 +87,8 @@ impl LiveCluster {
     /// # Errors
     /// If the operating system gives no thread.
     pub fn open_schema_registry(&self) -> io::Result<Arc<SchemaRegistry>> {
-        let replicas = i16::try_from(self.inner.broker_handles().len().min(3)).expect("a small number");
-        SchemaRegistry::open(&self.inner.internal_servers(), replicas).map(Arc::new)
+        let replicas = i16::try_from(self.inner.lock_brokers().len().min(3)).expect("a small number");
+        SchemaRegistry::open(&self.inner.internal_bootstrap_servers(), replicas).map(Arc::new)
     }
 
     /// Decodes records with the schemas of a registry from now on: its own one, at this address.
@@ -110,7 +110,7 @@ impl LiveCluster {
     /// Which brokers are not ready and why, after `limit`, or as soon as all of those have ended.
     pub fn wait_ready(&self, limit: Duration) -> Result<(), ClusterNotReadyError> {
         let find_unready = || {
-            let slots = self.inner.broker_handles();
+            let slots = self.inner.lock_brokers();
             let unready = slots.iter().filter(|(_, slot)| !slot.status.is_serving());
             unready.map(|(id, slot)| (*id, slot.status.phase(), slot.status.is_suspended())).collect::<Vec<_>>()
         };
@@ -119,7 +119,7 @@ impl LiveCluster {
         self.inner.wait_until(limit, || find_unready().iter().all(has_ended));
         let unready = find_unready();
         let is_final = unready.iter().all(has_ended);
-        let any_serving = unready.len() < self.inner.broker_handles().len();
+        let any_serving = unready.len() < self.inner.lock_brokers().len();
         let describe = |(id, phase, is_suspended): &(BrokerId, BrokerThreadPhase, bool)| match phase {
             BrokerThreadPhase::Ended(BrokerExitReason::Crashed { message }) => {
                 format!("broker {id} crashed: {message}")
@@ -139,11 +139,11 @@ impl LiveCluster {
 
     /// Whether a start makes progress: a broker recovers its logs, or the metadata has changed since the event
     /// `last_seen`, which is updated. New controllers are no progress: elections could continue for ever.
-    pub fn is_progressing(&self, last_seen: &mut u64) -> bool {
+    pub fn poll_startup_progress(&self, last_seen: &mut u64) -> bool {
         let (events, _) = self.events_after(*last_seen);
         *last_seen = events.last().map_or(*last_seen, |event| event.number);
         let recovers =
-            self.inner.broker_handles().values().any(|slot| slot.status.phase() == BrokerThreadPhase::Starting);
+            self.inner.lock_brokers().values().any(|slot| slot.status.phase() == BrokerThreadPhase::Starting);
         recovers
             || events
                 .iter()
@@ -153,10 +153,10 @@ impl LiveCluster {
     /// Waits until a broker answers on its port and is unfenced. False if that took longer than `limit`, or it has
     /// ended.
     pub fn wait_serving(&self, id: BrokerId, limit: Duration) -> bool {
-        let is_serving = || self.inner.broker_handles().get(&id).is_some_and(|slot| slot.status.is_serving());
+        let is_serving = || self.inner.lock_brokers().get(&id).is_some_and(|slot| slot.status.is_serving());
         let has_ended = || {
             self.inner
-                .broker_handles()
+                .lock_brokers()
                 .get(&id)
                 .is_none_or(|slot| matches!(slot.status.phase(), BrokerThreadPhase::Ended(_)))
         };
@@ -181,7 +181,7 @@ impl LiveCluster {
         let is_new = self.inner.workload.start_demo();
         if is_new {
             let started_at = Duration::from_millis(self.now_ms());
-            self.inner.faults().record_command(HistoryEntry {
+            self.inner.lock_faults().record_command(HistoryEntry {
                 started_at,
                 ended_at: started_at,
                 command: Command::Demo,
@@ -191,10 +191,10 @@ impl LiveCluster {
     }
 
     /// The topics' names, from the metadata of all running brokers. Takes as long as the slowest broker's step.
-    pub fn topic_names(&self) -> BTreeMap<TopicId, String> {
-        let ids: Vec<BrokerId> = self.inner.broker_handles().keys().copied().collect();
+    pub fn fetch_topic_names(&self) -> BTreeMap<TopicId, String> {
+        let ids: Vec<BrokerId> = self.inner.lock_brokers().keys().copied().collect();
         let none = BrokerSnapshotScope { partitions: Some(Vec::new()), log_range: None, groups: Some(Vec::new()) };
-        let snapshots = self.inner.broker_snapshots(&ids.into_iter().map(|id| (id, none.clone())).collect());
+        let snapshots = self.inner.fetch_snapshots(&ids.into_iter().map(|id| (id, none.clone())).collect());
         let topics = snapshots.iter().flat_map(|snapshot| snapshot.image.topics.iter());
         topics.map(|(id, topic)| (*id, topic.name.clone())).collect()
     }

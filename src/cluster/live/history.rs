@@ -176,7 +176,7 @@ impl EventHistory {
     /// Events after a number, oldest first, and whether some in between are no longer kept.
     pub fn events_after(&self, number: u64) -> (Vec<ClusterEvent>, bool) {
         let buffer = self.lock();
-        (buffer.events.after(number).cloned().collect(), buffer.events.missed_after(number) > 0)
+        (buffer.events.after(number).cloned().collect(), buffer.events.missed_count_after(number) > 0)
     }
 }
 

@@ -100,7 +100,7 @@ impl LiveHostState {
 
     /// Reports an event of the host, with its cause.
     pub fn emit_with_cause(&self, event: HostEvent, cause: Option<EventId>) -> EventId {
-        let mut observer = self.live_observer();
+        let mut observer = self.lock_observer();
         observer.catch_up(&self.clock, &self.history, None);
         let id = observer.on_host_event(&event, cause);
         self.history.add_host_event(id, self.clock.now(), cause, event);
@@ -108,7 +108,7 @@ impl LiveHostState {
     }
 
     /// The observer and its state, to read or to update.
-    pub fn live_observer(&self) -> MutexGuard<'_, LiveObserver> {
+    pub fn lock_observer(&self) -> MutexGuard<'_, LiveObserver> {
         self.live_observer.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -130,7 +130,7 @@ impl LiveHostState {
         }
         let others: Vec<Arc<BrokerMailbox>> = peers.running.values().cloned().collect();
         drop(peers);
-        self.links().0.reset_broker(broker);
+        self.lock_link_faults().0.reset_broker_connections(broker);
         for other in others {
             other.drop_delayed_from(broker);
             if with_reset {
@@ -140,19 +140,19 @@ impl LiveHostState {
     }
 
     fn mailbox(&self, broker: BrokerId) -> Option<Arc<BrokerMailbox>> {
-        self.peers().running.get(&broker).cloned()
+        self.peer_mailboxes().running.get(&broker).cloned()
     }
 
-    fn peers(&self) -> RwLockReadGuard<'_, PeerMailboxes> {
+    fn peer_mailboxes(&self) -> RwLockReadGuard<'_, PeerMailboxes> {
         self.peers.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn links(&self) -> MutexGuard<'_, (LinkFaultTable, Prng)> {
+    fn lock_link_faults(&self) -> MutexGuard<'_, (LinkFaultTable, Prng)> {
         self.links.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// A broker sends a message to another.
-    pub fn send(&self, from: BrokerId, to: BrokerId, message: PeerMessage) {
+    pub fn send_to_peer(&self, from: BrokerId, to: BrokerId, message: PeerMessage) {
         let key = self.wire.is_enabled().then(|| {
             self.wire.record_peer_sent(self.clock.now(), from, to, &message);
             peer_message_key(from, to, &message)
@@ -165,7 +165,7 @@ impl LiveHostState {
             return mailbox.push_peer(from, message, &self.clock);
         }
         let now = self.clock.now();
-        let mut guard = self.links();
+        let mut guard = self.lock_link_faults();
         let (links, rng) = &mut *guard;
         if links.are_healthy(now) {
             self.has_faults.store(false, Ordering::Release);
@@ -183,12 +183,12 @@ impl LiveHostState {
 
     /// Refuses a connection, because there is no process. The machine does so if it has power and the links let it.
     fn refuse_connection(&self, from: BrokerId, to: BrokerId) {
-        let is_stopped = |link| self.links().0.faults(link).is_blocked();
+        let is_stopped = |link| self.lock_link_faults().0.faults(link).is_blocked();
         let has_faults = self.has_faults.load(Ordering::Acquire);
         if has_faults && (is_stopped((from, to)) || is_stopped((to, from))) {
             return;
         }
-        let peers = self.peers();
+        let peers = self.peer_mailboxes();
         if !peers.without_power.contains(&to)
             && let Some(sender) = peers.running.get(&from)
         {
@@ -203,12 +203,12 @@ impl LiveHostState {
     }
 
     pub fn running_brokers(&self) -> BTreeSet<BrokerId> {
-        self.peers().running.keys().copied().collect()
+        self.peer_mailboxes().running.keys().copied().collect()
     }
 
     /// Changes a link's faults; what it held arrives if it holds no longer.
     pub fn change_link(&self, link: Link, change: impl FnOnce(&mut LinkFaults)) {
-        let mut guard = self.links();
+        let mut guard = self.lock_link_faults();
         let released = guard.0.update_faults(link, change);
         self.has_faults.store(true, Ordering::Release);
         if guard.0.faults(link).is_cut
@@ -225,32 +225,32 @@ impl LiveHostState {
 
     /// Drops the next messages of a kind.
     pub fn drop_next_messages(&self, drops: MessageDropRule) {
-        self.links().0.add_drop_rule(drops);
+        self.lock_link_faults().0.add_drop_rule(drops);
         self.has_faults.store(true, Ordering::Release);
     }
 
     /// Ends the effect of [`LiveHostState::drop_next_messages`].
-    pub fn clear_drops(&self) {
-        self.links().0.clear_drop_rules();
+    pub fn clear_drop_rules(&self) {
+        self.lock_link_faults().0.clear_drop_rules();
     }
 
     /// Whether a client's message has to be dropped. `by` is the broker that receives the request or sends the
     /// response.
-    pub fn should_drop_client_message(&self, by: BrokerId, is_response: bool, api: &str) -> bool {
-        self.has_faults.load(Ordering::Acquire) && self.links().0.consume_drop(by, is_response, api)
+    pub fn consume_client_drop(&self, by: BrokerId, is_response: bool, api: &str) -> bool {
+        self.has_faults.load(Ordering::Acquire) && self.lock_link_faults().0.consume_drop(by, is_response, api)
     }
 
     /// When a frame of this size between a broker and a client arrives if it is sent now.
     pub fn client_arrival_time(&self, link: Link, bytes: usize) -> Instant {
         let now = self.clock.now();
-        let mut guard = self.links();
+        let mut guard = self.lock_link_faults();
         let (links, rng) = &mut *guard;
-        links.arrival_time(link, u64::try_from(bytes).unwrap_or(u64::MAX), now, rng)
+        links.reserve_arrival(link, u64::try_from(bytes).unwrap_or(u64::MAX), now, rng)
     }
 
     /// Messages and bytes that brokers sent each other so far and that were not lost, by sender and receiver.
     pub fn link_traffic(&self) -> BTreeMap<Link, (u64, u64)> {
-        let peers = self.peers();
+        let peers = self.peer_mailboxes();
         let received = |(to, mailbox): (&BrokerId, &Arc<BrokerMailbox>)| (*to, mailbox.received_traffic());
         let received: Vec<_> = peers.running.iter().map(received).collect();
         drop(peers);
@@ -261,12 +261,12 @@ impl LiveHostState {
     }
 
     pub fn with_links<R>(&self, inspect: impl FnOnce(&LinkFaultTable) -> R) -> R {
-        inspect(&self.links().0)
+        inspect(&self.lock_link_faults().0)
     }
 
     /// Lets every broker check the clock again, after time was paused, resumed or changed its speed.
     pub fn wake_all(&self) {
-        for mailbox in self.peers().running.values() {
+        for mailbox in self.peer_mailboxes().running.values() {
             mailbox.wake_up();
         }
         self.history.mark_changed();
@@ -290,7 +290,7 @@ mod tests {
                 can: HostCapabilities::default(),
                 quit_loses: None,
                 utc_offset_s: 0,
-                cluster: ClusterConfig::preset(Timing::Lab, "a cluster", 1),
+                cluster: ClusterConfig::for_timing(Timing::Lab, "a cluster", 1),
                 brokers: Vec::new(),
             };
             LiveHostState::new(Prng::new(1), Observer::new(setup))
@@ -306,7 +306,7 @@ mod tests {
         let gets_link_down = || {
             let body = BeginQuorumEpochRequest { epoch: 1, leader: one };
             let body = PeerMessageBody::Request(PeerRequest::BeginQuorumEpoch(body));
-            host.send(one, two, PeerMessage { correlation_id: 1, cause: None, body });
+            host.send_to_peer(one, two, PeerMessage { correlation_id: 1, cause: None, body });
             let mut items = Vec::new();
             sender.receive(&mut items, Some(Instant::ZERO), &host.clock);
             matches!(items[..], [MailboxItem::LinkDown { peer: BrokerId(2), .. }])

@@ -51,7 +51,7 @@ impl JwksCache {
 /// If they cannot be read, or none is supported.
 pub fn load_initial_keys(config: &ClusterConfig) -> Result<Option<Arc<JwtValidator>>, ClusterStartError> {
     let refused = |reason| ClusterStartError::Setting { name: jwks::JWKS_URL_KEY.to_owned(), reason };
-    let keys = jwks::load_keys(config).map_err(refused)?;
+    let keys = jwks::load_validator(config).map_err(refused)?;
     if keys.as_ref().is_some_and(JwtValidator::is_empty) {
         return Err(refused("the JSON Web Key Set has no key of the types RSA, P-256, P-384 and Ed25519".to_owned()));
     }
@@ -78,7 +78,7 @@ pub fn start_refresh(
     let (keys, config) = (Arc::downgrade(keys), config.clone());
     let run = move || {
         while requests.recv_timeout(interval - backoff) != Err(RecvTimeoutError::Disconnected) {
-            match (jwks::load_keys(&config), keys.upgrade()) {
+            match (jwks::load_validator(&config), keys.upgrade()) {
                 (Ok(loaded), Some(keys)) => {
                     *keys.latest.lock().unwrap_or_else(PoisonError::into_inner) = loaded.map(Arc::new);
                 }

@@ -55,7 +55,7 @@ impl LiveCluster {
             drop(reply.send(query(broker.image())));
         };
         let mailbox = {
-            let slots = self.inner.broker_handles();
+            let slots = self.inner.lock_brokers();
             Arc::clone(&slots.values().find(|slot| slot.status.is_serving())?.mailbox)
         };
         mailbox
@@ -65,13 +65,13 @@ impl LiveCluster {
 
     /// Restores the preferred leaders of a cluster that has just started, as soon as every replica is in sync. It does nothing while time is paused, and gives
     /// up once a broker has ended. Returns at once, and keeps no handle of the cluster.
-    pub fn restore_preferred_leaders(&self) {
+    pub fn spawn_leader_restore(&self) {
         let (inner, until) = (Arc::downgrade(&self.inner), Instant::now() + RESTORE_TIMEOUT);
         let mut last_seen = self.events_after(0).0.last().map_or(0, |event| event.number);
         let waiting = move || {
             while let Some(cluster) = Weak::upgrade(&inner).map(|inner| LiveCluster { inner })
                 && Instant::now() < until
-                && !cluster.has_broker_ended(&mut last_seen)
+                && !cluster.poll_broker_ended(&mut last_seen)
                 && !cluster.try_restore_leaders()
             {
                 drop(cluster);
@@ -83,7 +83,7 @@ impl LiveCluster {
     }
 
     /// Whether a broker has ended since the event `last_seen`, which is updated.
-    fn has_broker_ended(&self, last_seen: &mut u64) -> bool {
+    fn poll_broker_ended(&self, last_seen: &mut u64) -> bool {
         let (events, _) = self.events_after(*last_seen);
         *last_seen = events.last().map_or(*last_seen, |event| event.number);
         events.iter().any(|event| matches!(event.kind, ClusterEventKind::Host(HostEvent::BrokerEnded { .. })))
@@ -94,7 +94,7 @@ impl LiveCluster {
         let elect = |partitions: &[PartitionArg]| {
             let command = Command::Elect(ElectCommand::Preferred { partitions: partitions.to_vec() });
             self.clone()
-                .transport()
+                .new_transport()
                 .is_ok_and(|mut transport| kafkarium_admin::run(&command, &mut *transport).is_some())
         };
         partitions.chunks(ELECTION_BATCH_SIZE).all(elect)

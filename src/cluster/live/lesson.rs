@@ -87,7 +87,7 @@ impl LiveLesson {
         let _ = self.actions.send(action);
     }
 
-    pub(super) fn view(&self) -> LessonView {
+    pub(super) fn take_view(&self) -> LessonView {
         let mut shared_view = self.shared_view.lock().unwrap_or_else(PoisonError::into_inner);
         shared_view.is_new = false;
         shared_view.view.clone()
@@ -110,7 +110,7 @@ fn run_lesson(
         *shared_view.lock().unwrap_or_else(PoisonError::into_inner) =
             SharedLessonView { view: progress.view(), is_new: true };
     };
-    if progress.show_text(host) {
+    if progress.show_until_stop(host) {
         advance(&mut progress, host, &show);
     }
     show(&progress);
@@ -136,11 +136,11 @@ fn advance(progress: &mut LessonProgress, host: &mut LiveLessonHost, show: &impl
         while progress.begin_line().is_some() {
             show(progress);
             progress.play_line(host);
-            if !progress.is_running() {
+            if !progress.is_line_running() {
                 return;
             }
         }
-        if !progress.show_text(host) {
+        if !progress.show_until_stop(host) {
             return;
         }
     }

@@ -73,7 +73,7 @@ impl SaslLoginState {
 }
 
 /// The response to a raw SASL message; `None` for a refusal, which the client sees only as a closed connection.
-pub fn raw_response(response: &Response) -> Option<EncodedFrame> {
+pub fn encode_raw_response(response: &Response) -> Option<EncodedFrame> {
     let Response::SaslAuthenticate(response) = response else { return None };
     let length = u32::try_from(response.auth_bytes.len()).ok().filter(|_| response.error_code == 0)?;
     Some(EncodedFrame { chunks: vec![[&length.to_be_bytes()[..], &response.auth_bytes].concat().into()] })

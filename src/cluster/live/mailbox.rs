@@ -155,7 +155,7 @@ struct MailboxState {
 }
 
 impl MailboxState {
-    fn count_received(&mut self, from: BrokerId, message: &PeerMessage) {
+    fn record_received(&mut self, from: BrokerId, message: &PeerMessage) {
         let received = self.received.entry(from).or_default();
         *received = (received.0 + 1, received.1 + estimated_size(message));
     }
@@ -231,7 +231,7 @@ impl BrokerMailbox {
         if !inner.delayed.is_empty() {
             inner.release_delayed(clock.now());
         }
-        inner.count_received(from, &message);
+        inner.record_received(from, &message);
         self.enqueue(&mut inner, MailboxItem::Peer { from, message });
         self.notify(inner);
     }
@@ -248,7 +248,7 @@ impl BrokerMailbox {
             inner.last_number += 1;
             let number = inner.last_number;
             if let MailboxItem::Peer { from, message } = &item {
-                inner.count_received(*from, message);
+                inner.record_received(*from, message);
             }
             inner.delayed.push(Reverse(DelayedMailboxItem { at, number, item }));
             self.notify(inner);

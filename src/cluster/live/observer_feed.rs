@@ -124,7 +124,7 @@ impl LiveObserver {
             HostEvent::BrokerRunning { broker } | HostEvent::Resumed { broker } => state(*broker, BrokerState::Running),
             HostEvent::BrokerStopping { broker } => state(*broker, BrokerState::Stopping),
             HostEvent::Suspended { broker } => state(*broker, BrokerState::Suspended),
-            HostEvent::BrokerEnded { broker, reason: how } => state(*broker, broker_state_after(how)),
+            HostEvent::BrokerEnded { broker, reason: how } => state(*broker, state_after_exit(how)),
             HostEvent::Wiped { broker } => self.record_host_note(
                 TimelineEventKind::DiskFault,
                 format!("broker {broker}'s disk replaced"),
@@ -206,7 +206,7 @@ impl LiveObserver {
     }
 }
 
-fn broker_state_after(reason: &BrokerExitReason) -> BrokerState {
+fn state_after_exit(reason: &BrokerExitReason) -> BrokerState {
     match reason {
         BrokerExitReason::Stopped => BrokerState::Stopped,
         BrokerExitReason::Killed => BrokerState::Killed,
@@ -244,10 +244,10 @@ impl Supervisor {
 
     /// The same with everything that is to be counted.
     pub(super) fn refresh_scope(&self, report_scope: &ReportScope) {
-        let scope = self.host.live_observer().observer.snapshot_scope(report_scope);
+        let scope = self.host.lock_observer().observer.snapshot_scope_for_report(report_scope);
         self.refresh_with_scopes(|_, _| scope.clone());
         // A group may have committed offsets in further partitions, whose ends its lag needs.
-        let wider = self.host.live_observer().observer.snapshot_scope(report_scope);
+        let wider = self.host.lock_observer().observer.snapshot_scope_for_report(report_scope);
         if scope.partitions.is_some() && wider != scope {
             self.refresh_with_scopes(|_, _| wider.clone());
         }
@@ -256,21 +256,21 @@ impl Supervisor {
     fn refresh_with_scopes(&self, scope: impl Fn(&mut Observer, BrokerId) -> BrokerSnapshotScope) {
         // One refresh at a time.
         let mut owners = self.client_processes.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
-        let ids: Vec<BrokerId> = self.broker_handles().keys().copied().collect();
+        let ids: Vec<BrokerId> = self.lock_brokers().keys().copied().collect();
         let scopes = {
-            let mut observed = self.host.live_observer();
+            let mut observed = self.host.lock_observer();
             ids.into_iter().map(|id| (id, scope(&mut observed.observer, id))).collect()
         };
-        let snapshots = self.broker_snapshots(&scopes);
+        let snapshots = self.fetch_snapshots(&scopes);
         let activity = self.take_client_activity(&mut owners);
         self.external_clients.store(self.count_external_clients(&owners), Ordering::Relaxed);
         let mut dead = Vec::new();
         let mut disks = Vec::new();
-        for (id, slot) in self.broker_handles().iter() {
+        for (id, slot) in self.lock_brokers().iter() {
             if matches!(slot.status.phase(), BrokerThreadPhase::Ended(_)) && !slot.logs.is_empty() {
                 dead.push((*id, Arc::clone(&slot.logs)));
             }
-            disks.extend(slot.status.store_control().map(|store| (*id, store.size_bytes())));
+            disks.extend(slot.status.store_fault_control().map(|store| (*id, store.size_bytes())));
         }
         let faults = self.active_faults();
         let passed = self.host.link_traffic();
@@ -278,7 +278,7 @@ impl Supervisor {
         let report = self.workload.ledger_report();
         let count = u64::from(self.options.brokers.max(1));
         let limit = self.options.memory_limit.filter(|_| self.options.durability == Durability::Memory);
-        let mut observed = self.host.live_observer();
+        let mut observed = self.host.lock_observer();
         let newest =
             snapshots.iter().map(|snapshot| &snapshot.image).max_by_key(|image| (image.epoch, image.end_offset));
         observed.catch_up(&self.host.clock, &self.host.history, newest);
@@ -308,7 +308,7 @@ impl Supervisor {
             observer.set_ledger_report(report);
         }
         if let LiveObserver { observer, recorder: Some(recorder), .. } = &mut *observed {
-            recorder.record(observer);
+            recorder.record_if_due(observer);
         }
         drop(observed);
         deleted.iter().for_each(|topic| self.workload.on_topic_deleted(topic));
@@ -318,7 +318,7 @@ impl Supervisor {
 impl Supervisor {
     /// What clients did since the last call, once their processes were searched.
     fn take_client_activity(&self, client_processes: &mut ClientProcessResolver) -> Vec<ConnectionTrafficReport> {
-        let slots = self.broker_handles();
+        let slots = self.lock_brokers();
         let services: Vec<_> = slots.values().filter_map(|slot| Some((slot.service.clone()?, slot.address))).collect();
         drop(slots);
         let mut activity = Vec::new();
@@ -330,19 +330,21 @@ impl Supervisor {
         }
         let mut addrs = BTreeMap::new();
         for (service, address) in &services {
-            addrs.extend(service.connections().iter().map(|(id, connection)| (*id, connection.socket_addrs(*address))));
+            addrs.extend(
+                service.lock_connections().iter().map(|(id, connection)| (*id, connection.socket_addrs(*address))),
+            );
         }
-        client_processes.resolve_pending(activity, &addrs)
+        client_processes.resolve_reports(activity, &addrs)
     }
 
     /// How many other programs are connected to brokers: processes of this machine, and other machines.
     fn count_external_clients(&self, client_processes: &ClientProcessResolver) -> usize {
-        let slots = self.broker_handles();
+        let slots = self.lock_brokers();
         let services: Vec<_> = slots.values().filter_map(|slot| Some((slot.service.clone()?, slot.address))).collect();
         drop(slots);
         let (mut processes, mut machines) = (BTreeSet::new(), BTreeSet::new());
         for (service, address) in &services {
-            for (id, connection) in service.connections().iter() {
+            for (id, connection) in service.lock_connections().iter() {
                 let (client, broker) = connection.socket_addrs(*address);
                 match client_processes.process_of(*id) {
                     Some(process) => _ = processes.insert(process.pid),

@@ -69,7 +69,7 @@ impl ConnectionRateLimiter {
     }
 
     /// An address has opened a connection. How long it is held before it is closed; `None`: it is served.
-    pub fn throttle(&self, now: Instant, address: IpAddr) -> Option<Duration> {
+    pub fn record_connection(&self, now: Instant, address: IpAddr) -> Option<Duration> {
         if !self.is_limited.load(Ordering::Relaxed) {
             return None;
         }

@@ -135,7 +135,7 @@ impl RequestMetrics {
     }
 
     /// The response times of each API.
-    pub fn latency(&self) -> BTreeMap<&'static str, ResponseLatency> {
+    pub fn latency_by_api(&self) -> BTreeMap<&'static str, ResponseLatency> {
         let window = self.started_at.elapsed().as_secs() / WINDOW_S;
         let latency = |api: &ApiKey| Some((api.name(), self.latencies[*api as usize].get()?.quantiles(window)));
         ApiKey::ALL.iter().filter_map(latency).collect()
@@ -155,7 +155,7 @@ mod tests {
         let reported = requests.counts_by_api();
         assert_eq!((reported.len(), reported["Produce"], reported["Fetch"]), (ApiKey::ALL.len(), 2, 1));
         assert_eq!(
-            requests.latency().into_iter().map(|(api, latency)| (api, latency.count)).collect::<Vec<_>>(),
+            requests.latency_by_api().into_iter().map(|(api, latency)| (api, latency.count)).collect::<Vec<_>>(),
             [("Fetch", 1)]
         );
     }

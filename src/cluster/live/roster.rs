@@ -50,13 +50,13 @@ pub struct ManifestBroker {
 struct ClusterManifestData {
     cluster_id: String,
     /// How many log directories each broker has.
-    #[serde(default = "default_log_dirs", skip_serializing_if = "is_one")]
+    #[serde(default = "default_log_dir_count", skip_serializing_if = "is_one")]
     log_dirs: u8,
     brokers: Vec<ManifestBroker>,
     voters: BTreeMap<i32, DirectoryId>,
 }
 
-fn default_log_dirs() -> u8 {
+fn default_log_dir_count() -> u8 {
     1
 }
 
@@ -201,7 +201,7 @@ impl ClusterManifest {
 
     fn save(&self) -> Result<(), ClusterManifestError> {
         let Some(path) = &self.path else { return Ok(()) };
-        durable_file::write_json(path, &self.contents)
+        durable_file::write_json_with_backup(path, &self.contents)
             .map_err(|error| ClusterManifestError::Io { path: path.clone(), error })
     }
 }
@@ -217,7 +217,7 @@ fn wipe_marker_path(folder: &Path, id: BrokerId) -> PathBuf {
 }
 
 fn read_manifest(path: &Path) -> Result<Option<ClusterManifestData>, ClusterManifestError> {
-    durable_file::read_json(path).map_err(|error| match error.kind() {
+    durable_file::read_json_or_backup(path).map_err(|error| match error.kind() {
         io::ErrorKind::InvalidData => {
             ClusterManifestError::Damaged { path: path.to_owned(), reason: error.to_string() }
         }
@@ -231,7 +231,12 @@ fn new_manifest(options: &ClusterOptions, rng: &mut Prng) -> ClusterManifestData
     let brokers: Vec<ManifestBroker> = (1..=options.brokers).map(member).collect();
     let voters = brokers.iter().take(usize::from(options.voter_count())).map(|member| (member.id.0, member.directory));
     let voters = voters.collect();
-    ClusterManifestData { cluster_id: format_cluster_id(rng.uuid()), log_dirs: default_log_dirs(), brokers, voters }
+    ClusterManifestData {
+        cluster_id: format_cluster_id(rng.uuid()),
+        log_dirs: default_log_dir_count(),
+        brokers,
+        voters,
+    }
 }
 
 /// An id as Kafka writes it: 22 letters for 16 bytes.

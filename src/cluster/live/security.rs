@@ -41,7 +41,7 @@ impl Supervisor {
         let protocol = |listener: &ExtraListener| listener.options().map(|options| options.protocol);
         let required = if has_users { SecurityProtocol::SaslSsl } else { SecurityProtocol::Ssl };
         let listener = self.extra_listeners.iter().find(|listener| protocol(listener) == Some(required))?;
-        let slots = self.broker_handles();
+        let slots = self.lock_brokers();
         let addresses: Vec<String> =
             slots.keys().map(|id| format_host_port(&listener.host, listener.port_of(*id))).collect();
         Some(addresses.join(","))
@@ -49,7 +49,7 @@ impl Supervisor {
 
     /// A client of the brokers' plain listener.
     pub(super) fn connect_plaintext(&self) -> Result<BlockingConnection, String> {
-        BlockingConnection::open(ConnectionConfig::plaintext(&self.internal_servers(), "kafkarium")?)
+        BlockingConnection::open(ConnectionConfig::plaintext(&self.internal_bootstrap_servers(), "kafkarium")?)
     }
 
     /// Writes the files for clients.
@@ -59,14 +59,14 @@ impl Supervisor {
             return client_files::write_ca_files(&security.folder, &security.authority);
         };
         client_files::write_user_files(&security.folder, &servers, &security.authority, &security.passwords)?;
-        self.host.live_observer().observer.set_settings_dir(&security.folder);
+        self.host.lock_observer().observer.set_settings_dir(&security.folder);
         Ok(())
     }
 }
 
 impl LiveCluster {
     /// Where secured clients connect, and the folder with their settings; `None`: nothing is secured.
-    pub fn secure_endpoint(&self) -> Option<(String, PathBuf)> {
+    pub fn secure_servers_and_folder(&self) -> Option<(String, PathBuf)> {
         Some((self.inner.secure_bootstrap_servers()?, self.inner.security.as_ref()?.folder.clone()))
     }
 
@@ -75,7 +75,7 @@ impl LiveCluster {
     /// # Errors
     /// If the cluster has no such user.
     pub fn set_workload_user(&self, user: &str) -> Result<(), String> {
-        let (_, folder) = self.secure_endpoint().ok_or(NOT_SECURED_ERROR)?;
+        let (_, folder) = self.secure_servers_and_folder().ok_or(NOT_SECURED_ERROR)?;
         let settings = ClientProperties::read(&folder.join(user).join(ClientLibrary::Java.settings_file_name()))?;
         let options =
             ConnectOverrides { servers: None, fallback_servers: None, client_id: "kafkarium", is_insecure: false };
@@ -89,7 +89,7 @@ impl LiveCluster {
         let trusted = authority.certificate().clone();
         let hosts = self.inner.extra_listeners.iter().find_map(|listener| listener.certificate_names())?.to_vec();
         let resolver = CertResolver::new(authority, "kafkarium".to_owned(), hosts, SslClientAuth::None);
-        Some(HttpsConfig { config: resolver.config(), trusted })
+        Some(HttpsConfig { config: resolver.server_config(), trusted })
     }
 
     /// Creates the users of a secured cluster, which has to be ready.
@@ -121,13 +121,13 @@ impl Supervisor {
     /// # Errors
     /// If no listener speaks TLS.
     pub(super) fn reissue_certificates(&self, ids: Option<&[BrokerId]>, is_expired: bool) -> Result<(), String> {
-        let all: Vec<BrokerId> = self.broker_handles().keys().copied().collect();
+        let all: Vec<BrokerId> = self.lock_brokers().keys().copied().collect();
         let ids = ids.unwrap_or(&all);
         let shown = if is_expired { CertState::Expired } else { CertState::Valid };
         let mut is_done = false;
         for (listener, id) in self.extra_listeners.iter().flat_map(|listener| ids.iter().map(move |id| (listener, *id)))
         {
-            if let Some(resolver) = listener.cert_resolver(id) {
+            if let Some(resolver) = listener.ensure_cert_resolver(id) {
                 resolver.reissue(shown);
                 is_done = true;
             }
@@ -137,7 +137,7 @@ impl Supervisor {
         }
         for id in ids {
             let expired = format!("cert expire {id}");
-            self.host.live_observer().end_faults(|fault| fault == expired);
+            self.host.lock_observer().end_faults(|fault| fault == expired);
             self.emit(if is_expired {
                 HostEvent::FaultBegan { category: FaultCategory::Access, text: expired, brokers: vec![*id] }
             } else {
@@ -149,9 +149,9 @@ impl Supervisor {
 
     /// The brokers that show a certificate that has expired.
     fn brokers_with_expired_certs(&self) -> Vec<BrokerId> {
-        let ids: Vec<BrokerId> = self.broker_handles().keys().copied().collect();
+        let ids: Vec<BrokerId> = self.lock_brokers().keys().copied().collect();
         let shows = |id: &BrokerId| {
-            let mut resolvers = self.extra_listeners.iter().filter_map(|listener| listener.cert_resolver(*id));
+            let mut resolvers = self.extra_listeners.iter().filter_map(|listener| listener.ensure_cert_resolver(*id));
             resolvers.any(|resolver| resolver.cert_state() == CertState::Expired)
         };
         ids.into_iter().filter(shows).collect()
@@ -180,7 +180,7 @@ impl Supervisor {
         let connection = &mut self.connect_plaintext()?;
         let fault = match command {
             UserCommand::Lock { .. } => {
-                if self.faults().users.get(name) != Some(&LOCKED) {
+                if self.lock_faults().users.get(name) != Some(&LOCKED) {
                     users::delete_credentials(name, connection)?;
                 }
                 Some(LOCKED)
@@ -197,14 +197,14 @@ impl Supervisor {
         };
         let text = Command::User(command.clone()).to_string();
         let began = ["lock", "password"].map(|verb| format!("user {verb} {name}"));
-        self.host.live_observer().end_faults(|fault| began.iter().any(|began| began == fault));
+        self.host.lock_observer().end_faults(|fault| began.iter().any(|began| began == fault));
         match fault {
             Some(fault) => {
-                self.faults().users.insert(name.to_owned(), fault);
+                self.lock_faults().users.insert(name.to_owned(), fault);
                 self.emit(HostEvent::FaultBegan { category: FaultCategory::Access, text, brokers: Vec::new() });
             }
             None => {
-                self.faults().users.remove(name);
+                self.lock_faults().users.remove(name);
                 self.emit(HostEvent::FaultEnded { text, broker: None });
             }
         }
@@ -216,19 +216,19 @@ impl Supervisor {
     /// # Errors
     /// If the brokers do not do it.
     pub(super) fn restore_users(&self) -> Result<(), String> {
-        let names: Vec<String> = self.faults().users.keys().cloned().collect();
+        let names: Vec<String> = self.lock_faults().users.keys().cloned().collect();
         names.into_iter().try_for_each(|name| self.apply_user_command(&UserCommand::Restore { name }))
     }
 
     /// Faults that keep clients out.
-    pub(super) fn access_faults(&self) -> Vec<FaultDescription> {
+    pub(super) fn auth_faults(&self) -> Vec<FaultDescription> {
         let certificate = |id: &BrokerId| {
             let text = format!("certificate of {id} expired");
             FaultDescription::new(FaultKind::Access, text, &format!("cert renew {id}"))
                 .with_broker_label(*id, "expired")
         };
         let mut found: Vec<FaultDescription> = self.brokers_with_expired_certs().iter().map(certificate).collect();
-        found.extend(self.faults().users.iter().map(|(name, fault)| {
+        found.extend(self.lock_faults().users.iter().map(|(name, fault)| {
             FaultDescription::new(FaultKind::Access, format!("user {name} {fault}"), &format!("user restore {name}"))
         }));
         found

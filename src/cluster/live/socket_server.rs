@@ -86,7 +86,7 @@ impl SocketServer {
     }
 
     /// The connections, to look at or change.
-    pub fn connections(&self) -> MutexGuard<'_, HashMap<ConnectionId, Arc<ClientConnection>>> {
+    pub fn lock_connections(&self) -> MutexGuard<'_, HashMap<ConnectionId, Arc<ClientConnection>>> {
         self.connections.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -108,23 +108,23 @@ impl SocketServer {
 
     /// Lets delayed responses check the clock again.
     pub fn wake_writers(&self) {
-        for connection in self.connections().values() {
+        for connection in self.lock_connections().values() {
             connection.wake_writer();
         }
     }
 
     /// Adds a task that accepts on a port, to be ended with the rest. `closed` is disconnected when the port is closed.
     pub fn add_acceptor(&self, task: AbortHandle, closed: Receiver<()>) {
-        self.acceptors().push((task, closed));
+        self.lock_acceptors().push((task, closed));
     }
 
-    fn acceptors(&self) -> MutexGuard<'_, Vec<(AbortHandle, Receiver<()>)>> {
+    fn lock_acceptors(&self) -> MutexGuard<'_, Vec<(AbortHandle, Receiver<()>)>> {
         self.acceptors.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Waits until the ports of a service that was shut are closed: the runtime does that in its own time.
     pub fn await_closed(&self) {
-        for (_, closed) in std::mem::take(&mut *self.acceptors()) {
+        for (_, closed) in std::mem::take(&mut *self.lock_acceptors()) {
             // Nothing is ever sent: it ends with the sender, or the port is reported as in use.
             let _ = closed.recv_timeout(CLOSE_TIME);
         }
@@ -132,10 +132,10 @@ impl SocketServer {
 
     /// Closes the ports and every connection: with resets, as the end of a process does it, or in the usual way.
     pub fn shut_down(&self, with_resets: bool) {
-        for (task, _) in self.acceptors().iter() {
+        for (task, _) in self.lock_acceptors().iter() {
             task.abort();
         }
-        let connections: Vec<_> = self.connections().values().cloned().collect();
+        let connections: Vec<_> = self.lock_connections().values().cloned().collect();
         for connection in connections {
             connection.close(with_resets);
         }

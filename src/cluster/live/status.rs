@@ -84,12 +84,12 @@ impl SharedBrokerStatus {
     }
 
     /// Its store is open.
-    pub fn set_store_control(&self, store: StoreFaultControl) {
+    pub fn set_store_fault_control(&self, store: StoreFaultControl) {
         self.lock().store = Some(store);
     }
 
     /// Its store, while it is open.
-    pub fn store_control(&self) -> Option<StoreFaultControl> {
+    pub fn store_fault_control(&self) -> Option<StoreFaultControl> {
         self.lock().store.clone()
     }
 }

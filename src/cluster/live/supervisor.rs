@@ -163,24 +163,24 @@ impl Supervisor {
             security,
         });
         supervisor.start_ticker()?;
-        let members = supervisor.manifest().brokers().to_vec();
+        let members = supervisor.lock_manifest().brokers().to_vec();
         for (member, ports) in members.into_iter().zip(listeners) {
-            supervisor.add_broker_handle(member, ports)?;
+            supervisor.launch_broker(member, ports)?;
         }
         supervisor.publish_addresses();
         supervisor.write_client_configs().map_err(ClusterStartError::Security)?;
         Ok(supervisor)
     }
 
-    pub(super) fn broker_handles(&self) -> MutexGuard<'_, BTreeMap<BrokerId, BrokerHandle>> {
+    pub(super) fn lock_brokers(&self) -> MutexGuard<'_, BTreeMap<BrokerId, BrokerHandle>> {
         self.slots.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn faults(&self) -> MutexGuard<'_, LiveFaultState> {
+    pub(super) fn lock_faults(&self) -> MutexGuard<'_, LiveFaultState> {
         self.faults.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn manifest(&self) -> MutexGuard<'_, ClusterManifest> {
+    pub(super) fn lock_manifest(&self) -> MutexGuard<'_, ClusterManifest> {
         self.manifest.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -211,10 +211,10 @@ impl Supervisor {
     }
 
     /// Adds a broker with bound ports to this host, and starts it.
-    fn add_broker_handle(&self, mut member: ManifestBroker, ports: BrokerSockets) -> io::Result<()> {
+    fn launch_broker(&self, mut member: ManifestBroker, ports: BrokerSockets) -> io::Result<()> {
         let address = ports.first.local_addr()?;
         member.port = address.port();
-        self.manifest().set_port(member.id, member.port);
+        self.lock_manifest().set_port(member.id, member.port);
         let limit = self.options.memory_limit.map(|limit| limit.0 / u64::from(self.options.brokers.max(1)));
         let slot = BrokerHandle {
             address,
@@ -230,8 +230,8 @@ impl Supervisor {
             member,
         };
         let id = slot.member.id;
-        self.host.live_observer().observer.add_broker(id, slot.address.port());
-        let mut slots = self.broker_handles();
+        self.host.lock_observer().observer.add_broker(id, slot.address.port());
+        let mut slots = self.lock_brokers();
         slots.insert(id, slot);
         self.spawn_broker(slots.get_mut(&id).expect("just put in"), ports)
     }
@@ -264,7 +264,7 @@ impl Supervisor {
             seqs: slot.seqs.clone(),
             rng: rng.fork("broker"),
             skew_ms: Arc::clone(&slot.skew_ms),
-            disk: self.faults().disk_faults(id),
+            disk: self.lock_faults().disk_faults(id),
             cause: Some(cause),
         };
         drop(rng);
@@ -293,21 +293,21 @@ impl Supervisor {
     /// `HOST:PORT,…` as a client wants it.
     pub fn bootstrap_servers(&self) -> String {
         let host = self.options.advertised_host();
-        let slots = self.broker_handles();
+        let slots = self.lock_brokers();
         let addresses: Vec<String> = slots.values().map(|slot| format_host_port(&host, slot.address.port())).collect();
         addresses.join(",")
     }
 
     /// The addresses for the cluster's own clients, whatever is advertised.
-    pub(super) fn internal_servers(&self) -> String {
-        self.internal_servers_preferring(None)
+    pub(super) fn internal_bootstrap_servers(&self) -> String {
+        self.internal_bootstrap_preferring(None)
     }
 
     /// The same, with one broker first: a broker that is cut off could return old metadata.
-    pub(super) fn internal_servers_preferring(&self, first: Option<BrokerId>) -> String {
+    pub(super) fn internal_bootstrap_preferring(&self, first: Option<BrokerId>) -> String {
         let ip = if self.options.listen.is_unspecified() { Ipv4Addr::LOCALHOST.into() } else { self.options.listen };
         let mut ports: Vec<(BrokerId, u16)> =
-            self.broker_handles().iter().map(|(id, slot)| (*id, slot.address.port())).collect();
+            self.lock_brokers().iter().map(|(id, slot)| (*id, slot.address.port())).collect();
         ports.sort_by_key(|(id, _)| Some(*id) != first);
         let addresses = ports.into_iter().map(|(_, port)| SocketAddr::new(ip, port).to_string());
         addresses.collect::<Vec<_>>().join(",")
@@ -315,12 +315,12 @@ impl Supervisor {
 
     fn publish_addresses(&self) {
         let servers = self.bootstrap_servers();
-        self.host.live_observer().observer.set_bootstrap_servers(servers);
-        self.workload.set_bootstrap_servers(&self.internal_servers());
+        self.host.lock_observer().observer.set_bootstrap_servers(servers);
+        self.workload.set_bootstrap_servers(&self.internal_bootstrap_servers());
     }
 
     fn broker_config(&self, member: &ManifestBroker, rng: &mut Prng) -> BrokerConfig {
-        let manifest = self.manifest();
+        let manifest = self.lock_manifest();
         BrokerConfig {
             broker: member.id,
             directory: member.directory,
@@ -358,16 +358,16 @@ impl Supervisor {
 
     /// Ends a broker as `kill -9` does. False if it is down.
     pub fn kill(&self, id: BrokerId) -> bool {
-        self.terminate(id, BrokerExitMode::Kill, BrokerExitReason::Killed)
+        self.end_broker(id, BrokerExitMode::Kill, BrokerExitReason::Killed)
     }
 
     /// Simulates a power loss. False if the broker is down.
     pub fn cut_power(&self, id: BrokerId) -> bool {
-        self.terminate(id, BrokerExitMode::PowerLoss, BrokerExitReason::PowerLost)
+        self.end_broker(id, BrokerExitMode::PowerLoss, BrokerExitReason::PowerLost)
     }
 
-    fn terminate(&self, id: BrokerId, mode: BrokerExitMode, reason: BrokerExitReason) -> bool {
-        let mut slots = self.broker_handles();
+    fn end_broker(&self, id: BrokerId, mode: BrokerExitMode, reason: BrokerExitReason) -> bool {
+        let mut slots = self.lock_brokers();
         let Some(slot) = slots.get_mut(&id).filter(|slot| is_alive(slot)) else { return false };
         let cause = self.host.emit(HostEvent::BrokerEnded { broker: id, reason });
         if let Some(service) = &slot.service {
@@ -387,17 +387,17 @@ impl Supervisor {
     /// Stops a broker by a controlled shutdown, and returns when it has ended. False if it is down.
     pub fn stop_broker(&self, id: BrokerId) -> bool {
         let status = {
-            let slots = self.broker_handles();
+            let slots = self.lock_brokers();
             let Some(slot) = slots.get(&id).filter(|slot| is_alive(slot)) else { return false };
             let cause = self.host.emit(HostEvent::BrokerStopping { broker: id });
             slot.mailbox.push(MailboxItem::ControlledShutdown { cause: Some(cause) });
             Arc::clone(&slot.status)
         };
         if !self.wait_until(SHUTDOWN_TIMEOUT, || matches!(status.phase(), BrokerThreadPhase::Ended(_))) {
-            return self.terminate(id, BrokerExitMode::Close, BrokerExitReason::Stopped);
+            return self.end_broker(id, BrokerExitMode::Close, BrokerExitReason::Stopped);
         }
         // The broker may have restarted meanwhile. Waiting for its new thread here would block its end.
-        if let Some(slot) = self.broker_handles().get_mut(&id).filter(|slot| Arc::ptr_eq(&slot.status, &status)) {
+        if let Some(slot) = self.lock_brokers().get_mut(&id).filter(|slot| Arc::ptr_eq(&slot.status, &status)) {
             self.join_thread(slot);
         }
         true
@@ -405,7 +405,7 @@ impl Supervisor {
 
     /// Suspends a broker. False if it is down or suspended.
     pub fn suspend(&self, id: BrokerId) -> bool {
-        let mut slots = self.broker_handles();
+        let mut slots = self.lock_brokers();
         let Some(slot) = slots.get_mut(&id).filter(|slot| is_alive(slot) && !slot.status.is_suspended()) else {
             return false;
         };
@@ -421,7 +421,7 @@ impl Supervisor {
 
     /// Resumes a suspended broker. False if it is not suspended.
     pub fn resume(&self, id: BrokerId) -> bool {
-        let mut slots = self.broker_handles();
+        let mut slots = self.lock_brokers();
         let Some(slot) = slots.get_mut(&id).filter(|slot| is_alive(slot) && slot.status.is_suspended()) else {
             return false;
         };
@@ -439,8 +439,8 @@ impl Supervisor {
     ///
     /// # Errors
     /// If its port was taken meanwhile.
-    pub fn restart(&self, id: BrokerId) -> Result<bool, ClusterStartError> {
-        let mut slots = self.broker_handles();
+    pub fn start_stopped_broker(&self, id: BrokerId) -> Result<bool, ClusterStartError> {
+        let mut slots = self.lock_brokers();
         let port_count = slots.len();
         let Some(slot) = slots.get_mut(&id).filter(|slot| !is_alive(slot)) else { return Ok(false) };
         self.join_thread(slot);
@@ -466,13 +466,13 @@ impl Supervisor {
     /// # Errors
     /// If it is running, or the files cannot be removed.
     pub fn wipe(&self, id: BrokerId) -> io::Result<()> {
-        let mut slots = self.broker_handles();
+        let mut slots = self.lock_brokers();
         let Some(slot) = slots.get_mut(&id).filter(|slot| !is_alive(slot)) else {
             return Err(io::Error::other(format!("broker {id} lives")));
         };
         self.join_thread(slot);
         let directory = self.random_directory_id();
-        self.manifest().replace_disk(id, directory).map_err(io::Error::other)?;
+        self.lock_manifest().replace_disk(id, directory).map_err(io::Error::other)?;
         if let Some(memory) = &mut slot.memory {
             *memory = MemoryStore::new(memory.max_bytes());
         }
@@ -488,10 +488,10 @@ impl Supervisor {
     /// If there are as many as there can be, or no port is free.
     pub fn add_broker(&self) -> Result<BrokerId, ClusterStartError> {
         let _one_at_a_time = self.add_broker_lock.lock().unwrap_or_else(PoisonError::into_inner);
-        let last = self.broker_handles().values().map(|slot| (slot.member.id, slot.address.port())).max();
+        let last = self.lock_brokers().values().map(|slot| (slot.member.id, slot.address.port())).max();
         let (last_id, last_port) = last.unwrap_or((BrokerId(0), self.options.first_port));
         let id = BrokerId(last_id.0 + 1);
-        if self.broker_handles().len() >= usize::from(ClusterOptions::MAX_BROKERS) {
+        if self.lock_brokers().len() >= usize::from(ClusterOptions::MAX_BROKERS) {
             let reason = format!("there are {} brokers, the most there can be", ClusterOptions::MAX_BROKERS);
             return Err(ClusterStartError::Thread(io::Error::other(reason)));
         }
@@ -505,10 +505,10 @@ impl Supervisor {
         let directory = self.random_directory_id();
         let ports =
             BrokerSockets { first, others: bind_extra_listeners(&self.extra_listeners, self.options.listen, id)? };
-        let rack = Racks::least_used(self.manifest().brokers().iter().map(|member| member.rack.as_ref()));
+        let rack = Racks::least_used(self.lock_manifest().brokers().iter().map(|member| member.rack.as_ref()));
         let member = ManifestBroker { id, port: ports.first.local_addr()?.port(), directory, rack };
-        self.manifest().add(member.clone())?;
-        self.add_broker_handle(member, ports)?;
+        self.lock_manifest().add(member.clone())?;
+        self.launch_broker(member, ports)?;
         self.publish_addresses();
         Ok(id)
     }
@@ -518,7 +518,7 @@ impl Supervisor {
     /// # Errors
     /// If the files cannot be removed.
     pub fn remove_broker(&self, id: BrokerId) -> Result<bool, ClusterStartError> {
-        let mut slots = self.broker_handles();
+        let mut slots = self.lock_brokers();
         let Some(slot) = slots.get_mut(&id).filter(|slot| !is_alive(slot)) else { return Ok(false) };
         self.join_thread(slot);
         if let Some(service) = slot.service.take() {
@@ -528,10 +528,10 @@ impl Supervisor {
         }
         slots.remove(&id);
         let directory = self.random_directory_id();
-        self.manifest().replace_disk(id, directory)?;
+        self.lock_manifest().replace_disk(id, directory)?;
         drop(slots);
-        self.manifest().remove(id)?;
-        self.host.live_observer().observer.remove_broker(id);
+        self.lock_manifest().remove(id)?;
+        self.host.lock_observer().observer.remove_broker(id);
         self.publish_addresses();
         self.host.history.mark_changed();
         Ok(true)
@@ -542,7 +542,7 @@ impl Supervisor {
         if !self.host.clock.set_paused(is_paused) {
             return false;
         }
-        for slot in self.broker_handles().values() {
+        for slot in self.lock_brokers().values() {
             let silent = matches!(slot.status.phase(), BrokerThreadPhase::Ended(_)) || slot.status.is_suspended();
             if let Some(service) = slot.service.as_ref().filter(|_| !silent) {
                 service.read_gate.set_closed(is_paused);
@@ -557,7 +557,7 @@ impl Supervisor {
     /// Lets every timer check the clock again, after time was paused, resumed or changed its speed.
     fn wake_all(&self) {
         self.host.wake_all();
-        for service in self.broker_handles().values().filter_map(|slot| slot.service.as_ref()) {
+        for service in self.lock_brokers().values().filter_map(|slot| slot.service.as_ref()) {
             service.wake_writers();
         }
     }
@@ -577,9 +577,9 @@ impl Supervisor {
     }
 
     /// The snapshots of all running brokers, requested at once. Brokers that are busy for long are left out.
-    pub(super) fn broker_snapshots(&self, scopes: &BTreeMap<BrokerId, BrokerSnapshotScope>) -> Vec<BrokerSnapshot> {
+    pub(super) fn fetch_snapshots(&self, scopes: &BTreeMap<BrokerId, BrokerSnapshotScope>) -> Vec<BrokerSnapshot> {
         let receivers: Vec<Receiver<BrokerSnapshot>> = self
-            .broker_handles()
+            .lock_brokers()
             .iter()
             .filter(|(_, slot)| slot.status.phase() == BrokerThreadPhase::Running)
             .filter_map(|(id, slot)| {
@@ -620,10 +620,10 @@ impl Supervisor {
         }
         self.workload.shut_down();
         // This works while time is paused, too. All are ended at once, then each is waited for.
-        for slot in self.broker_handles().values() {
+        for slot in self.lock_brokers().values() {
             slot.mailbox.send_control(BrokerControl::Exit(BrokerExitMode::Close));
         }
-        for slot in self.broker_handles().values_mut() {
+        for slot in self.lock_brokers().values_mut() {
             // It may have started since.
             slot.mailbox.send_control(BrokerControl::Exit(BrokerExitMode::Close));
             self.join_thread(slot);
@@ -687,7 +687,7 @@ fn bind_all_ports(
 }
 
 fn cluster_config(options: &ClusterOptions, manifest: &ClusterManifest) -> Result<ClusterConfig, ClusterStartError> {
-    let mut config = ClusterConfig::preset(options.timing, manifest.cluster_id(), manifest.brokers().len());
+    let mut config = ClusterConfig::for_timing(options.timing, manifest.cluster_id(), manifest.brokers().len());
     let secured = if options.is_secure { &SECURE_DEFAULTS[..] } else { &[] };
     let secured = secured.iter().map(|(key, value)| KeyValueArg { key: (*key).to_owned(), value: (*value).to_owned() });
     (config.streams.is_on, config.log_dirs) = (true, manifest.log_dir_count());

@@ -90,7 +90,7 @@ impl WireRecorder {
         self.watchers.load(Ordering::Relaxed) > 0
     }
 
-    fn captured(&self) -> MutexGuard<'_, CapturedMessages> {
+    fn lock_messages(&self) -> MutexGuard<'_, CapturedMessages> {
         self.captured.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -103,7 +103,7 @@ impl WireRecorder {
     pub fn remove_watcher(&self) {
         if self.watchers.fetch_sub(1, Ordering::Relaxed) == 1 {
             self.queues.write().unwrap_or_else(PoisonError::into_inner).clear();
-            *self.captured() = CapturedMessages::default();
+            *self.lock_messages() = CapturedMessages::default();
         }
     }
 
@@ -204,7 +204,7 @@ impl WireRecorder {
     ) -> NetworkMessagesView {
         let queues: Vec<Arc<WireCaptureQueue>> =
             self.queues.read().unwrap_or_else(PoisonError::into_inner).values().cloned().collect();
-        let mut captured = self.captured();
+        let mut captured = self.lock_messages();
         let mut events = std::mem::take(&mut captured.unmatched);
         let known = events.len();
         for queue in &queues {

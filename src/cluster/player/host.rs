@@ -31,7 +31,7 @@ pub trait LessonHost {
         false
     }
     /// How long output may take to match the lesson's on a host that is not deterministic.
-    fn match_timeout(&self) -> Duration {
+    fn output_match_timeout(&self) -> Duration {
         MATCH_TIMEOUT
     }
     /// Whether its output for a line agrees with that of the lesson.
@@ -49,10 +49,10 @@ pub trait LessonHost {
 }
 
 /// The simulated run in which a lesson starts.
-pub fn initial_run(lesson: &Lesson) -> SimRun {
+pub fn initial_sim_run(lesson: &Lesson) -> SimRun {
     let mut run = match &lesson.plan {
         Some(plan) => FaultPlanFile::parse(plan).expect("a plan that was read with its demo").to_run(),
-        None => SimRun::interactive_with(lesson.seed, i32::from(lesson.brokers), |config| {
+        None => SimRun::interactive_with_config(lesson.seed, i32::from(lesson.brokers), |config| {
             for setting in &lesson.settings {
                 set_static(config, &setting.key, &setting.value).expect("settings that were read with their demo");
             }
@@ -66,7 +66,7 @@ pub fn initial_run(lesson: &Lesson) -> SimRun {
 
 /// The simulated cluster at the start of a lesson.
 pub fn initial_timeline(lesson: &Lesson) -> SimTimeline {
-    SimTimeline::new(initial_run(lesson))
+    SimTimeline::new(initial_sim_run(lesson))
 }
 
 impl LessonHost for SimTimeline {
@@ -84,7 +84,7 @@ impl LessonHost for SimTimeline {
     }
 
     fn check_predicate(&mut self, predicate: &ClusterPredicate) -> PredicateResult {
-        predicate.check(self.world() as &dyn ClusterStateSource)
+        predicate.evaluate_on(self.world() as &dyn ClusterStateSource)
     }
 
     fn is_deterministic(&self) -> bool {
@@ -92,7 +92,7 @@ impl LessonHost for SimTimeline {
     }
 
     fn violation(&self) -> Option<String> {
-        SimTimeline::violation(self).map(ToString::to_string)
+        SimTimeline::first_violation(self).map(ToString::to_string)
     }
 
     fn fork(&self) -> Option<SimTimeline> {

@@ -1,6 +1,6 @@
 //! Tests lessons as a reader plays them.
 
-use super::{LessonPlayer, initial_timeline, interactive_sim};
+use super::{LessonPlayer, build_interactive_sim, initial_timeline};
 use crate::sim::interactive::InteractiveSim;
 use kafkarium_command::parse_line;
 use kafkarium_lessons::{BUILTIN_LESSONS, lessons, parse_builtin};
@@ -10,7 +10,7 @@ use std::time::Duration;
 
 fn sim() -> InteractiveSim {
     let lesson = lessons().iter().find(|lesson| lesson.name == "leader-failover").expect("it ships");
-    interactive_sim(Arc::clone(lesson))
+    build_interactive_sim(Arc::clone(lesson))
 }
 
 fn execute_line(sim: &mut InteractiveSim, line: &str) -> bool {
@@ -90,7 +90,7 @@ fn no_step_takes_long_to_watch() {
     // Those with the longest waits.
     let long = ["retention-overtakes", "compaction", "slow-not-dead", "rolling-restart"];
     for lesson in lessons().iter().filter(|lesson| long.contains(&lesson.name.as_str())) {
-        let mut sim = interactive_sim(Arc::clone(lesson));
+        let mut sim = build_interactive_sim(Arc::clone(lesson));
         for _ in 0..60 {
             sim.handle_lesson_action(&LessonAction::Next);
             let watched = run_until_paused(&mut sim);

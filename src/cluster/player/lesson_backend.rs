@@ -4,7 +4,7 @@
 //!
 //! Not here: the text of a lesson (`sim_lesson`), and the display.
 
-use crate::player::interactive_sim;
+use crate::player::build_interactive_sim;
 use crate::sim::backend::SimBackend;
 use kafkarium_command::{Command, CommandDoc, CommandOutcome, LineCompletion, ProduceFormInput, Reply};
 use kafkarium_lessons::lessons;
@@ -79,7 +79,7 @@ impl<P: ConsoleBackend> LessonBackend<P> {
     }
 
     /// Returns an API that forwards to the open lesson's cluster, or else to the user's.
-    pub fn forwarding_api(&mut self, base: Arc<dyn ClusterApi>) -> Arc<dyn ClusterApi> {
+    pub fn install_forwarding_api(&mut self, base: Arc<dyn ClusterApi>) -> Arc<dyn ClusterApi> {
         let current = Arc::new(RwLock::new(Arc::clone(&base)));
         self.apis = Some((base, Arc::clone(&current)));
         Arc::new(ForwardingApi(current))
@@ -95,8 +95,8 @@ impl<P: ConsoleBackend> LessonBackend<P> {
     ///
     /// # Errors
     /// If the operating system gives no thread.
-    pub fn open(&mut self, lesson: Arc<Lesson>, allows_changes: bool) -> std::io::Result<()> {
-        let mut sim = interactive_sim(lesson);
+    pub fn open_lesson(&mut self, lesson: Arc<Lesson>, allows_changes: bool) -> std::io::Result<()> {
+        let mut sim = build_interactive_sim(lesson);
         if allows_changes {
             sim.handle_lesson_action(&LessonAction::TryOut);
         }
@@ -170,8 +170,8 @@ impl<P: ConsoleBackend> ConsoleBackend for LessonBackend<P> {
         self.current_mut().refresh();
     }
 
-    fn complete(&self, line: &str) -> LineCompletion {
-        self.current().complete(line)
+    fn complete_line(&self, line: &str) -> LineCompletion {
+        self.current().complete_line(line)
     }
 
     fn command_docs(&self) -> &[CommandDoc] {
@@ -206,12 +206,12 @@ impl<P: ConsoleBackend> ConsoleBackend for LessonBackend<P> {
         self.current_mut().close_tail(tail);
     }
 
-    fn send_query(&mut self, line: &str) {
-        self.current_mut().send_query(line);
+    fn submit_read_only(&mut self, line: &str) {
+        self.current_mut().submit_read_only(line);
     }
 
-    fn poll_query(&mut self) -> Option<(String, Reply)> {
-        self.current_mut().poll_query()
+    fn poll_read_only_reply(&mut self) -> Option<(String, Reply)> {
+        self.current_mut().poll_read_only_reply()
     }
 
     fn set_password(&mut self, new: &NewPassword) -> Option<CommandId> {
@@ -230,7 +230,7 @@ impl<P: ConsoleBackend> ConsoleBackend for LessonBackend<P> {
         match action {
             LessonAction::Open(name) => match lessons().iter().find(|lesson| *lesson.name == *name) {
                 Some(lesson) => {
-                    if let Err(error) = self.open(Arc::clone(lesson), false) {
+                    if let Err(error) = self.open_lesson(Arc::clone(lesson), false) {
                         self.push_error_reply(format!("learn {name}"), error.to_string());
                     }
                 }

@@ -25,15 +25,15 @@ pub use lesson_backend::LessonBackend;
 pub use outputs::fill_in_outputs;
 pub use play::{LessonMismatch, LessonPlayer, LessonStepKind};
 pub use progress::LessonProgress;
-pub use sim_lesson::{SimLesson, interactive_sim};
+pub use sim_lesson::{SimLesson, build_interactive_sim};
 
 /// Parses a lesson, also one that is played in the run of a seed.
 ///
 /// # Errors
 /// The first mistake.
 pub fn parse_lesson(file: &str, source: &str) -> Result<Lesson, LessonParseError> {
-    kafkarium_lessons::parse_lesson_with(file, source, |plan| {
+    kafkarium_lessons::parse_lesson_with_plan(file, source, |plan| {
         let plan = FaultPlanFile::parse(plan)?;
-        Ok((plan.options.seed, u8::try_from(plan.brokers()).expect("a few brokers")))
+        Ok((plan.options.seed, u8::try_from(plan.broker_count()).expect("a few brokers")))
     })
 }

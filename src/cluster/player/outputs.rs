@@ -17,7 +17,7 @@ const FINAL_EXPECTATIONS: [&str; 5] =
 pub fn fill_in_outputs(file: &str, text: &str) -> Result<String, String> {
     let lesson = kafkarium_lessons::parse_lesson(file, text).map_err(|error| error.to_string())?;
     let mut host = initial_timeline(&lesson);
-    let mut player = LessonPlayer::for_recording(Arc::new(lesson));
+    let mut player = LessonPlayer::for_output_capture(Arc::new(lesson));
     while let Some(step) = player.play_next(&mut host) {
         step.map_err(|mismatch| mismatch.to_string())?;
     }

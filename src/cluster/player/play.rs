@@ -1,7 +1,7 @@
 //! Plays a lesson on a cluster, one part at a time: a heading, a paragraph, a command, a question.
 //!
 //! Invariants: a part that the cluster contradicts is a [`LessonMismatch`], and ends the lesson. On a simulated cluster the
-//! output has to match exactly, elsewhere within the host's [timeout](LessonHost::match_timeout). Hidden commands change
+//! output has to match exactly, elsewhere within the host's [timeout](LessonHost::output_match_timeout). Hidden commands change
 //! nothing: they run on a copy of the cluster, or, where no copy is possible, only if they only read.
 //!
 //! Not here: the display, and the reader's speed.
@@ -111,12 +111,12 @@ impl LessonPlayer {
     }
 
     /// A player that records the cluster's outputs for [`LessonPlayer::updated_source`] instead of comparing them.
-    pub fn for_recording(lesson: Arc<Lesson>) -> LessonPlayer {
+    pub fn for_output_capture(lesson: Arc<Lesson>) -> LessonPlayer {
         LessonPlayer { records_outputs: true, ..LessonPlayer::new(lesson) }
     }
 
     /// The same without asides, which would delay a reader: only a check of the lesson needs them.
-    pub fn for_reader(lesson: Arc<Lesson>) -> LessonPlayer {
+    pub fn without_asides(lesson: Arc<Lesson>) -> LessonPlayer {
         LessonPlayer { asides: Vec::new(), ..LessonPlayer::new(lesson) }
     }
 
@@ -172,7 +172,7 @@ impl LessonPlayer {
     ) -> Result<ShownLessonPart, LessonMismatch> {
         match host.violation() {
             Some(rule) => {
-                Err(self.mismatch(line_number(&shown), "every rule of the cluster to hold".into(), rule, host))
+                Err(self.build_mismatch(line_number(&shown), "every rule of the cluster to hold".into(), rule, host))
             }
             None => Ok(shown),
         }
@@ -201,11 +201,11 @@ impl LessonPlayer {
             }
         };
         let shown = shown.and_then(|shown| self.check_violation(shown, host));
-        Some(shown.and_then(|shown| self.run_asides(host).map(|()| shown)))
+        Some(shown.and_then(|shown| self.verify_asides(host).map(|()| shown)))
     }
 
     /// Runs the asides that follow the last step.
-    fn run_asides(&mut self, host: &mut dyn LessonHost) -> Result<(), LessonMismatch> {
+    fn verify_asides(&mut self, host: &mut dyn LessonHost) -> Result<(), LessonMismatch> {
         let lesson = Arc::clone(&self.lesson);
         // They are in the order of the beats that they follow.
         let first = self.asides.partition_point(|(after, ..)| *after < self.play_next);
@@ -237,7 +237,7 @@ impl LessonPlayer {
         source
     }
 
-    fn mismatch(&self, line: usize, expected: String, actual: String, host: &dyn LessonHost) -> LessonMismatch {
+    fn build_mismatch(&self, line: usize, expected: String, actual: String, host: &dyn LessonHost) -> LessonMismatch {
         let seed = host.is_deterministic().then_some(self.lesson.seed);
         LessonMismatch { file: self.lesson.file.clone(), line, expected, actual, seed }
     }
@@ -251,13 +251,13 @@ impl LessonPlayer {
         for span in &paragraph.spans {
             let TextSpan::Claim(claim, text) = span else { continue };
             let mut result = host.check_predicate(claim);
-            let end = host.elapsed() + host.match_timeout();
+            let end = host.elapsed() + host.output_match_timeout();
             while !result.holds && !host.is_deterministic() && host.elapsed() < end {
                 host.advance_time(RETRY_INTERVAL);
                 result = host.check_predicate(claim);
             }
             if !result.holds {
-                return Err(self.mismatch(paragraph.line, text.clone(), result.observed, host));
+                return Err(self.build_mismatch(paragraph.line, text.clone(), result.observed, host));
             }
         }
         Ok(ShownLessonPart::Text(paragraph.clone()))
@@ -289,7 +289,7 @@ impl LessonPlayer {
             }
         };
         let mut output = execute(host);
-        let end = host.elapsed() + host.match_timeout();
+        let end = host.elapsed() + host.output_match_timeout();
         let is_expected = |output: &Result<String, String>, host: &dyn LessonHost| {
             let agrees =
                 |output: &str| expected.is_none_or(|expected| host.output_matches(line, output, &expected.text));
@@ -301,13 +301,13 @@ impl LessonPlayer {
         }
         let is_right = is_expected(&output, host);
         match (output, expected) {
-            (Err(reason), _) => Err(self.mismatch(line.number, line.text.clone(), reason, host)),
+            (Err(reason), _) => Err(self.build_mismatch(line.number, line.text.clone(), reason, host)),
             (Ok(output), Some(expected)) if self.records_outputs => {
                 self.outputs.push((expected.range.clone(), output.clone()));
                 Ok(ShownLessonPart::Command { line: line.clone(), output })
             }
             (Ok(output), Some(expected)) if !is_right => {
-                Err(self.mismatch(expected.line, expected.text.clone(), output, host))
+                Err(self.build_mismatch(expected.line, expected.text.clone(), output, host))
             }
             (Ok(output), _) => Ok(ShownLessonPart::Command { line: line.clone(), output }),
         }
@@ -420,7 +420,7 @@ mod tests {
             kafkarium_lessons::parse_lesson("a.md", &with_aside.replace("alive is 1.", "no")).expect("a demo"),
         );
         let mut host = initial_timeline(&lesson);
-        let mut player = LessonPlayer::for_reader(lesson);
+        let mut player = LessonPlayer::without_asides(lesson);
         while let Some(step) = player.play_next(&mut host) {
             step.expect("a reader is not kept waiting for asides");
         }
@@ -431,7 +431,7 @@ mod tests {
         let wrong = LESSON.replace("alive is 2.", "to be\nseen");
         let lesson = Arc::new(kafkarium_lessons::parse_lesson("a.md", &wrong).expect("a demo"));
         let mut host = initial_timeline(&lesson);
-        let mut player = LessonPlayer::for_recording(lesson);
+        let mut player = LessonPlayer::for_output_capture(lesson);
         while let Some(step) = player.play_next(&mut host) {
             step.unwrap_or_else(|mismatch| panic!("{mismatch}"));
         }

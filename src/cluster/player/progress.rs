@@ -31,7 +31,7 @@ impl LessonProgress {
     pub fn new(lesson: Arc<Lesson>) -> LessonProgress {
         LessonProgress {
             focus: initial_focus(&lesson),
-            player: LessonPlayer::for_reader(lesson),
+            player: LessonPlayer::without_asides(lesson),
             pages: Vec::new(),
             state: LessonState::Waiting,
             score: (0, 0),
@@ -92,7 +92,7 @@ impl LessonProgress {
     }
 
     /// Whether a line is being executed.
-    pub fn is_running(&self) -> bool {
+    pub fn is_line_running(&self) -> bool {
         matches!(self.state, LessonState::Running(_))
     }
 
@@ -109,7 +109,7 @@ impl LessonProgress {
     }
 
     /// Shows text up to the next stop. True if there is nothing to read: the lesson continues with the next line.
-    pub fn show_text(&mut self, host: &mut dyn LessonHost) -> bool {
+    pub fn show_until_stop(&mut self, host: &mut dyn LessonHost) -> bool {
         loop {
             match self.player.peek_step() {
                 LessonStepKind::Line(_) => {

@@ -5,7 +5,7 @@
 //!
 //! Not here: live clusters, which cannot go back (`live_lesson`).
 
-use super::host::initial_run;
+use super::host::initial_sim_run;
 use super::progress::LessonProgress;
 use crate::sim::interactive::{InteractiveSim, SimLessonDriver};
 use crate::sim::run::SimPhase;
@@ -50,8 +50,8 @@ pub struct SimLesson {
 }
 
 /// Creates an interactive simulation that plays a lesson.
-pub fn interactive_sim(lesson: Arc<Lesson>) -> InteractiveSim {
-    let (run, seed) = (initial_run(&lesson), lesson.seed);
+pub fn build_interactive_sim(lesson: Arc<Lesson>) -> InteractiveSim {
+    let (run, seed) = (initial_sim_run(&lesson), lesson.seed);
     InteractiveSim::with_lesson(run, seed, |timeline| Box::new(SimLesson::open(lesson, timeline)))
 }
 
@@ -66,7 +66,7 @@ impl SimLesson {
             saved_timeline: None,
             allows_changes: false,
         };
-        if lesson.progress.show_text(timeline) {
+        if lesson.progress.show_until_stop(timeline) {
             lesson.advance(timeline);
         }
         lesson
@@ -85,7 +85,7 @@ impl SimLesson {
     }
 
     /// Repeats the last step that did something.
-    fn replay_step(&mut self, timeline: &mut SimTimeline) {
+    fn replay_last_step(&mut self, timeline: &mut SimTimeline) {
         let Some(last) = self.checkpoints.iter().rposition(|stop| *stop.progress.state() == LessonState::Waiting)
         else {
             return;
@@ -99,14 +99,14 @@ impl SimLesson {
     fn finish_line(&mut self, timeline: &mut SimTimeline) {
         while let Some(pending) = &self.pending {
             let (LessonWait::Time(end) | LessonWait::Predicate(_, end)) = *pending;
-            self.run(end, timeline);
+            self.advance_to(end, timeline);
         }
     }
 
     /// Executes the next lines and shows the text after them, up to the next stop or until time has to pass.
     fn advance(&mut self, timeline: &mut SimTimeline) {
         loop {
-            if !self.run_lines(timeline) || !self.progress.show_text(timeline) {
+            if !self.run_lines(timeline) || !self.progress.show_until_stop(timeline) {
                 return;
             }
         }
@@ -133,7 +133,7 @@ impl SimLesson {
                 return false;
             }
             self.progress.play_line(timeline);
-            if !self.progress.is_running() {
+            if !self.progress.is_line_running() {
                 return false;
             }
         }
@@ -142,7 +142,7 @@ impl SimLesson {
 }
 
 impl SimLessonDriver for SimLesson {
-    fn is_waiting(&self) -> bool {
+    fn should_pause(&self) -> bool {
         self.pending.is_none()
     }
 
@@ -151,7 +151,7 @@ impl SimLessonDriver for SimLesson {
     }
 
     fn allows_changes(&self) -> bool {
-        self.allows_changes && self.is_waiting()
+        self.allows_changes && self.should_pause()
     }
 
     fn suspend(&mut self, timeline: &SimTimeline) {
@@ -190,7 +190,7 @@ impl SimLessonDriver for SimLesson {
                 self.checkpoints.truncate(1);
                 self.restore_checkpoint(timeline);
             }
-            LessonAction::Replay => self.replay_step(timeline),
+            LessonAction::Replay => self.replay_last_step(timeline),
             LessonAction::TryOut | LessonAction::Open(_) | LessonAction::Leave => {}
         }
     }
@@ -203,18 +203,18 @@ impl SimLessonDriver for SimLesson {
         u32::try_from(permille.max(1)).unwrap_or(u32::MAX)
     }
 
-    fn run(&mut self, due: Instant, timeline: &mut SimTimeline) {
+    fn advance_to(&mut self, due: Instant, timeline: &mut SimTimeline) {
         while let Some(pending) = &self.pending {
             let has_come = match pending {
                 LessonWait::Time(moment) => {
                     timeline.run_until_violation((*moment).min(due));
                     // A seed's run ends, or breaks a rule, before its time is up.
-                    due >= *moment || timeline.phase() == SimPhase::Done || timeline.violation().is_some()
+                    due >= *moment || timeline.phase() == SimPhase::Done || timeline.first_violation().is_some()
                 }
                 LessonWait::Predicate(predicate, until) => {
-                    let is_true = |world: &_| predicate.check(world).holds;
+                    let is_true = |world: &_| predicate.evaluate_on(world).holds;
                     let has_come = is_true(timeline.world())
-                        || timeline.run_until((*until).min(due), |world, _| predicate.check(world).holds);
+                        || timeline.run_until((*until).min(due), |world, _| predicate.evaluate_on(world).holds);
                     // When time is up, the command itself says what is wrong.
                     has_come || due >= *until
                 }
@@ -230,7 +230,7 @@ impl SimLessonDriver for SimLesson {
             } else {
                 self.progress.play_line(timeline);
             }
-            if self.progress.is_running() {
+            if self.progress.is_line_running() {
                 self.advance(timeline);
             }
         }
@@ -242,7 +242,7 @@ impl SimLessonDriver for SimLesson {
             can_go_back: !self.checkpoints.is_empty(),
             is_away: self.is_suspended(),
             allows_experiments: self.allows_changes,
-            stopped_at_ms: self.is_waiting().then(|| stopped_at.as_millis()),
+            stopped_at_ms: self.should_pause().then(|| stopped_at.as_millis()),
             ..self.progress.view()
         }
     }
@@ -259,15 +259,15 @@ mod tests {
 
     fn open(name: &str) -> (SimLesson, SimTimeline) {
         let definition = parse_builtin(name).expect("it ships");
-        let mut timeline = SimTimeline::with_observer(initial_run(&definition));
+        let mut timeline = SimTimeline::with_observer(initial_sim_run(&definition));
         let lesson = SimLesson::open(Arc::new(definition), &mut timeline);
         (lesson, timeline)
     }
 
     /// Lets time pass in small pieces until the reader is waited for.
     fn run(lesson: &mut SimLesson, timeline: &mut SimTimeline) {
-        while !lesson.is_waiting() {
-            lesson.run(timeline.now() + Duration::from_millis(7), timeline);
+        while !lesson.should_pause() {
+            lesson.advance_to(timeline.now() + Duration::from_millis(7), timeline);
         }
     }
 
@@ -302,7 +302,7 @@ mod tests {
         let (mut lesson, mut timeline) = open("leader-failover");
         assert_eq!(lesson.view(timeline.now()).state, LessonState::Waiting);
         let before = timeline.now();
-        lesson.run(before + Duration::from_secs(5), &mut timeline);
+        lesson.advance_to(before + Duration::from_secs(5), &mut timeline);
         assert_eq!(timeline.now(), before, "no time passes while it waits");
         lesson.handle_action(&LessonAction::Next, &mut timeline);
         assert!(

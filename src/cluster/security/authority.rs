@@ -187,7 +187,7 @@ mod tests {
         };
         let name = ServerName::try_from(name.to_owned()).expect("a name");
         let mut client = ClientConnection::new(Arc::new(config), name)?;
-        let mut server = ServerConnection::new(resolver.config())?;
+        let mut server = ServerConnection::new(resolver.server_config())?;
         for _ in 0..4 {
             let mut bytes = Vec::new();
             while client.wants_write() {

@@ -74,7 +74,7 @@ impl CertResolver {
     }
 
     /// The settings of new connections.
-    pub fn config(&self) -> Arc<ServerConfig> {
+    pub fn server_config(&self) -> Arc<ServerConfig> {
         Arc::clone(&self.lock().1)
     }
 

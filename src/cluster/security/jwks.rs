@@ -21,7 +21,7 @@ const SIZE_MAX: u64 = 1 << 20;
 ///
 /// # Errors
 /// If they cannot be read.
-pub fn load_keys(config: &ClusterConfig) -> Result<Option<JwtValidator>, String> {
+pub fn load_validator(config: &ClusterConfig) -> Result<Option<JwtValidator>, String> {
     let setting = |name: &str| config.properties.get(name).filter(|value| !value.is_empty());
     let Some(url) = setting(JWKS_URL_KEY) else { return Ok(None) };
     let text = match url.strip_prefix("file:") {

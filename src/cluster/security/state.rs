@@ -49,12 +49,15 @@ impl ClusterSecrets {
         files::create_private_dir(&folder)?;
         let authority = Arc::new(CertAuthority::open(&folder.join("authority.pem"))?);
         let passwords = if options.is_secure {
-            users::load_passwords(&folder.join("passwords.json"))?
+            users::load_or_create_passwords(&folder.join("passwords.json"))?
         } else {
             BTreeMap::default()
         };
-        let token_key =
-            if options.is_secure { users::load_token_key(&folder.join("delegation-token.key"))? } else { None };
+        let token_key = if options.is_secure {
+            users::load_or_create_token_key(&folder.join("delegation-token.key"))?
+        } else {
+            None
+        };
         sync_folder(&folder).map_err(|error| files::error_with_path(&folder, &error))?;
         Ok(Some(ClusterSecrets { folder, authority, passwords, token_key }))
     }

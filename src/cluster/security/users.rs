@@ -58,7 +58,7 @@ pub fn generate_password() -> Secret {
 ///
 /// # Errors
 /// The error of the disk, or that the file is invalid.
-pub fn load_passwords(path: &Path) -> io::Result<BTreeMap<String, Secret>> {
+pub fn load_or_create_passwords(path: &Path) -> io::Result<BTreeMap<String, Secret>> {
     let stored: BTreeMap<String, String> = match fs::read(path) {
         Ok(text) => serde_json::from_slice(&text).map_err(|error| files::error_with_path(path, &error.into()))?,
         Err(error) if error.kind() == io::ErrorKind::NotFound => BTreeMap::new(),
@@ -78,7 +78,7 @@ pub fn load_passwords(path: &Path) -> io::Result<BTreeMap<String, Secret>> {
 ///
 /// # Errors
 /// The error of the disk.
-pub fn load_token_key(path: &Path) -> io::Result<Option<DelegationSecretKey>> {
+pub fn load_or_create_token_key(path: &Path) -> io::Result<Option<DelegationSecretKey>> {
     match fs::read_to_string(path) {
         Ok(text) => Ok(DelegationSecretKey::new(text.trim())),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {

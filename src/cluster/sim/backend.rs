@@ -41,7 +41,7 @@ struct SharedSim {
 }
 
 impl SharedSim {
-    fn sim(&self) -> MutexGuard<'_, InteractiveSim> {
+    fn lock_sim(&self) -> MutexGuard<'_, InteractiveSim> {
         // A run that panicked can still be viewed: its user wants to see it.
         self.sim.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -49,11 +49,11 @@ impl SharedSim {
 
 impl SharedSim {
     /// Calls `act` with the simulation; `None` if it panics, or the run has panicked before.
-    fn with_sim<T>(&self, act: impl FnOnce(&mut InteractiveSim) -> T) -> Option<T> {
+    fn try_with_sim<T>(&self, act: impl FnOnce(&mut InteractiveSim) -> T) -> Option<T> {
         if self.has_panicked() {
             return None;
         }
-        let mut sim = self.sim();
+        let mut sim = self.lock_sim();
         catch_expected(|| act(&mut sim)).map_err(|panic| self.record_panic(&*panic)).ok()
     }
 
@@ -117,7 +117,7 @@ struct SimClusterApi(Arc<SharedSim>);
 
 impl ClusterApi for SimClusterApi {
     fn execute(&self, command: Command) -> Reply {
-        let reply = self.0.with_sim(|sim| sim.execute(command));
+        let reply = self.0.try_with_sim(|sim| sim.execute(command));
         self.0.woken.notify_all();
         reply.unwrap_or_else(|| Reply::failed(PANICKED_ERROR))
     }
@@ -127,15 +127,15 @@ impl ClusterApi for SimClusterApi {
     }
 
     fn report(&self, scope: &ReportScope) -> ClusterReport {
-        self.0.sim().report(scope)
+        self.0.lock_sim().report(scope)
     }
 
     fn events_after(&self, after: u64, _timeout: Duration) -> EventPage {
-        self.0.sim().events_after(after)
+        self.0.lock_sim().events_after(after)
     }
 
     fn set_http_url(&self, url: &str) {
-        self.0.sim().set_http_url(url);
+        self.0.lock_sim().set_http_url(url);
     }
 
     fn check_ready(&self) -> Result<(), String> {
@@ -153,7 +153,7 @@ impl Drop for SimBackend {
 /// Advances time until the backend is dropped or the run panics.
 fn clock_loop(shared: &SharedSim) {
     let mut last = Instant::now();
-    let mut sim = shared.sim();
+    let mut sim = shared.lock_sim();
     while !shared.is_stopped.load(Ordering::Relaxed) {
         let now = Instant::now();
         let real = now.saturating_duration_since(last).min(MAX_CATCH_UP);
@@ -180,37 +180,37 @@ fn clock_loop(shared: &SharedSim) {
 
 impl ConsoleBackend for SimBackend {
     fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView> {
-        self.shared.sim().view(request)
+        self.shared.lock_sim().view(request)
     }
 
     fn poll_change(&mut self) -> ViewChange {
-        self.shared.sim().poll_change()
+        self.shared.lock_sim().poll_change()
     }
 
     fn submit(&mut self, line: &str) -> CommandId {
-        let id = self.shared.with_sim(|sim| sim.submit(line));
+        let id = self.shared.try_with_sim(|sim| sim.submit(line));
         self.shared.woken.notify_all();
-        id.unwrap_or_else(|| self.shared.sim().reject(line, PANICKED_ERROR))
+        id.unwrap_or_else(|| self.shared.lock_sim().reject(line, PANICKED_ERROR))
     }
 
     fn take_replies(&mut self) -> Vec<CommandReply> {
-        self.shared.sim().take_replies()
+        self.shared.lock_sim().take_replies()
     }
 
     fn predict_effect(&self, line: &str) -> Option<PredictedEffect> {
-        self.shared.sim().predict_effect(line)
+        self.shared.lock_sim().predict_effect(line)
     }
 
     fn inverse_command(&self, line: &str) -> Option<String> {
-        self.shared.sim().inverse_command(line)
+        self.shared.lock_sim().inverse_command(line)
     }
 
-    fn complete(&self, line: &str) -> LineCompletion {
-        self.shared.sim().complete(line)
+    fn complete_line(&self, line: &str) -> LineCompletion {
+        self.shared.lock_sim().complete_line(line)
     }
 
     fn command_history(&self) -> Result<CommandHistory, String> {
-        self.shared.sim().command_history()
+        self.shared.lock_sim().command_history()
     }
 
     fn export_recording(&self) -> Result<Vec<u8>, String> {
@@ -222,37 +222,37 @@ impl ConsoleBackend for SimBackend {
     }
 
     fn topics(&self, containing: &str, limit: usize) -> Vec<TopicSummary> {
-        self.shared.sim().topics(containing, limit)
+        self.shared.lock_sim().topics(containing, limit)
     }
 
     fn produce(&mut self, draft: &ProduceFormInput) -> CommandId {
-        let id = self.shared.with_sim(|sim| sim.produce(draft));
-        id.unwrap_or_else(|| self.shared.sim().reject("produce", PANICKED_ERROR))
+        let id = self.shared.try_with_sim(|sim| sim.produce(draft));
+        id.unwrap_or_else(|| self.shared.lock_sim().reject("produce", PANICKED_ERROR))
     }
 
     fn open_reader(&mut self, request: &TopicReadRequest) -> TailId {
-        self.shared.sim().open_reader(request)
+        self.shared.lock_sim().open_reader(request)
     }
 
     fn poll_tail(&mut self, tail: TailId, limit: usize) -> TailBatch {
-        self.shared.sim().poll_tail(tail, limit)
+        self.shared.lock_sim().poll_tail(tail, limit)
     }
 
     fn close_tail(&mut self, tail: TailId) {
-        self.shared.sim().close_tail(tail);
+        self.shared.lock_sim().close_tail(tail);
     }
 
-    fn send_query(&mut self, line: &str) {
-        self.shared.sim().send_query(line);
+    fn submit_read_only(&mut self, line: &str) {
+        self.shared.lock_sim().submit_read_only(line);
     }
 
-    fn poll_query(&mut self) -> Option<(String, Reply)> {
-        self.shared.sim().poll_query()
+    fn poll_read_only_reply(&mut self) -> Option<(String, Reply)> {
+        self.shared.lock_sim().poll_read_only_reply()
     }
 
     fn apply_lesson_action(&mut self, action: LessonAction) {
         // After a panic nothing is left to do.
-        let _ = self.shared.with_sim(|sim| sim.apply_lesson_action(action));
+        let _ = self.shared.try_with_sim(|sim| sim.apply_lesson_action(action));
         self.shared.woken.notify_all();
     }
 }

@@ -145,7 +145,7 @@ impl QuotaTarget {
     }
 
     /// The equivalent options of `kafka-configs.sh`.
-    pub fn kafka_configs_options(&self) -> String {
+    pub fn format_kafka_configs_flags(&self) -> String {
         let option = |(kind, name): (&str, &String)| {
             let kind = match kind {
                 "user" => "users",
@@ -217,7 +217,7 @@ impl AclChange {
         let AclChange { principal, operations, resource, prefixed, host, deny } = self;
         let line = append_resource(line.arg(principal).arg(&operations.to_string()), resource);
         let host = Some(host).filter(|host| *host != WILDCARD);
-        line.switch("--prefixed", *prefixed).optional_flag("--host", host).switch("--deny", *deny)
+        line.flag_if("--prefixed", *prefixed).optional_flag("--host", host).flag_if("--deny", *deny)
     }
 }
 

@@ -153,7 +153,7 @@ impl AclChange {
     }
 
     /// The equivalent options of `kafka-acls.sh`.
-    pub fn kafka_acls_options(&self, verb: &str) -> String {
+    pub fn format_kafka_acls_flags(&self, verb: &str) -> String {
         let permission = if self.deny { "deny" } else { "allow" };
         let mut options = format!("--{verb} --{permission}-principal {}", quoted(&self.principal));
         if self.host != WILDCARD {

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 /// The number of replicas, or leaders, on each broker.
 pub(super) type CountPerBroker = BTreeMap<BrokerId, usize>;
 
-fn count_on(load: &CountPerBroker, broker: BrokerId) -> usize {
+fn broker_load(load: &CountPerBroker, broker: BrokerId) -> usize {
     load.get(&broker).copied().unwrap_or(0)
 }
 
@@ -42,8 +42,8 @@ impl ReplicaCounts {
     }
 
     /// The number on a broker, for a topic and in total.
-    fn counts(&self, topic: usize, broker: BrokerId) -> (usize, usize) {
-        (count_on(&self.by_topic[topic], broker), count_on(&self.total, broker))
+    fn topic_and_total(&self, topic: usize, broker: BrokerId) -> (usize, usize) {
+        (broker_load(&self.by_topic[topic], broker), broker_load(&self.total, broker))
     }
 }
 
@@ -127,7 +127,7 @@ impl<'a> ReplicaBalancer<'a> {
     fn best_broker(&self, index: usize, is_eligible: impl Fn(BrokerId) -> bool) -> Option<BrokerId> {
         let free = self.allowed.iter().copied().filter(|broker| !self.assignments[index].contains(broker));
         let cost = |broker: &BrokerId| {
-            let (of_topic, all) = self.replicas.counts(self.topic_of[index], *broker);
+            let (of_topic, all) = self.replicas.topic_and_total(self.topic_of[index], *broker);
             (self.is_rack_taken(index, *broker, None), of_topic, all)
         };
         free.filter(|broker| is_eligible(*broker)).min_by_key(cost)
@@ -148,7 +148,7 @@ impl<'a> ReplicaBalancer<'a> {
             let leader = current.leader.filter(|leader| self.assignments[index].contains(leader));
             let leader = leader.unwrap_or(self.assignments[index][0]);
             let cost = |broker: &&BrokerId| {
-                let (of_topic, all) = self.replicas.counts(self.topic_of[index], **broker);
+                let (of_topic, all) = self.replicas.topic_and_total(self.topic_of[index], **broker);
                 let is_behind = !current.in_sync.contains(*broker);
                 (is_behind, self.is_rack_taken(index, **broker, Some(**broker)), of_topic, all)
             };
@@ -173,7 +173,7 @@ impl<'a> ReplicaBalancer<'a> {
 
     /// The new replicas of a partition on drained brokers: remaining ones first, beginning with one that can lead at once. With too few other
     /// brokers, or if only leaders move, the drained replicas stay.
-    pub(super) fn drained_assignment(
+    pub(super) fn reassign_drained(
         &mut self,
         index: usize,
         current: &PartitionPlacement,
@@ -204,14 +204,14 @@ impl<'a> ReplicaBalancer<'a> {
     }
 
     /// Separates replicas that share a rack while another rack has none.
-    pub(super) fn separate_racks(&mut self) {
+    pub(super) fn spread_across_racks(&mut self) {
         for index in 0..self.assignments.len() {
             for _ in 0..self.assignments[index].len() {
                 let crowded = self.assignments[index].iter().copied().filter(|broker| {
                     self.allowed.contains(broker) && self.is_rack_taken(index, *broker, Some(*broker))
                 });
                 let is_first = |broker: &BrokerId| self.assignments[index].first() == Some(broker);
-                let from = crowded.max_by_key(|broker| (!is_first(broker), count_on(&self.replicas.total, *broker)));
+                let from = crowded.max_by_key(|broker| (!is_first(broker), broker_load(&self.replicas.total, *broker)));
                 let Some(from) = from else { break };
                 let Some(to) = self.best_broker(index, |broker| !self.is_rack_taken(index, broker, None)) else {
                     break;
@@ -243,7 +243,7 @@ impl<'a> ReplicaBalancer<'a> {
         }
     }
 
-    fn counts_for(&self, target: BalanceKind) -> &ReplicaCounts {
+    fn counts_of_kind(&self, target: BalanceKind) -> &ReplicaCounts {
         match target {
             BalanceKind::Replicas => &self.replicas,
             BalanceKind::Leaders => &self.leaders,
@@ -280,16 +280,17 @@ impl<'a> ReplicaBalancer<'a> {
     /// A step for a topic. Whether one was possible.
     fn balance_topic(&mut self, target: BalanceKind, topic: usize) -> bool {
         [true, false].into_iter().any(|only_first| {
-            let pairs = self.unbalanced_pairs(|broker| self.counts_for(target).counts(topic, broker), only_first);
-            pairs.into_iter().any(|(from, to)| self.move_one(target, topic, from, to))
+            let pairs =
+                self.unbalanced_pairs(|broker| self.counts_of_kind(target).topic_and_total(topic, broker), only_first);
+            pairs.into_iter().any(|(from, to)| self.move_replica_or_leader(target, topic, from, to))
         })
     }
 
     /// Steps between two unequal brokers that keep the balance of every topic. Whether one was possible.
     fn balance_totals(&mut self, target: BalanceKind) -> bool {
         [true, false].into_iter().any(|only_first| {
-            let pairs =
-                self.unbalanced_pairs(|broker| (count_on(&self.counts_for(target).total, broker), 0), only_first);
+            let pairs = self
+                .unbalanced_pairs(|broker| (broker_load(&self.counts_of_kind(target).total, broker), 0), only_first);
             pairs.into_iter().any(|(from, to)| self.balance_pair(target, from, to))
         })
     }
@@ -297,18 +298,18 @@ impl<'a> ReplicaBalancer<'a> {
     fn balance_pair(&mut self, target: BalanceKind, from: BrokerId, to: BrokerId) -> bool {
         let mut has_stepped = false;
         for topic in 0..self.topic_partitions.len() {
-            let shares = self.counts_for(target);
-            if count_on(&shares.total, from) < count_on(&shares.total, to) + 2 {
+            let shares = self.counts_of_kind(target);
+            if broker_load(&shares.total, from) < broker_load(&shares.total, to) + 2 {
                 break;
             }
-            let is_uneven = shares.counts(topic, from).0 > shares.counts(topic, to).0;
-            has_stepped |= is_uneven && self.move_one(target, topic, from, to);
+            let is_uneven = shares.topic_and_total(topic, from).0 > shares.topic_and_total(topic, to).0;
+            has_stepped |= is_uneven && self.move_replica_or_leader(target, topic, from, to);
         }
         has_stepped
     }
 
     /// Moves a replica or a leader of a topic between two brokers, if possible. Followers move before leaders.
-    fn move_one(&mut self, target: BalanceKind, topic: usize, from: BrokerId, to: BrokerId) -> bool {
+    fn move_replica_or_leader(&mut self, target: BalanceKind, topic: usize, from: BrokerId, to: BrokerId) -> bool {
         let members = &self.topic_partitions[topic];
         match target {
             BalanceKind::Replicas => {
@@ -324,7 +325,7 @@ impl<'a> ReplicaBalancer<'a> {
                 self.move_replica(index, from, to);
             }
             BalanceKind::Leaders => {
-                let Some(path) = self.leader_chain(topic, from, to) else { return false };
+                let Some(path) = self.find_leader_handovers(topic, from, to) else { return false };
                 for (index, leader) in path {
                     let replicas = &mut self.assignments[index];
                     self.leaders.remove(topic, replicas[0]);
@@ -340,7 +341,7 @@ impl<'a> ReplicaBalancer<'a> {
 
 impl ReplicaBalancer<'_> {
     /// The shortest chain of new leaders by which `from` leads one partition less and `to` one more, and all others as many as before.
-    fn leader_chain(&self, topic: usize, from: BrokerId, to: BrokerId) -> Option<Vec<(usize, BrokerId)>> {
+    fn find_leader_handovers(&self, topic: usize, from: BrokerId, to: BrokerId) -> Option<Vec<(usize, BrokerId)>> {
         let mut came_by: BTreeMap<BrokerId, (BrokerId, usize)> = BTreeMap::new();
         let mut queue = VecDeque::from([from]);
         while let Some(leader) = queue.pop_front().filter(|_| !came_by.contains_key(&to)) {
@@ -368,7 +369,7 @@ impl ReplicaBalancer<'_> {
 
 /// Puts one of the first `may_lead` replicas first: on the broker with the fewest leaders.
 fn put_leader_first(replicas: &mut [BrokerId], may_lead: usize, leader_counts: &mut CountPerBroker) {
-    let best = (0..may_lead.min(replicas.len())).min_by_key(|index| count_on(leader_counts, replicas[*index]));
+    let best = (0..may_lead.min(replicas.len())).min_by_key(|index| broker_load(leader_counts, replicas[*index]));
     if let Some(index) = best {
         replicas[..=index].rotate_right(1);
         *leader_counts.entry(replicas[0]).or_default() += 1;

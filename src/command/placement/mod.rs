@@ -10,9 +10,9 @@ mod plan;
 #[cfg(test)]
 mod tests;
 
-pub use plan::{PartitionMove, ReassignmentPlan, format_bytes, kafka_tool_options};
+pub use plan::{PartitionMove, ReassignmentPlan, format_bytes, format_kafka_reassign_flags};
 
-use crate::values::pluralize;
+use crate::values::format_counted_noun;
 use crate::{BrokerSelector, Command, PartitionArg, ReassignCommand, ReassignOptions, TopicCommand};
 use balance::ReplicaBalancer;
 use kafkarium_protocol::ids::BrokerId;
@@ -149,14 +149,16 @@ impl ClusterPlacement {
         if over.is_some() {
             let most = current.iter().max_by_key(|placed| placed.replicas.len());
             if let Some(most) = most.filter(|most| most.replicas.len() > balancer.allowed.len()) {
-                let (replicas, brokers) =
-                    (pluralize(most.replicas.len(), "replica"), pluralize(balancer.allowed.len(), "broker"));
+                let (replicas, brokers) = (
+                    format_counted_noun(most.replicas.len(), "replica"),
+                    format_counted_noun(balancer.allowed.len(), "broker"),
+                );
                 let topic = &most.partition.topic;
                 return Err(format!("{topic} has {replicas} of each partition: {brokers} cannot hold them"));
             }
             balancer.move_to_allowed();
         }
-        balancer.separate_racks();
+        balancer.spread_across_racks();
         balancer.balance();
         Ok(current.into_iter().zip(balancer.assignments).collect())
     }
@@ -184,7 +186,7 @@ impl ClusterPlacement {
         }
         let touched: Vec<usize> = (0..all.len()).filter(|index| is_touched(all[*index])).collect();
         let without =
-            |index: usize| (all[index], balancer.drained_assignment(index, all[index], !only_leaders, &mut leads));
+            |index: usize| (all[index], balancer.reassign_drained(index, all[index], !only_leaders, &mut leads));
         Ok(touched.into_iter().map(without).collect())
     }
 
@@ -200,7 +202,8 @@ impl ClusterPlacement {
         for (index, current) in all.iter().enumerate().filter(|(_, current)| current.partition.topic == topic) {
             balancer.add_replicas(index, wanted);
             if balancer.assignments[index].len() < wanted {
-                let (replicas, brokers) = (pluralize(wanted, "replica"), pluralize(self.brokers.len(), "broker"));
+                let (replicas, brokers) =
+                    (format_counted_noun(wanted, "replica"), format_counted_noun(self.brokers.len(), "broker"));
                 let run = if self.brokers.len() == 1 { "runs" } else { "run" };
                 return Err(format!("{replicas} need as many brokers, and {brokers} {run}"));
             }

@@ -4,7 +4,7 @@
 //! Not here: the plan itself (`placement`), and its execution (`admin::moves`).
 
 use super::{ClusterPlacement, PartitionPlacement};
-use crate::values::{join_ids, pluralize};
+use crate::values::{format_counted_noun, join_ids};
 use crate::{PartitionArg, ReassignOptions};
 use kafkarium_engine::time::format_duration;
 use kafkarium_protocol::ids::BrokerId;
@@ -72,7 +72,7 @@ impl ReassignmentPlan {
     }
 
     /// The same plan with its obstacles: new replicas on brokers that are down, and partitions without a leader.
-    pub fn with_obstacles(self, layout: &ClusterPlacement) -> ReassignmentPlan {
+    pub fn detect_obstacles(self, layout: &ClusterPlacement) -> ReassignmentPlan {
         let mut absent = BTreeMap::<BrokerId, usize>::new();
         for broker in self
             .moves
@@ -145,12 +145,16 @@ impl ReassignmentPlan {
     /// The number of moves and the bytes to copy, in a sentence.
     fn describe_size(&self) -> String {
         let all = self.moves.len();
-        let partitions = pluralize(all, "partition");
+        let partitions = format_counted_noun(all, "partition");
         let verb = if all == 1 { "moves" } else { "move" };
         match (self.new_replica_count(), self.bytes_to_copy()) {
             (0, _) => format!("{partitions} {verb} without copying data: only leaders or surplus replicas change."),
             (copies, Some(size)) => {
-                format!("{partitions} {verb}: {}, {} to copy.", pluralize(copies, "new replica"), format_bytes(size))
+                format!(
+                    "{partitions} {verb}: {}, {} to copy.",
+                    format_counted_noun(copies, "new replica"),
+                    format_bytes(size)
+                )
             }
             (copies, None) => {
                 let known = |planned: &PartitionMove| {
@@ -160,7 +164,7 @@ impl ReassignmentPlan {
                     0 => "whose size is not known".to_owned(),
                     size => format!("{} to copy, and more of unknown size", format_bytes(size)),
                 };
-                format!("{partitions} {verb}: {}, {size}.", pluralize(copies, "new replica"))
+                format!("{partitions} {verb}: {}, {size}.", format_counted_noun(copies, "new replica"))
             }
         }
     }
@@ -213,7 +217,7 @@ impl ReassignmentPlan {
         let mut lines = self.summary();
         lines.extend(self.moves.iter().map(of_one));
         if !self.moves.is_empty() {
-            let options = kafka_tool_options(self.throttle);
+            let options = format_kafka_reassign_flags(self.throttle);
             lines.push(format!(
                 "Same as kafka-reassign-partitions.sh --bootstrap-server SERVER {options} (--output json has the FILE)"
             ));
@@ -257,7 +261,7 @@ fn reassignment_json(moves: &[PartitionMove]) -> Value {
 }
 
 /// The options with which `kafka-reassign-partitions.sh` does the same.
-pub fn kafka_tool_options(throttle: Option<u64>) -> String {
+pub fn format_kafka_reassign_flags(throttle: Option<u64>) -> String {
     let throttle = throttle.map(|rate| format!(" --throttle {rate}")).unwrap_or_default();
     format!("--execute --reassignment-json-file FILE{throttle}")
 }

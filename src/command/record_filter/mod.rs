@@ -113,10 +113,10 @@ impl FilterClause {
             FilterField::Offset => FilterFieldValue::Number(record.offset.into()),
             FilterField::Time => FilterFieldValue::Number(record.timestamp_ms.into()),
         };
-        self.compare(&found) != self.is_negated
+        self.matches_value(&found) != self.is_negated
     }
 
-    fn compare(&self, found: &FilterFieldValue) -> bool {
+    fn matches_value(&self, found: &FilterFieldValue) -> bool {
         use FilterOperator::{Contains, ContainsNot, Equal, NotEqual};
         match (found, &self.operand, self.operator) {
             (FilterFieldValue::Missing, ..) => false,

@@ -30,7 +30,12 @@ pub(super) struct DenialReporter {
 
 impl DenialReporter {
     /// The event for a denial; `None` if it was reported recently.
-    pub fn report(&mut self, now: Instant, client: &ClientIdentity, denial: AccessDenial) -> Option<EventKind> {
+    pub fn event_unless_recent(
+        &mut self,
+        now: Instant,
+        client: &ClientIdentity,
+        denial: AccessDenial,
+    ) -> Option<EventKind> {
         let is_recent = |at: &Instant| now < at.plus_millis(REPORT_INTERVAL_MS);
         let key = (client.principal.clone(), denial);
         if self.reported.get(&key).is_some_and(is_recent) {
@@ -62,11 +67,16 @@ mod tests {
             has_deny_acl: false,
         };
         let at = Instant::from_millis;
-        assert!(reporter.report(at(0), &client, denial(0)).is_some());
-        assert_eq!(reporter.report(at(59_999), &client, denial(0)), None);
-        assert!(reporter.report(at(60_000), &client, denial(0)).is_some());
-        let reported = (1..1_000).filter(|name| reporter.report(at(60_001), &client, denial(*name)).is_some()).count();
+        assert!(reporter.event_unless_recent(at(0), &client, denial(0)).is_some());
+        assert_eq!(reporter.event_unless_recent(at(59_999), &client, denial(0)), None);
+        assert!(reporter.event_unless_recent(at(60_000), &client, denial(0)).is_some());
+        let reported = (1..1_000)
+            .filter(|name| reporter.event_unless_recent(at(60_001), &client, denial(*name)).is_some())
+            .count();
         assert_eq!(reported, MAX_REMEMBERED - 1);
-        assert!(reporter.report(at(200_000), &client, denial(1_000)).is_some(), "the others are forgotten");
+        assert!(
+            reporter.event_unless_recent(at(200_000), &client, denial(1_000)).is_some(),
+            "the others are forgotten"
+        );
     }
 }

@@ -266,12 +266,15 @@ impl JwtValidator {
         if audiences.is_empty() && !claims["aud"].is_null() {
             return Err(LoginError::UnexpectedAudience);
         }
-        if !audiences.is_empty() && !claim_strings(&claims["aud"]).any(|name| audiences.iter().any(|one| one == name)) {
+        if !audiences.is_empty()
+            && !claim_string_values(&claims["aud"]).any(|name| audiences.iter().any(|one| one == name))
+        {
             return Err(LoginError::WrongAudience);
         }
         // Kafka refuses a scope that is blank or repeated (`ClaimValidationUtils.validateScopes`).
         let mut scopes = BTreeSet::new();
-        if !claim_strings(&claims["scope"]).map(java_trim).all(|scope| !scope.is_empty() && scopes.insert(scope)) {
+        if !claim_string_values(&claims["scope"]).map(java_trim).all(|scope| !scope.is_empty() && scopes.insert(scope))
+        {
             return Err(LoginError::InvalidClaim("scope"));
         }
         Ok(())
@@ -279,7 +282,7 @@ impl JwtValidator {
 }
 
 /// The values of a claim that is a string or a list of strings.
-fn claim_strings(claim: &Value) -> impl Iterator<Item = &str> {
+fn claim_string_values(claim: &Value) -> impl Iterator<Item = &str> {
     claim.as_array().map_or(std::slice::from_ref(claim), Vec::as_slice).iter().filter_map(Value::as_str)
 }
 

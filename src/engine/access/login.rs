@@ -189,12 +189,12 @@ impl AuthSession {
             (Request::SaslAuthenticate(_), AuthState::MechanismMismatch(requested)) => {
                 self.record_failure(Some(requested), LoginError::MechanismChanged);
                 let previous = self.mechanism.map_or("none", SaslMechanism::name);
-                authentication_failed(format!(
+                reject_login(format!(
                     "SASL mechanism '{requested}' requested by client is not supported for re-authentication of mechanism '{previous}'"
                 ))
             }
             (Request::SaslAuthenticate(_), AuthState::Rejected) => {
-                authentication_failed(oauthbearer::INVALID_TOKEN_RESPONSE.to_owned())
+                reject_login(oauthbearer::INVALID_TOKEN_RESPONSE.to_owned())
             }
             (_, AuthState::Rejected) => LoginDecision::Close,
             _ => {
@@ -262,7 +262,7 @@ impl AuthSession {
     ) -> LoginDecision {
         let response = |bytes: Vec<u8>| SaslAuthenticateResponse::default().with_auth_bytes(Bytes::from(bytes));
         let (user, final_message, until_ms, credential_kind) =
-            match exchange.evaluate(auth_bytes, &context.credentials, &(context.nonce)(), context.wall_ms) {
+            match exchange.handle_message(auth_bytes, &context.credentials, &(context.nonce)(), context.wall_ms) {
                 Ok(SaslStepResult::Challenge(challenge, exchange)) => {
                     self.state = AuthState::Exchange(mechanism, exchange);
                     return LoginDecision::Respond(response(challenge).into());
@@ -279,7 +279,7 @@ impl AuthSession {
                 Err(failure) => {
                     let message = sasl_exchange::error_message(mechanism, failure.error, self.mechanism.is_some());
                     self.record_failure(Some(mechanism), failure);
-                    return authentication_failed(message);
+                    return reject_login(message);
                 }
             };
         let principal = format!("User:{user}");
@@ -287,9 +287,7 @@ impl AuthSession {
             self.record_failure(Some(mechanism), LoginError::PrincipalChanged.into_user_failure(&user));
             let name = |principal: &str| principal.replacen(':', ".", 1);
             let (was, is) = (name(&self.client.principal), name(&principal));
-            return authentication_failed(format!(
-                "Cannot change principals during re-authentication from {was}: {is}"
-            ));
+            return reject_login(format!("Cannot change principals during re-authentication from {was}: {is}"));
         }
         self.client = Arc::new(ClientIdentity { principal, host: self.client.host.clone(), credential_kind });
         self.mechanism = Some(mechanism);
@@ -306,7 +304,7 @@ impl AuthSession {
     }
 }
 
-fn authentication_failed(reason: String) -> LoginDecision {
+fn reject_login(reason: String) -> LoginDecision {
     let response = SaslAuthenticateResponse::default().with_error_code(ErrorCode::SaslAuthenticationFailed.code());
     LoginDecision::RespondAndClose(response.with_error_message(Some(StrBytes::from_string(reason))).into())
 }

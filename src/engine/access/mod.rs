@@ -167,7 +167,7 @@ impl AccessControl {
         let rights = Authorizer { image, config, client: &client, last_denial: Some(&last_denial) };
         let admission = rules::authorize(&mut request, &rights, version);
         if let Some(denial) = last_denial.take().filter(|_| !matches!(admission, AuthzResult::Allowed)) {
-            self.denials.report(cx.now, &client, denial).into_iter().for_each(|event| cx.emit(event));
+            self.denials.event_unless_recent(cx.now, &client, denial).into_iter().for_each(|event| cx.emit(event));
         }
         let denied_parts = match admission {
             AuthzResult::Allowed => None,
@@ -194,7 +194,7 @@ impl AccessControl {
                     {
                         let rights = Authorizer { image, config, client: &client, last_denial: None };
                         rules::filter_response(response, denied_parts, &rights, version);
-                        reports.extend(denied_fetch_topic(response, &rights).map(|denial| (client, denial)));
+                        reports.extend(find_fetch_denial(response, &rights).map(|denial| (client, denial)));
                     }
                 }
                 Effect::NoResponse { token } => {
@@ -206,13 +206,13 @@ impl AccessControl {
         }
         cx.effects_mut().extend(closing.into_iter().map(Effect::CloseConnection));
         for (client, denial) in reports {
-            self.denials.report(cx.now, &client, denial).into_iter().for_each(|event| cx.emit(event));
+            self.denials.event_unless_recent(cx.now, &client, denial).into_iter().for_each(|event| cx.emit(event));
         }
     }
 }
 
 /// A topic that a fetch may not read. Only the response shows it, as requests omit a session's partitions.
-fn denied_fetch_topic(response: &Response, rights: &Authorizer) -> Option<AccessDenial> {
+fn find_fetch_denial(response: &Response, rights: &Authorizer) -> Option<AccessDenial> {
     let error = ErrorCode::TopicAuthorizationFailed;
     let (name, id) = match response {
         Response::Fetch(reply) => {

@@ -110,7 +110,7 @@ impl SaslServerState {
     ///
     /// # Errors
     /// If the client is refused.
-    pub fn evaluate(
+    pub fn handle_message(
         self,
         message: &[u8],
         store: &CredentialStore,
@@ -169,7 +169,7 @@ impl CredentialStore<'_> {
 fn authenticate_plain(message: &[u8], users: &ScramUsers) -> Result<SaslStepResult, LoginFailure> {
     let parts = std::str::from_utf8(message).ok().map(|text| text.split('\0').collect::<Vec<_>>());
     let [authorization_id, user, password] =
-        parts.as_deref().and_then(exactly_three).ok_or(LoginError::MalformedMessage)?;
+        parts.as_deref().and_then(as_three_parts).ok_or(LoginError::MalformedMessage)?;
     if user.is_empty() {
         return Err(LoginError::EmptyUser.into());
     }
@@ -193,7 +193,7 @@ fn authenticate_plain(message: &[u8], users: &ScramUsers) -> Result<SaslStepResu
     })
 }
 
-fn exactly_three<'a>(parts: &[&'a str]) -> Option<[&'a str; 3]> {
+fn as_three_parts<'a>(parts: &[&'a str]) -> Option<[&'a str; 3]> {
     parts.try_into().ok()
 }
 
@@ -300,7 +300,7 @@ pub(super) mod tests {
         "c=biws,r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=";
 
     fn send_client_first(first: &str) -> Result<(Vec<u8>, SaslServerState), LoginFailure> {
-        match begin(SaslMechanism::ScramSha256).evaluate(
+        match begin(SaslMechanism::ScramSha256).handle_message(
             first.as_bytes(),
             &CredentialStore { users: &users(), tokens: None, jwt_validator: None },
             NONCE,
@@ -319,7 +319,12 @@ pub(super) mod tests {
             Ok("r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096")
         );
         let next = exchange
-            .evaluate(PROOF.as_bytes(), &CredentialStore { users: &users(), tokens: None, jwt_validator: None }, "", 0)
+            .handle_message(
+                PROOF.as_bytes(),
+                &CredentialStore { users: &users(), tokens: None, jwt_validator: None },
+                "",
+                0,
+            )
             .expect("the right proof");
         let SaslStepResult::Authenticated { user, final_message, .. } = next else {
             panic!("the exchange is complete")
@@ -336,7 +341,7 @@ pub(super) mod tests {
         let hash = SaslMechanism::ScramSha256.scram_hash().expect("one of SCRAM");
         let message = client_final_with_prefix("abc", hash, "n=user,r=abc", &challenge, "pencil");
         assert!(message.starts_with("c=biws,r=abcabc%"), "{message}");
-        let next = exchange.evaluate(
+        let next = exchange.handle_message(
             message.as_bytes(),
             &CredentialStore { users: &users(), tokens: None, jwt_validator: None },
             "",
@@ -351,7 +356,7 @@ pub(super) mod tests {
         for proof in [PROOF.replace("p=dH", "p=dI"), PROOF.replace("r=r", "r=s"), "c=biws".to_owned(), String::new()] {
             let refused = exchange
                 .clone()
-                .evaluate(
+                .handle_message(
                     proof.as_bytes(),
                     &CredentialStore { users: &users(), tokens: None, jwt_validator: None },
                     "",
@@ -399,13 +404,13 @@ pub(super) mod tests {
         let store = CredentialStore { users: &users, tokens: Some((&tokens, &key)), jwt_validator: None };
         let first = |name, now_ms| {
             let message = format!("n,,n={name},r=abc,tokenauth=true");
-            begin(SaslMechanism::ScramSha512).evaluate(message.as_bytes(), &store, NONCE, now_ms)
+            begin(SaslMechanism::ScramSha512).handle_message(message.as_bytes(), &store, NONCE, now_ms)
         };
         assert!(first("7c0a", 1_001).is_err() && first("user", 0).is_err(), "expired, and no token");
         let Ok(SaslStepResult::Challenge(challenge, exchange)) = first("7c0a", 1_000) else { panic!("it holds") };
         let password = BASE64_STANDARD.encode(key.hmac("7c0a"));
         let last = client_final_message(ScramHash::Sha512, "n=7c0a,r=abc,tokenauth=true", &challenge, &password);
-        let step = exchange.evaluate(last.as_bytes(), &store, "", 1_000).expect("the right proof");
+        let step = exchange.handle_message(last.as_bytes(), &store, "", 1_000).expect("the right proof");
         let SaslStepResult::Authenticated { user, until_ms, credential_kind, .. } = step else {
             panic!("the exchange is complete")
         };
@@ -415,7 +420,7 @@ pub(super) mod tests {
     #[test]
     fn plain_checks_the_password_against_the_scram_credential() {
         let evaluate = |said: &str| {
-            begin(SaslMechanism::Plain).evaluate(
+            begin(SaslMechanism::Plain).handle_message(
                 said.as_bytes(),
                 &CredentialStore { users: &users(), tokens: None, jwt_validator: None },
                 "",

@@ -25,7 +25,7 @@ impl BrokerHandler for AddOffsetsToTxnRequest {
                 // No client has looked for a group coordinator yet.
                 broker.create_internal_topic(cx, &header, OFFSETS_TOPIC);
                 let partitions = usize::try_from(broker.config.cluster.offsets_topic_num_partitions).unwrap_or(1);
-                group::partition_for(&request.group_id, partitions)
+                group::hash_to_partition(&request.group_id, partitions)
             }
         };
         let partitions = BTreeSet::from([(Arc::from(OFFSETS_TOPIC), partition)]);

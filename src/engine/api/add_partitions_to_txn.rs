@@ -60,7 +60,7 @@ impl TransactionHandler for AddPartitionsToTxnRequest {
             request.transactions.iter().map(one).collect()
         };
         let client_version = if header.version < BROKERS_FROM { 0 } else { EPOCH_BUMP_VERSION };
-        add_for_transactions(
+        add_or_verify_partitions(
             txns,
             cx,
             context,
@@ -81,14 +81,19 @@ fn flatten_partitions(topics: &[AddPartitionsToTxnTopic]) -> Vec<TopicPartition>
 
 impl Broker {
     /// Adds partitions for a leader, or verifies them.
-    pub(crate) fn add_partitions(&mut self, cx: &mut Ctx, origin: AddPartitionsRequester, requested: WireRequest) {
+    pub(crate) fn add_partitions_to_txn(
+        &mut self,
+        cx: &mut Ctx,
+        origin: AddPartitionsRequester,
+        requested: WireRequest,
+    ) {
         self.with_txns(cx, |txns, cx, context| {
-            add_for_transactions(txns, cx, context, origin, EPOCH_BUMP_VERSION, &[requested])
+            add_or_verify_partitions(txns, cx, context, origin, EPOCH_BUMP_VERSION, &[requested])
         });
     }
 }
 
-fn add_for_transactions(
+fn add_or_verify_partitions(
     txns: &mut TransactionCoordinators,
     cx: &mut Ctx,
     context: &mut CoordinatorContext,
@@ -151,7 +156,7 @@ fn verify_partitions(
         if requested.transactional_id.is_empty() {
             return Err(ErrorCode::InvalidRequest);
         }
-        let shard = txns.shard(context, &requested.transactional_id)?;
+        let shard = txns.shard_for_key(context, &requested.transactional_id)?;
         shard.state_for_verification(&requested.transactional_id)?.verify_partition(producer, partition)
     };
     let checked = |partition| (partition, check(txns, partition).err().unwrap_or(ErrorCode::None));

@@ -7,7 +7,7 @@
 use crate::api::describe_log_dirs::find_log_dir;
 use crate::api::{ReplicaHandler, RequestContext};
 use crate::io::Ctx;
-use crate::replica::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, resolve_topic};
+use crate::replica::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, resolve_topic_id};
 use kafka_protocol::messages::alter_replica_log_dirs_response::{
     AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult,
 };
@@ -39,12 +39,12 @@ fn alter_log_dir(
     partition: i32,
 ) -> Result<(), ErrorCode> {
     let dir = find_log_dir(env, path).ok_or(ErrorCode::LogDirNotFound)?;
-    let id = PartitionId::new(resolve_topic(env.image, topic, uuid::Uuid::nil())?, partition);
-    match replicas.find_replica(env, id, -1, RequiredReplicaRole::AnyReplica) {
+    let id = PartitionId::new(resolve_topic_id(env.image, topic, uuid::Uuid::nil())?, partition);
+    match replicas.find_serving_replica(env, id, -1, RequiredReplicaRole::AnyReplica) {
         Ok(_) => replicas.move_to_dir(cx, id, dir),
         // Kafka uses this code only here.
         Err(ErrorCode::NotLeaderOrFollower) => {
-            replicas.prefer_dir(id, dir);
+            replicas.set_preferred_dir(id, dir);
             return Err(ErrorCode::ReplicaNotAvailable);
         }
         Err(error) => return Err(error),

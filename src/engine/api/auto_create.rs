@@ -66,7 +66,7 @@ impl Broker {
     }
 
     fn create_topics_with_defaults(&mut self, cx: &mut Ctx, header: &RequestHeader, names: Vec<String>) {
-        let topics = names.iter().map(|name| creatable_topic(&self.config.cluster, name)).collect();
+        let topics = names.iter().map(|name| build_creatable_topic(&self.config.cluster, name)).collect();
         self.send_create_topics(cx, header, topics);
     }
 
@@ -90,7 +90,7 @@ impl Broker {
 
 /// A topic for automatic creation: with the brokers' defaults, or with `offsets.topic.*`, `transaction.state.log.*` or
 /// `share.coordinator.state.topic.*`.
-fn creatable_topic(config: &ClusterConfig, name: &str) -> CreatableTopic {
+fn build_creatable_topic(config: &ClusterConfig, name: &str) -> CreatableTopic {
     let topic = CreatableTopic::default().with_name(TopicName(StrBytes::from_string(name.to_owned())));
     let config_of = |name: &'static str, value: String| {
         CreatableTopicConfig::default()

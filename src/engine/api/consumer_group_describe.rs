@@ -37,7 +37,7 @@ impl GroupHandler for ConsumerGroupDescribeRequest {
                 Err((error, message)) => group_error_entry(error, message),
             };
             described.authorized_operations =
-                visible::group_operations(request.include_authorized_operations, described.error_code);
+                visible::group_authorized_operations(request.include_authorized_operations, described.error_code);
             described.with_group_id(id.clone())
         });
         let response = ConsumerGroupDescribeResponse::default().with_groups(described.collect());

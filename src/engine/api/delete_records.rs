@@ -6,7 +6,7 @@
 use crate::api::{ReplicaHandler, RequestContext};
 use crate::io::Ctx;
 use crate::replica::purgatory::{ParkedResponse, PartitionWait, WaitCondition};
-use crate::replica::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, resolve_topic};
+use crate::replica::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, resolve_topic_id};
 use kafka_protocol::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
 use kafka_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
 use kafkarium_protocol::error::ErrorCode;
@@ -34,7 +34,7 @@ impl ReplicaHandler for DeleteRecordsRequest {
                     // Coordinators would lose the state of groups and transactions.
                     Err(ErrorCode::InvalidTopicException)
                 } else {
-                    resolve_topic(env.image, &topic.name, uuid::Uuid::nil())
+                    resolve_topic_id(env.image, &topic.name, uuid::Uuid::nil())
                 };
                 let outcome = found.and_then(|topic| {
                     let id = PartitionId::new(topic, requested.partition_index);
@@ -80,7 +80,7 @@ fn delete_on_leader(
     id: PartitionId,
     requested: i64,
 ) -> Result<i64, ErrorCode> {
-    let replica = replicas.find_replica(env, id, -1, RequiredReplicaRole::Leader)?;
+    let replica = replicas.find_serving_replica(env, id, -1, RequiredReplicaRole::Leader)?;
     if !replica.config.cleanup_delete {
         return Err(ErrorCode::PolicyViolation);
     }

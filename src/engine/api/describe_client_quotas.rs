@@ -27,7 +27,7 @@ impl MetadataHandler for DescribeClientQuotasRequest {
             }
         };
         let found = image.quotas.iter().filter(|(entity, _)| filter.matches(entity));
-        response.with_entries(Some(found.map(|(entity, quotas)| quota_entry(entity, quotas)).collect())).into()
+        response.with_entries(Some(found.map(|(entity, quotas)| build_quota_entry(entity, quotas)).collect())).into()
     }
 }
 
@@ -76,7 +76,7 @@ impl<'a> QuotaFilter<'a> {
     }
 }
 
-fn quota_entry(entity: &QuotaEntity, quotas: &BTreeMap<QuotaType, QuotaLimit>) -> EntryData {
+fn build_quota_entry(entity: &QuotaEntity, quotas: &BTreeMap<QuotaType, QuotaLimit>) -> EntryData {
     let part = |(kind, name): (&'static str, &str)| {
         let name = (!name.is_empty()).then(|| StrBytes::from_string(name.to_owned()));
         EntityData::default().with_entity_type(StrBytes::from_static_str(kind)).with_entity_name(name)

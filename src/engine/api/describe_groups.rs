@@ -31,7 +31,7 @@ impl GroupHandler for DescribeGroupsRequest {
         // Each group once: a response may be thousands of times as large as the request.
         let mut unique = BTreeSet::new();
         let described = request.groups.iter().filter(|id| unique.insert(id.as_str())).map(|id| {
-            let mut described = match groups.shard(context, id) {
+            let mut described = match groups.shard_for_key(context, id) {
                 Err(error) => group_error_entry(error),
                 Ok(shard) => match shard.classic_group(id) {
                     Some(group) => describe_group(group, header.version),
@@ -42,7 +42,7 @@ impl GroupHandler for DescribeGroupsRequest {
                 },
             };
             described.authorized_operations =
-                visible::group_operations(request.include_authorized_operations, described.error_code);
+                visible::group_authorized_operations(request.include_authorized_operations, described.error_code);
             described.with_group_id(id.clone())
         });
         let response = DescribeGroupsResponse::default().with_groups(described.collect());
@@ -76,7 +76,7 @@ fn describe_group(group: &ClassicGroup, version: i16) -> DescribedGroup {
             described.group_instance_id = member.instance.as_deref().map(to_str_bytes);
         }
         if let Some(protocol) = protocol {
-            described.member_metadata = member.subscription(protocol);
+            described.member_metadata = member.protocol_metadata(protocol);
             described.member_assignment = member.assignment.clone();
         }
         described

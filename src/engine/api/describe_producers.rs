@@ -5,7 +5,7 @@
 
 use crate::api::{ReplicaHandler, RequestContext};
 use crate::io::Ctx;
-use crate::replica::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, resolve_topic};
+use crate::replica::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, resolve_topic_id};
 use kafka_protocol::messages::describe_producers_response::{PartitionResponse, ProducerState, TopicResponse};
 use kafka_protocol::messages::{DescribeProducersRequest, DescribeProducersResponse, ProducerId};
 use kafka_protocol::protocol::StrBytes;
@@ -29,7 +29,7 @@ impl ReplicaHandler for DescribeProducersRequest {
         let mut unique = BTreeSet::new();
         for topic in &request.topics {
             let found = if topic_names::is_valid_name(&topic.name) {
-                resolve_topic(env.image, &topic.name, uuid::Uuid::nil())
+                resolve_topic_id(env.image, &topic.name, uuid::Uuid::nil())
             } else {
                 Err(ErrorCode::InvalidTopicException)
             };
@@ -59,7 +59,7 @@ fn active_producers(
     env: &ReplicaEnv,
     id: PartitionId,
 ) -> Result<Vec<ProducerState>, ErrorCode> {
-    let replica = replicas.find_replica(env, id, -1, RequiredReplicaRole::AnyReplica)?;
+    let replica = replicas.find_serving_replica(env, id, -1, RequiredReplicaRole::AnyReplica)?;
     let describe = |producer: crate::log::ProducerSummary| {
         ProducerState::default()
             .with_producer_id(ProducerId(producer.producer_id))

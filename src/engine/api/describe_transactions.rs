@@ -39,7 +39,7 @@ fn find_transaction(
     if id.is_empty() {
         return Err(ErrorCode::InvalidRequest);
     }
-    txns.shard(context, id)?.committed_state(id).cloned().ok_or(ErrorCode::TransactionalIdNotFound)
+    txns.shard_for_key(context, id)?.committed_state(id).cloned().ok_or(ErrorCode::TransactionalIdNotFound)
 }
 
 fn describe_transaction(id: &TransactionalId, state: &TransactionMetadata) -> TransactionState {

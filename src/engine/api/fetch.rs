@@ -17,7 +17,7 @@ use crate::replica::partition::Replica;
 use crate::replica::session::{
     CachedFetchPartition, FetchContext, FetchParams, FetchPartitionSet, ParkedClientFetch, PartitionWatcher,
 };
-use crate::replica::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, leader_hint, resolve_topic};
+use crate::replica::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, leader_hint, resolve_topic_id};
 use kafka_protocol::messages::FetchRequest;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
@@ -108,7 +108,7 @@ impl ReplicaManager {
     ) {
         let (session_id, is_full, mut set) = match &mut fetch.source {
             FetchContext::Request(set) => (0, true, std::mem::take(set)),
-            FetchContext::Session { id, is_full } => match self.fetch_session_mut(*id) {
+            FetchContext::Session { id, is_full } => match self.client_session_mut(*id) {
                 Some(session) => (*id, *is_full, std::mem::take(&mut session.set)),
                 None => {
                     let error = ErrorCode::FetchSessionIdNotFound;
@@ -125,7 +125,7 @@ impl ReplicaManager {
         match &mut fetch.source {
             FetchContext::Request(stored) => *stored = set,
             FetchContext::Session { id, .. } => {
-                if let Some(session) = self.fetch_session_mut(*id) {
+                if let Some(session) = self.client_session_mut(*id) {
                     session.set = set;
                 }
             }
@@ -169,7 +169,7 @@ impl ReplicaManager {
                 replica.readers.remove(&PartitionWatcher::Session(session_id, index));
             }
             if let (Some(preferred), Some(id)) = (result.preferred_read_replica, watched) {
-                self.mark_read_replica(cx.now, id, preferred);
+                self.mark_preferred_read_replica(cx.now, id, preferred);
             }
             if session_id != 0
                 && let Some(replica) = watched.and_then(|id| self.replica_mut(id))
@@ -223,7 +223,7 @@ impl ReplicaManager {
         if slot.max_bytes < 0 {
             return (failed(ErrorCode::InvalidRequest), None);
         }
-        let id = match resolve_topic(env.image, &slot.topic_name, slot.topic_id) {
+        let id = match resolve_topic_id(env.image, &slot.topic_name, slot.topic_id) {
             Ok(topic) => PartitionId::new(topic, number),
             // An id of zeros is unknown too.
             Err(_) if params.version >= IDS_FROM => return (failed(ErrorCode::UnknownTopicId), None),
@@ -232,7 +232,7 @@ impl ReplicaManager {
         // From version 11 on, clients support preferred read replicas, so they may read from followers
         // (`FetchParams.fetchOnlyLeader`).
         let access = if params.version >= 11 { RequiredReplicaRole::AnyReplica } else { RequiredReplicaRole::Leader };
-        let result = match self.find_replica(env, id, slot.current_leader_epoch, access) {
+        let result = match self.find_serving_replica(env, id, slot.current_leader_epoch, access) {
             Ok(replica) => read_from_replica(cx, env, replica, params, slot, budget),
             Err(error) => {
                 let is_moved = matches!(error, ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch);
@@ -330,7 +330,7 @@ fn preferred_read_replica(env: &ReplicaEnv, replica: &Replica, params: &FetchPar
     let near = leader.followers.iter().filter(|(broker, progress)| {
         is_near(**broker)
             && leader.isr.contains(broker)
-            && env.image.is_active(**broker)
+            && env.image.is_broker_active(**broker)
             && progress.log_start <= offset
             && progress.offset.is_some_and(|end| end >= offset)
     });

@@ -41,7 +41,7 @@ impl BrokerHandler for FindCoordinatorRequest {
             _ => {}
         }
         let image = &broker.image;
-        let find = |key: &StrBytes| coordinator_entry(image, key, find_coordinator(image, kind, key));
+        let find = |key: &StrBytes| build_coordinator_entry(image, key, find_coordinator(image, kind, key));
         let response = if header.version >= BATCHED_KEYS_FROM {
             FindCoordinatorResponse::default().with_coordinators(request.coordinator_keys.iter().map(find).collect())
         } else {
@@ -69,7 +69,7 @@ fn find_coordinator(image: &MetadataImage, kind: i8, key: &str) -> Result<Broker
     found.ok_or(ErrorCode::CoordinatorNotAvailable)
 }
 
-fn coordinator_entry(image: &MetadataImage, key: &StrBytes, found: Result<BrokerId, ErrorCode>) -> Coordinator {
+fn build_coordinator_entry(image: &MetadataImage, key: &StrBytes, found: Result<BrokerId, ErrorCode>) -> Coordinator {
     let entry = Coordinator::default().with_key(key.clone()).with_node_id(WireBrokerId(-1)).with_port(-1);
     match found
         .and_then(|id| image.brokers.get(&id).map(|broker| (id, broker)).ok_or(ErrorCode::CoordinatorNotAvailable))

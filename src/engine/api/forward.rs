@@ -54,7 +54,7 @@ impl Broker {
             self.answer_as_controller(cx, origin, AdminRequester::from_forward(forward), &forward.request);
         } else if let RequestOrigin::PeerForward { broker, correlation_id } = origin {
             let response = ForwardResponse { error: ErrorCode::NotController, response: None };
-            RpcTracker::respond(cx, broker, correlation_id, PeerResponse::Forward(response));
+            RpcTracker::send_response(cx, broker, correlation_id, PeerResponse::Forward(response));
         }
     }
 
@@ -67,7 +67,7 @@ impl Broker {
             }
             RequestOrigin::PeerForward { broker, correlation_id } => {
                 let forwarded = ForwardResponse { error: ErrorCode::None, response: Some(response) };
-                RpcTracker::respond(cx, broker, correlation_id, PeerResponse::Forward(forwarded));
+                RpcTracker::send_response(cx, broker, correlation_id, PeerResponse::Forward(forwarded));
             }
             _ => {}
         }

@@ -67,7 +67,7 @@ fn init_transactional_id(
         InitProducerParams { timeout_ms, expected: Some(current).filter(|(producer, _)| *producer != NO_PRODUCER) };
     // Without an available id the client retries soon, and then there is one.
     context.producer_ids.request_block();
-    let state = match shard.current_state(id)? {
+    let state = match shard.settled_state(id)? {
         Some(state) => state.clone(),
         None => {
             let producer_id = context.producer_ids.next_id().ok_or(ErrorCode::CoordinatorLoadInProgress)?;

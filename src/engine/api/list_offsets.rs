@@ -7,7 +7,7 @@
 use crate::api::{ReplicaHandler, RequestContext};
 use crate::io::Ctx;
 use crate::replica::partition::Replica;
-use crate::replica::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, resolve_topic};
+use crate::replica::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, resolve_topic_id};
 use kafka_protocol::messages::ListOffsetsResponse;
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsRequest};
 use kafka_protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
@@ -59,7 +59,7 @@ impl ReplicaHandler for ListOffsetsRequest {
                 let outcome = if is_duplicate || !is_valid_isolation_level(request.isolation_level) {
                     Err(ErrorCode::InvalidRequest)
                 } else {
-                    resolve_topic(env.image, &topic.name, uuid::Uuid::nil()).and_then(|topic| {
+                    resolve_topic_id(env.image, &topic.name, uuid::Uuid::nil()).and_then(|topic| {
                         let id = PartitionId::new(topic, requested.partition_index);
                         list_offset(replicas, cx, env, id, requested, request, header.version)
                     })
@@ -122,7 +122,7 @@ fn list_offset(
     }
     let is_debugging = request.replica_id.0 == DEBUGGING_REPLICA;
     let access = if is_debugging { RequiredReplicaRole::AnyReplica } else { RequiredReplicaRole::Leader };
-    let replica = replicas.find_replica(env, id, requested.current_leader_epoch, access)?;
+    let replica = replicas.find_serving_replica(env, id, requested.current_leader_epoch, access)?;
     let visible_end =
         if is_debugging { replica.log.end_offset() } else { replica.readable_end(request.isolation_level == 1) };
     let epoch_start = replica.as_leader().map_or(0, |leader| leader.epoch_start);

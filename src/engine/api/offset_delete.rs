@@ -48,7 +48,7 @@ fn delete_offsets(
     if shard.classic_group(group).is_none() && shard.consumer_group(group).is_none() && streams.is_none() {
         return Err(ErrorCode::GroupIdNotFound);
     }
-    let image = shard.appended().group(group);
+    let image = shard.appended_image().group(group);
     let mut outcome = GroupOutcome::default();
     let mut response = OffsetDeleteResponse::default();
     for topic in &request.topics {
@@ -76,7 +76,7 @@ fn delete_offsets(
             };
             let exists = || {
                 image.is_some_and(|image| image.offset(&name, number).is_some())
-                    || shard.appended().is_offset_unstable(group, &name, number)
+                    || shard.appended_image().is_offset_unstable(group, &name, number)
             };
             if refused.is_none() && exists() {
                 outcome.records.push(offset_tombstone(group, &name, number));

@@ -60,7 +60,8 @@ impl GroupHandler for OffsetFetchRequest {
                 match found {
                     Ok(topics) if has_ids => {
                         let unknown = topic_error_entries(context.env.image, Some(unknown), ErrorCode::UnknownTopicId);
-                        let topics = topics.into_iter().filter_map(|topic| with_topic_id(context.env.image, topic));
+                        let topics =
+                            topics.into_iter().filter_map(|topic| replace_name_with_id(context.env.image, topic));
                         result.with_topics(topics.chain(unknown).collect())
                     }
                     Ok(topics) => result.with_topics(topics),
@@ -102,7 +103,7 @@ fn resolve_topic_ids(image: &MetadataImage, requested: &mut OffsetFetchTopics) -
 }
 
 /// A topic with its id instead of its name, if it still exists.
-fn with_topic_id(image: &MetadataImage, topic: OffsetFetchResponseTopics) -> Option<OffsetFetchResponseTopics> {
+fn replace_name_with_id(image: &MetadataImage, topic: OffsetFetchResponseTopics) -> Option<OffsetFetchResponseTopics> {
     let id = *image.topic_ids.get(topic.name.as_str())?;
     Some(topic.with_name(id_to_placeholder(id)))
 }
@@ -141,14 +142,14 @@ fn fetch_group_offsets(
     (member, epoch): (Option<&str>, i32),
 ) -> Result<Vec<OffsetFetchResponseTopics>, ErrorCode> {
     let shard = groups.shard_for_read(context, group)?;
-    let image = shard.committed().group(group);
+    let image = shard.committed_image().group(group);
     image.map_or(Ok(()), |image| validate_fetch(image, member, epoch))?;
     let mut topics = committed_offsets(context.env.image, image, requested);
     if require_stable {
         for topic in &mut topics {
             // An offset is unstable until it and then the transaction's marker are committed.
             let is_unstable = |number| {
-                [shard.appended(), shard.committed()]
+                [shard.appended_image(), shard.committed_image()]
                     .iter()
                     .any(|image| image.is_offset_unstable(group, topic.name.as_str(), number))
             };

@@ -3,7 +3,7 @@
 
 use crate::api::{ReplicaHandler, RequestContext};
 use crate::io::Ctx;
-use crate::replica::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, resolve_topic};
+use crate::replica::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, resolve_topic_id};
 use kafka_protocol::messages::offset_for_leader_epoch_request::OffsetForLeaderPartition;
 use kafka_protocol::messages::offset_for_leader_epoch_response::{EpochEndOffset, OffsetForLeaderTopicResult};
 use kafka_protocol::messages::{OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse};
@@ -22,7 +22,7 @@ impl ReplicaHandler for OffsetForLeaderEpochRequest {
     ) {
         let mut topics = Vec::with_capacity(request.topics.len());
         for topic in &request.topics {
-            let found = resolve_topic(env.image, &topic.topic, uuid::Uuid::nil());
+            let found = resolve_topic_id(env.image, &topic.topic, uuid::Uuid::nil());
             let partition_result = |requested: &OffsetForLeaderPartition| {
                 let outcome = found.and_then(|topic| {
                     end_of_epoch(replicas, env, PartitionId::new(topic, requested.partition), requested)
@@ -52,6 +52,7 @@ fn end_of_epoch(
     id: PartitionId,
     requested: &OffsetForLeaderPartition,
 ) -> Result<EpochEnd, ErrorCode> {
-    let replica = replicas.find_replica(env, id, requested.current_leader_epoch, RequiredReplicaRole::Leader)?;
+    let replica =
+        replicas.find_serving_replica(env, id, requested.current_leader_epoch, RequiredReplicaRole::Leader)?;
     Ok(replica.log.epoch_end(requested.leader_epoch))
 }

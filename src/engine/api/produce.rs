@@ -17,7 +17,7 @@ use crate::mutant::Mutant;
 use crate::replica::append::{ClientAppendInfo, ProduceError, ProduceParams};
 use crate::replica::purgatory::{ParkedResponse, PartitionWait, WaitCondition, set_partition_error};
 use crate::replica::verification::TxnVerificationResults;
-use crate::replica::{ReplicaEnv, ReplicaManager, resolve_topic};
+use crate::replica::{ReplicaEnv, ReplicaManager, resolve_topic_id};
 use crate::txn::verification::{DeferredTxnRequest, TransactionalRequest};
 use kafka_protocol::messages::produce_response::{
     BatchIndexAndErrorMessage, PartitionProduceResponse, TopicProduceResponse,
@@ -65,11 +65,11 @@ pub(crate) fn append_records(
     let mut parked = Vec::new();
     let mut has_failed = false;
     for (topic_at, topic) in request.topic_data.into_iter().enumerate() {
-        let found = resolve_topic(env.image, &topic.name, topic.topic_id);
+        let found = resolve_topic_id(env.image, &topic.name, topic.topic_id);
         // An id of zeros is unknown too.
         let found = found.map_err(|error| if header.version >= IDS_FROM { ErrorCode::UnknownTopicId } else { error });
         let topic_response = TopicProduceResponse::default().with_name(topic.name).with_topic_id(topic.topic_id);
-        add_topic(&mut pending, topic_response);
+        add_topic_response(&mut pending, topic_response);
         for (partition_at, data) in topic.partition_data.into_iter().enumerate() {
             let at = (topic_at, partition_at);
             let id = PartitionId::new(found.unwrap_or(TopicId::NONE), data.index);
@@ -101,13 +101,13 @@ pub(crate) fn append_records(
     }
 }
 
-fn record_error_to_wire(error: InvalidRecordError) -> BatchIndexAndErrorMessage {
+fn invalid_record_to_wire(error: InvalidRecordError) -> BatchIndexAndErrorMessage {
     BatchIndexAndErrorMessage::default()
         .with_batch_index(error.batch_index)
         .with_batch_index_error_message(Some(StrBytes::from_string(error.message)))
 }
 
-fn add_topic(pending: &mut ParkedResponse, topic: TopicProduceResponse) {
+fn add_topic_response(pending: &mut ParkedResponse, topic: TopicProduceResponse) {
     if let ParkedResponse::Produce(response) = pending {
         response.responses.push(topic);
     }
@@ -148,7 +148,7 @@ fn add_partition_result(
         Err(error) => {
             result.log_start_offset = error.log_start;
             result.error_message = error.message.map(StrBytes::from_string);
-            result.record_errors = error.record_errors.into_iter().map(record_error_to_wire).collect();
+            result.record_errors = error.record_errors.into_iter().map(invalid_record_to_wire).collect();
             error_code = Some(error.code);
         }
     }

@@ -28,7 +28,7 @@ pub(crate) trait VoterChangeHandler: ToErrorResponse {
     ///
     /// # Errors
     /// If the change is invalid, or not possible now.
-    fn apply(&self, quorum: &mut Quorum, cx: &mut Ctx) -> Result<i64, VoterChangeError>;
+    fn start_change(&self, quorum: &mut Quorum, cx: &mut Ctx) -> Result<i64, VoterChangeError>;
     /// The response.
     fn build_response(error: ErrorCode, message: Option<StrBytes>) -> Response;
 }
@@ -38,7 +38,7 @@ impl VoterChangeHandler for AddRaftVoterRequest {
         self.cluster_id.as_deref()
     }
 
-    fn apply(&self, quorum: &mut Quorum, cx: &mut Ctx) -> Result<i64, VoterChangeError> {
+    fn start_change(&self, quorum: &mut Quorum, cx: &mut Ctx) -> Result<i64, VoterChangeError> {
         quorum.add_voter(cx, BrokerId(self.voter_id), DirectoryId(self.voter_directory_id))
     }
 
@@ -52,7 +52,7 @@ impl VoterChangeHandler for RemoveRaftVoterRequest {
         self.cluster_id.as_deref()
     }
 
-    fn apply(&self, quorum: &mut Quorum, cx: &mut Ctx) -> Result<i64, VoterChangeError> {
+    fn start_change(&self, quorum: &mut Quorum, cx: &mut Ctx) -> Result<i64, VoterChangeError> {
         quorum.remove_voter(cx, BrokerId(self.voter_id), DirectoryId(self.voter_directory_id))
     }
 
@@ -87,7 +87,7 @@ impl Broker {
                 R::build_response(ErrorCode::InconsistentClusterId, Some(message)),
             );
         }
-        match request.apply(&mut self.quorum, cx) {
+        match request.start_change(&mut self.quorum, cx) {
             Ok(offset) => {
                 if let Some(controller) = &mut self.controller {
                     controller.defer_response(offset + 1, origin, R::build_response(ErrorCode::None, None));

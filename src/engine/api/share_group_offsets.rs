@@ -67,13 +67,13 @@ fn resolve_partitions(
         Err(error) => return refused(error),
     };
     // An unknown group has no offsets, which is not an error, as in OffsetFetch.
-    let image = shard.committed().group(&requested.group_id).map(|of| &of.share);
+    let image = shard.committed_image().group(&requested.group_id).map(|of| &of.share);
     let Some(image) = image.filter(|of| of.exists()) else { return refused(ErrorCode::None) };
     let metadata = context.env.image;
     let name_of = |id: &TopicId| metadata.topics.get(id).map(|topic| Arc::from(topic.name.as_str()));
     let partitions = match &requested.topics {
         None => image
-            .state_partitions()
+            .partitions_with_state()
             .into_iter()
             .filter_map(|id| Some((name_of(&id.topic)?, id.partition, Ok(id))))
             .collect(),
@@ -100,7 +100,7 @@ fn resolve_partitions(
 }
 
 /// The response to DescribeShareGroupOffsets.
-pub(crate) fn describe_offsets_response(
+pub(crate) fn build_describe_response(
     broker: &Broker,
     version: i16,
     groups: &[ShareOffsetsQuery],
@@ -195,7 +195,7 @@ impl BrokerHandler for m::AlterShareGroupOffsetsRequest {
 }
 
 /// The response to AlterShareGroupOffsets, with the coordinators' results.
-pub(crate) fn alter_offsets_response(
+pub(crate) fn finish_alter_response(
     mut response: m::AlterShareGroupOffsetsResponse,
     results: &[ShareStateExchange],
 ) -> m::AlterShareGroupOffsetsResponse {
@@ -244,7 +244,7 @@ impl BrokerHandler for m::DeleteShareGroupOffsetsRequest {
 }
 
 /// The response to DeleteShareGroupOffsets, with the coordinators' results.
-pub(crate) fn delete_offsets_response(
+pub(crate) fn finish_delete_response(
     mut response: m::DeleteShareGroupOffsetsResponse,
     results: &[ShareStateExchange],
 ) -> m::DeleteShareGroupOffsetsResponse {

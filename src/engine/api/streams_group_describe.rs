@@ -33,7 +33,7 @@ impl GroupHandler for StreamsGroupDescribeRequest {
                 Err((error, message)) => group_error_entry(error, message),
             };
             let authorized_operations =
-                visible::group_operations(request.include_authorized_operations, described.error_code);
+                visible::group_authorized_operations(request.include_authorized_operations, described.error_code);
             DescribedGroup { group_id: id.clone(), authorized_operations, ..described }
         });
         let groups = described.collect();

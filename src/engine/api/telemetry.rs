@@ -8,7 +8,7 @@ use kafka_protocol::messages::{GetTelemetrySubscriptionsRequest, PushTelemetryRe
 impl BrokerHandler for GetTelemetrySubscriptionsRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
         let max_bytes = broker.config.cluster.clients.telemetry_max_bytes;
-        let response = broker.telemetry.get_subscriptions(cx, &broker.image, max_bytes, &caller, &request);
+        let response = broker.telemetry.handle_get_subscriptions(cx, &broker.image, max_bytes, &caller, &request);
         cx.respond(caller.token, response);
     }
 }

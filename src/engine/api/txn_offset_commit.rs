@@ -45,7 +45,7 @@ impl BrokerHandler for TxnOffsetCommitRequest {
 }
 
 /// The request that the transaction's coordinator has to answer first, if any.
-pub(crate) fn verification_request(
+pub(crate) fn build_verification_request(
     broker: &mut Broker,
     cx: &mut Ctx,
     version: i16,
@@ -55,7 +55,7 @@ pub(crate) fn verification_request(
     let adds = version >= ADDS_PARTITION_FROM;
     let id = group::partition_of(&broker.image, &request.group_id)?;
     broker.call_replica_manager(cx, |replicas, _, _, env| {
-        replicas.verification_for_offsets(env, id, &request.transactional_id, producer, adds)
+        replicas.begin_offsets_verification(env, id, &request.transactional_id, producer, adds)
     })
 }
 

@@ -4,7 +4,7 @@
 use crate::api::{produce, txn_offset_commit};
 use crate::broker::Broker;
 use crate::io::Ctx;
-use crate::replica::resolve_topic;
+use crate::replica::resolve_topic_id;
 use crate::replica::verification::{TxnVerificationRequest, TxnVerificationResults};
 use crate::rpc::RpcPurpose;
 use crate::txn::verification::{DeferredTxnRequest, PendingTxnVerification, TransactionalRequest};
@@ -30,10 +30,10 @@ impl Broker {
         let version = deferred.caller.header.version;
         let verification = match &deferred.request {
             TransactionalRequest::Produce(request) => self.call_replica_manager(cx, |replicas, _, _, env| {
-                replicas.verification_for_produce(env, version, request)
+                replicas.begin_produce_verification(env, version, request)
             }),
             TransactionalRequest::TxnOffsetCommit(request) => {
-                txn_offset_commit::verification_request(self, cx, version, request)
+                txn_offset_commit::build_verification_request(self, cx, version, request)
             }
         };
         match verification {
@@ -83,7 +83,7 @@ impl Broker {
                 self.on_verification_result(cx, number, Some(results));
             }
             Some(coordinator) if coordinator == self.config.broker => {
-                self.add_partitions(cx, AddPartitionsRequester::Local(number), request);
+                self.add_partitions_to_txn(cx, AddPartitionsRequester::Local(number), request);
             }
             Some(coordinator) => {
                 let timeout_ms = self.config.cluster.peer_request_timeout_ms;
@@ -120,7 +120,7 @@ impl Broker {
         let results = results.unwrap_or_else(|| vec![ErrorCode::NetworkException; verification.partitions.len()]);
         let refused = verification.refused.into_iter().map(|(name, id, error)| {
             // The topic may exist by now, and was requested by name.
-            let topic = resolve_topic(&self.image, &name, id.topic.0).unwrap_or(id.topic);
+            let topic = resolve_topic_id(&self.image, &name, id.topic.0).unwrap_or(id.topic);
             (PartitionId::new(topic, id.partition), Err(error))
         });
         let mut verified: TxnVerificationResults = refused.collect();

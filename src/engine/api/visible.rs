@@ -23,7 +23,7 @@ pub const CLUSTER_OPERATIONS: i32 = 1 << 5 | 1 << 7 | 1 << 8 | 1 << 9 | 1 << 10 
 pub const GROUP_OPERATIONS: i32 = 1 << 3 | 1 << 6 | 1 << 8 | 1 << 10 | 1 << 11;
 
 /// The operations on a described group, if they are requested and the group has no error.
-pub fn group_operations(is_requested: bool, error_code: i16) -> i32 {
+pub fn group_authorized_operations(is_requested: bool, error_code: i16) -> i32 {
     if is_requested && error_code == 0 { GROUP_OPERATIONS } else { OPERATIONS_OMITTED }
 }
 

@@ -6,7 +6,7 @@ use crate::api::{BrokerHandler, RequestContext};
 use crate::broker::Broker;
 use crate::group::OFFSETS_TOPIC;
 use crate::io::Ctx;
-use crate::replica::resolve_topic;
+use crate::replica::resolve_topic_id;
 use crate::rpc::RpcTracker;
 use crate::txn::markers::{PendingMarkerWrite, TxnMarkerId, TxnMarkerRequester};
 use indexmap::IndexMap;
@@ -76,7 +76,7 @@ impl Broker {
         marker_id: TxnMarkerId,
     ) -> Result<(), ErrorCode> {
         let name = TopicName(StrBytes::from_string(topic.to_owned()));
-        let id = PartitionId::new(resolve_topic(&self.image, &name, uuid::Uuid::nil())?, number);
+        let id = PartitionId::new(resolve_topic_id(&self.image, &name, uuid::Uuid::nil())?, number);
         if topic == OFFSETS_TOPIC {
             return self.with_groups(cx, |groups, cx, context| groups.write_marker(cx, context, id, marker, marker_id));
         }
@@ -104,7 +104,7 @@ impl Broker {
             }
             TxnMarkerRequester::Peer(broker, correlation_id) => {
                 let response = PeerResponse::WriteTxnMarkers(WriteTxnMarkersResponse { results: done.results });
-                RpcTracker::respond(cx, broker, correlation_id, response);
+                RpcTracker::send_response(cx, broker, correlation_id, response);
             }
             TxnMarkerRequester::Local(number) => {
                 self.with_txns(cx, |txns, cx, context| {

@@ -97,7 +97,7 @@ pub fn group_entries(image: &MetadataImage, cluster: &ClusterConfig, group: &str
 /// The configurations of a subscription of clients' metrics.
 pub fn client_metrics_entries(image: &MetadataImage, name: &str) -> Vec<ConfigEntry> {
     let entry = |def: &'static ConfigDef| {
-        let is_own = image.config(&ConfigResource::ClientMetrics(name.to_owned()), def.name).is_some();
+        let is_own = image.config_override(&ConfigResource::ClientMetrics(name.to_owned()), def.name).is_some();
         let source = if is_own { ConfigSource::ClientMetrics } else { ConfigSource::Default };
         let value = Some(subscriptions::config_value(image, name, def.name));
         ConfigEntry::new(def, false, &[ConfigLayerValue { name: def.name, value, source, factor: 1 }])
@@ -145,7 +145,7 @@ fn broker_identity_configs(
     config: &ClusterConfig,
     broker: BrokerId,
 ) -> BTreeMap<&'static str, String> {
-    let log_dirs = LogDirNumber::up_to(config.log_dirs).map(|dir| log_dir_path(broker, dir));
+    let log_dirs = LogDirNumber::iter_first(config.log_dirs).map(|dir| log_dir_path(broker, dir));
     let mut assigned = BTreeMap::from([("broker.id", broker.to_string()), ("node.id", broker.to_string())]);
     if let Some(registration) = image.brokers.get(&broker) {
         // As Kafka writes it: an IPv6 address in brackets.

@@ -161,10 +161,10 @@ pub(super) fn validate_compaction_lags(
 
 /// The configured `min.insync.replicas` of a topic. `PartitionState::effective_min_isr` is the value for a partition.
 pub fn min_insync_replicas(image: &MetadataImage, cluster: &ClusterConfig, topic: &str) -> i32 {
-    min_insync_replicas_in(&image.configs, cluster, topic)
+    resolve_min_insync_replicas(&image.configs, cluster, topic)
 }
 
-pub(super) fn min_insync_replicas_in(dynamic: &DynamicConfigs, cluster: &ClusterConfig, topic: &str) -> i32 {
+pub(super) fn resolve_min_insync_replicas(dynamic: &DynamicConfigs, cluster: &ClusterConfig, topic: &str) -> i32 {
     let own = dynamic.get(&ConfigResource::Topic(topic.to_owned()));
     let value = topic_config_value(dynamic, cluster, None, own, "min.insync.replicas");
     value.parse().unwrap_or(cluster.min_insync_replicas)
@@ -406,7 +406,7 @@ mod tests {
 
     #[test]
     fn without_anything_set_a_topic_has_kafkas_defaults() {
-        let cluster = ClusterConfig::preset(Timing::Kafka, "test", 1);
+        let cluster = ClusterConfig::for_timing(Timing::Kafka, "test", 1);
         assert_eq!(topic_config(&MetadataImage::default(), &cluster, "orders"), {
             // As in Kafka, 2^63−1 means "no bound".
             TopicConfig { timestamp_before_max_ms: 9_223_372_036_854_775_807, ..TopicConfig::default() }
@@ -415,7 +415,7 @@ mod tests {
 
     #[test]
     fn precedence_is_topic_then_broker_then_cluster_then_static() {
-        let mut cluster = ClusterConfig::preset(Timing::Kafka, "test", 3);
+        let mut cluster = ClusterConfig::for_timing(Timing::Kafka, "test", 3);
         let mut image = MetadataImage::default();
         let retention = |image: &MetadataImage, cluster: &ClusterConfig| {
             topic_config_for_broker(image, cluster, BrokerId(1), "orders").retention_ms
@@ -435,7 +435,7 @@ mod tests {
 
     #[test]
     fn the_minimum_of_in_sync_replicas_follows_topic_cluster_and_static_value() {
-        let cluster = ClusterConfig::preset(Timing::Lab, "test", 3);
+        let cluster = ClusterConfig::for_timing(Timing::Lab, "test", 3);
         let mut image = MetadataImage::default();
         assert_eq!(min_insync_replicas(&image, &cluster, "orders"), 2);
         set(&mut image, ConfigResource::Cluster, "min.insync.replicas", "3");
@@ -446,7 +446,7 @@ mod tests {
 
     #[test]
     fn a_group_has_its_own_times_within_the_brokers_bounds() {
-        let cluster = ClusterConfig::preset(Timing::Kafka, "test", 3);
+        let cluster = ClusterConfig::for_timing(Timing::Kafka, "test", 3);
         let mut image = MetadataImage::default();
         let timeouts = |image: &MetadataImage| {
             let timeouts = consumer_group_timeouts(image, &cluster, "billing");
@@ -494,7 +494,7 @@ mod tests {
 
     #[test]
     fn a_negative_number_of_hours_means_without_limit() {
-        let mut cluster = ClusterConfig::preset(Timing::Kafka, "test", 1);
+        let mut cluster = ClusterConfig::for_timing(Timing::Kafka, "test", 1);
         static_config::set_static(&mut cluster, "log.retention.hours", "-1").expect("valid");
         assert_eq!(topic_config(&MetadataImage::default(), &cluster, "orders").retention_ms, None);
     }

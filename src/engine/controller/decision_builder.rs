@@ -94,15 +94,15 @@ impl<'a> DecisionBuilder<'a> {
 
     /// Whether a broker is leaving the ISRs, and has not left all of them.
     pub fn is_leaving_isrs(&self, broker: BrokerId) -> bool {
-        self.sweeps_of(broker).next().is_some()
+        self.sweeps_removing_broker(broker).next().is_some()
     }
 
     /// The same, for a broker that is fenced afterwards.
     pub fn is_being_fenced(&self, broker: BrokerId) -> bool {
-        self.sweeps_of(broker).any(LeaderAndIsrSweep::fences_brokers)
+        self.sweeps_removing_broker(broker).any(LeaderAndIsrSweep::fences_brokers)
     }
 
-    fn sweeps_of(&self, broker: BrokerId) -> impl Iterator<Item = &LeaderAndIsrSweep> {
+    fn sweeps_removing_broker(&self, broker: BrokerId) -> impl Iterator<Item = &LeaderAndIsrSweep> {
         let all = self.pending_sweeps.iter().chain(&self.deferred_sweeps);
         all.filter(move |sweep| sweep.leaving_brokers().contains(&broker))
     }
@@ -128,12 +128,12 @@ impl<'a> DecisionBuilder<'a> {
     }
 
     /// Whether a broker may lead and be in sync, after this decision.
-    pub fn is_active(&self, broker: BrokerId) -> bool {
-        self.active.get(&broker).copied().unwrap_or_else(|| self.image.is_active(broker))
+    pub fn is_broker_active(&self, broker: BrokerId) -> bool {
+        self.active.get(&broker).copied().unwrap_or_else(|| self.image.is_broker_active(broker))
     }
 
     /// From here on the broker counts as active, or not.
-    pub fn set_active(&mut self, broker: BrokerId, is_active: bool) {
+    pub fn set_broker_active(&mut self, broker: BrokerId, is_active: bool) {
         self.active.insert(broker, is_active);
     }
 
@@ -160,7 +160,7 @@ impl<'a> DecisionBuilder<'a> {
         edit: impl FnOnce(&mut PartitionChangeBuilder),
     ) -> Option<&PartitionState> {
         let before = self.partition(id)?;
-        let may_lead = |broker| self.is_active(broker);
+        let may_lead = |broker| self.is_broker_active(broker);
         let mut change = PartitionChangeBuilder::new(before, rules, &may_lead);
         edit(&mut change);
         let changed = change.build()?;

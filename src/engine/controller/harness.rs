@@ -21,7 +21,7 @@ use std::collections::BTreeMap;
 use uuid::Uuid;
 
 /// A registration in the image.
-pub fn broker_image(id: i32) -> BrokerImage {
+pub fn build_broker_image(id: i32) -> BrokerImage {
     BrokerImage {
         broker_epoch: i64::from(id),
         incarnation: Uuid::from_u128(1),
@@ -60,7 +60,7 @@ pub struct ControllerHarness {
 impl ControllerHarness {
     /// A new cluster without brokers.
     pub fn new(brokers: usize) -> ControllerHarness {
-        let config = ClusterConfig::preset(Timing::Lab, "test", brokers);
+        let config = ClusterConfig::for_timing(Timing::Lab, "test", brokers);
         let (mut rng, now) = (Prng::new(7), Instant::from_millis(1));
         let mut env = ControllerEnv {
             now,
@@ -137,19 +137,19 @@ impl ControllerHarness {
         image
     }
 
-    pub fn broker_request(&mut self, request: &ControllerRequest) -> PeerResponse {
+    pub fn send_broker_request(&mut self, request: &ControllerRequest) -> PeerResponse {
         self.decide(|controller, env| controller.handle_broker_request(env, request));
         let reply = self.last_decision.reply.clone().expect("a request is answered");
         reply.into_peer().expect("a broker is answered")
     }
 
-    pub fn admin_request(&mut self, api: ApiKey, request: &dyn ControllerHandler) -> Response {
+    pub fn send_admin_request(&mut self, api: ApiKey, request: &dyn ControllerHandler) -> Response {
         let header =
             RequestHeader { api, version: api.max_version(), correlation_id: 1, client_id: None, client_host: None };
-        self.admin_request_with_header(&header, request)
+        self.send_admin_with_header(&header, request)
     }
 
-    pub fn admin_request_with_header(&mut self, header: &RequestHeader, request: &dyn ControllerHandler) -> Response {
+    pub fn send_admin_with_header(&mut self, header: &RequestHeader, request: &dyn ControllerHandler) -> Response {
         let principal = self.principal.clone();
         let user = principal.trim_start_matches("User:");
         let client_id = header.client_id.as_deref().unwrap_or_default();
@@ -209,7 +209,7 @@ impl ControllerHarness {
             is_controller: true,
             damage,
         };
-        match self.broker_request(&ControllerRequest::Register(request)) {
+        match self.send_broker_request(&ControllerRequest::Register(request)) {
             PeerResponse::RegisterBroker(response) => response,
             other => panic!("a registration is answered, not {other:?}"),
         }
@@ -223,23 +223,23 @@ impl ControllerHarness {
         self.image().brokers.get(&BrokerId(id)).map_or(-1, |broker| broker.broker_epoch)
     }
 
-    pub fn heartbeat(
+    pub fn send_heartbeat(
         &mut self,
         id: i32,
         applied: i64,
         want_fence: bool,
         want_shut_down: bool,
     ) -> BrokerHeartbeatResponse {
-        self.heartbeat_with_damage(id, applied, (want_fence, want_shut_down), BTreeMap::new())
+        self.send_heartbeat_with_damage(id, applied, (want_fence, want_shut_down), BTreeMap::new())
     }
 
     /// A healthy broker reports damaged replicas.
     pub fn report_damage(&mut self, id: i32, damaged: BTreeMap<PartitionId, i64>) {
         let applied = self.end_offset() - 1;
-        self.heartbeat_with_damage(id, applied, (false, false), damaged);
+        self.send_heartbeat_with_damage(id, applied, (false, false), damaged);
     }
 
-    fn heartbeat_with_damage(
+    fn send_heartbeat_with_damage(
         &mut self,
         id: i32,
         applied: i64,
@@ -254,16 +254,16 @@ impl ControllerHarness {
             want_shut_down,
             damaged,
         };
-        match self.broker_request(&ControllerRequest::Heartbeat(request)) {
+        match self.send_broker_request(&ControllerRequest::Heartbeat(request)) {
             PeerResponse::BrokerHeartbeat(response) => response,
             other => panic!("a heartbeat is answered, not {other:?}"),
         }
     }
 
     /// A heartbeat of a healthy broker that has applied everything.
-    pub fn healthy_heartbeat(&mut self, id: i32) -> BrokerHeartbeatResponse {
+    pub fn send_healthy_heartbeat(&mut self, id: i32) -> BrokerHeartbeatResponse {
         let applied = self.end_offset() - 1;
-        self.heartbeat(id, applied, false, false)
+        self.send_heartbeat(id, applied, false, false)
     }
 
     /// All sessions have expired, and no broker is fenced yet, as when all brokers were killed and return.
@@ -272,14 +272,14 @@ impl ControllerHarness {
     }
 
     /// Recreates topics from a broker's logs.
-    pub fn restore_topics(&mut self, broker: i32, orphans: &[OrphanLog]) {
+    pub fn recreate_orphan_topics(&mut self, broker: i32, orphans: &[OrphanLog]) {
         self.decide(|controller, env| controller.restore_topics(env, BrokerId(broker), orphans));
     }
 
     /// A broker registers and is unfenced.
     pub fn start_broker(&mut self, id: i32, previous_broker_epoch: i64) {
         assert_eq!(self.register(id, previous_broker_epoch).error, ErrorCode::None);
-        assert!(!self.healthy_heartbeat(id).is_fenced);
+        assert!(!self.send_healthy_heartbeat(id).is_fenced);
     }
 
     /// A broker sends no heartbeats for a session, the others do.
@@ -291,7 +291,7 @@ impl ControllerHarness {
             for other in others {
                 let is_fenced = self.image().brokers[&BrokerId(other)].fenced;
                 if !is_fenced {
-                    self.healthy_heartbeat(other);
+                    self.send_healthy_heartbeat(other);
                 }
             }
             self.tick();
@@ -310,7 +310,7 @@ impl ControllerHarness {
             .with_replication_factor(-1)
             .with_assignments(assignments.collect());
         let request = CreateTopicsRequest::default().with_topics(vec![topic]);
-        match self.admin_request(ApiKey::CreateTopics, &request) {
+        match self.send_admin_request(ApiKey::CreateTopics, &request) {
             Response::CreateTopics(response) => assert_eq!(response.topics[0].error_code, 0, "{response:?}"),
             other => panic!("CreateTopics is answered, not {other:?}"),
         }
@@ -338,7 +338,7 @@ impl ControllerHarness {
     pub fn alter_partition(&mut self, from: i32, item: AlterPartitionItem) -> AlterPartitionResult {
         let broker_epoch = self.broker_epoch_of(from);
         let request = AlterPartitionRequest { broker: BrokerId(from), broker_epoch, partitions: vec![item] };
-        match self.broker_request(&ControllerRequest::AlterPartition(request)) {
+        match self.send_broker_request(&ControllerRequest::AlterPartition(request)) {
             PeerResponse::AlterPartition(mut response) if response.error.is_none() => response.partitions.remove(0),
             other => panic!("AlterPartition is answered, not {other:?}"),
         }

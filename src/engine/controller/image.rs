@@ -46,7 +46,7 @@ pub struct MetadataImage {
     #[serde(default, skip_serializing_if = "SecurityImage::is_unused")]
     pub access: Arc<SecurityImage>,
     /// Quotas of clients.
-    #[serde(default, skip_serializing_if = "QuotaImage::is_unused")]
+    #[serde(default, skip_serializing_if = "QuotaImage::has_no_quotas")]
     pub quotas: Arc<QuotaImage>,
 }
 
@@ -90,12 +90,12 @@ impl MetadataImage {
     }
 
     /// Whether a broker is registered, unfenced and not stopping: it may lead and join an ISR.
-    pub fn is_active(&self, broker: BrokerId) -> bool {
+    pub fn is_broker_active(&self, broker: BrokerId) -> bool {
         self.brokers.get(&broker).is_some_and(|b| !b.fenced && !b.in_controlled_shutdown)
     }
 
     /// The value that is set for a resource itself (no defaults, no inheritance).
-    pub fn config(&self, resource: &ConfigResource, key: &str) -> Option<&str> {
+    pub fn config_override(&self, resource: &ConfigResource, key: &str) -> Option<&str> {
         self.configs.get(resource)?.get(key).map(String::as_str)
     }
 
@@ -399,7 +399,7 @@ mod tests {
         }
         assert_eq!(again, image);
         assert_eq!(again.end_offset, 10);
-        assert!(again.is_active(broker(1)));
+        assert!(again.is_broker_active(broker(1)));
         assert_eq!(delta.partitions.len(), 1);
         assert!(delta.brokers.contains(&broker(1)) && delta.has_new_voters && delta.has_new_features);
     }

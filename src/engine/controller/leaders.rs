@@ -74,7 +74,7 @@ impl LeaderAndIsrSweep {
         let is_unfenced = matches!(self.cause, IsrSweepCause::BrokerUnfenced(_));
         // A broker that was back when the sweep began may have left since.
         for broker in self.brokers().iter().filter(|_| !is_unfenced || self.resume_at.is_none()) {
-            draft.set_active(*broker, is_unfenced);
+            draft.set_broker_active(*broker, is_unfenced);
         }
         self.resume_at = self.change_partitions(draft);
         self.resume_at.is_none()
@@ -131,7 +131,7 @@ fn remove_expired_from_isr(
         let expired = draft.partition(id).map_or_else(Vec::new, |partition| isr_removal_order(partition, expired));
         for (position, broker) in expired.iter().enumerate() {
             for (other, expired) in expired.iter().enumerate() {
-                draft.set_active(*expired, other > position);
+                draft.set_broker_active(*expired, other > position);
             }
             let Some(before) = draft.partition(id).filter(|before| before.isr.contains(broker)).cloned() else {
                 continue;
@@ -197,7 +197,7 @@ fn record_fencing(draft: &mut DecisionBuilder, broker: BrokerId) {
 
 /// The broker is no longer part of the cluster.
 pub(super) fn on_broker_unregistered(draft: &mut DecisionBuilder, broker: BrokerId) {
-    draft.set_active(broker, false);
+    draft.set_broker_active(broker, false);
     draft.change_all_partitions(
         |partition| [&partition.isr, &partition.elr, &partition.last_in_sync].iter().any(|list| list.contains(&broker)),
         |_, change| {

@@ -166,7 +166,7 @@ impl Controller {
     }
 
     /// The unfenced brokers, each with the end of its session.
-    pub fn broker_sessions(&self) -> impl Iterator<Item = (BrokerId, Instant)> {
+    pub fn session_expiries(&self) -> impl Iterator<Item = (BrokerId, Instant)> {
         self.broker_sessions.unfenced_expiries()
     }
 
@@ -209,7 +209,7 @@ impl Controller {
         orphans: &[damaged::OrphanLog],
     ) -> ControllerDecision {
         let mut draft = DecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
-        damaged::restore_topics(&mut draft, broker, orphans);
+        damaged::recreate_orphan_topics(&mut draft, broker, orphans);
         let finished = draft.finish(None);
         self.queue_sweeps(env.now, finished)
     }
@@ -224,8 +224,12 @@ impl Controller {
         let mut draft = DecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
         let sessions = &mut self.broker_sessions;
         let (windows, wall_ms) = (env.config.clients.controller_quota, env.wall_ms);
-        let permits =
-            self.mutation_quotas.permits(&self.image.quotas, (requester.user, requester.client_id), windows, env.now);
+        let permits = self.mutation_quotas.permits_for_client(
+            &self.image.quotas,
+            (requester.user, requester.client_id),
+            windows,
+            env.now,
+        );
         let AdminRequester { version, principal, .. } = requester;
         let mut context =
             AdminContext { draft: &mut draft, sessions, rng: env.rng, permits, version, principal, wall_ms };
@@ -236,7 +240,7 @@ impl Controller {
         }
         let finished = draft.finish(Some(ControllerReply::Client(response)));
         let decision = self.queue_sweeps(env.now, finished);
-        if decision.records.iter().any(may_allow_unclean_elections) {
+        if decision.records.iter().any(enables_unclean_elections) {
             // Kafka waits up to five minutes, but the client expects the election at once.
             self.next_unclean_election = env.now;
         }
@@ -273,7 +277,7 @@ impl Controller {
             LeaderAndIsrSweep::new(IsrSweepCause::UncleanElection).run_batch(&mut draft);
             self.next_unclean_election = env.now.plus_millis(elections::unclean_interval_ms(env.config));
         }
-        if self.has_tokens() && self.next_token_check <= env.now {
+        if self.has_delegation_tokens() && self.next_token_check <= env.now {
             access::tokens::remove_expired_tokens(&mut draft, env.wall_ms);
             self.next_token_check = env.now.plus_millis(env.config.clients.tokens.expiry_check_interval_ms);
         }
@@ -284,7 +288,7 @@ impl Controller {
         self.queue_sweeps(env.now, finished)
     }
 
-    fn has_tokens(&self) -> bool {
+    fn has_delegation_tokens(&self) -> bool {
         !self.image.access.tokens.is_empty()
     }
 
@@ -296,7 +300,7 @@ impl Controller {
         let sweeps =
             (!self.sweeps.is_empty()).then_some(Wake { at: self.next_sweep_at, reason: "more partitions are decided" });
         let tokens = Wake { at: self.next_token_check, reason: "delegation tokens are looked at" };
-        let tokens = self.has_tokens().then_some(tokens);
+        let tokens = self.has_delegation_tokens().then_some(tokens);
         [session, balance, sweeps, tokens].into_iter().fold(Some(unclean), Wake::earlier)
     }
 
@@ -318,7 +322,7 @@ fn next_balance_at(env: &ControllerEnv) -> Option<Instant> {
     is_on.then(|| env.now.plus_millis(env.config.leader_imbalance_check_interval_ms))
 }
 
-fn may_allow_unclean_elections(record: &MetadataRecord) -> bool {
+fn enables_unclean_elections(record: &MetadataRecord) -> bool {
     matches!(
         record,
         MetadataRecord::Config { resource: ConfigResource::Topic(_) | ConfigResource::Cluster, key, value: Some(value) }

@@ -127,7 +127,7 @@ impl ControllerModel {
             ModelStep::Register(broker, shutdown) => self.register(*broker, *shutdown),
             ModelStep::Heartbeat { broker, is_caught_up, want_fence, want_shut_down } => {
                 let applied = if *is_caught_up { self.cluster.end_offset() - 1 } else { 0 };
-                self.cluster.heartbeat(*broker, applied, *want_fence, *want_shut_down);
+                self.cluster.send_heartbeat(*broker, applied, *want_fence, *want_shut_down);
             }
             ModelStep::Advance(milliseconds) => self.cluster.advance(*milliseconds),
             ModelStep::AlterPartition { pick, members, leader_epoch, partition_epoch } => {
@@ -181,7 +181,7 @@ impl ControllerModel {
         let topic =
             ReassignableTopic::default().with_name(TopicName(to_str_bytes(&name))).with_partitions(vec![requested]);
         let request = AlterPartitionReassignmentsRequest::default().with_topics(vec![topic]);
-        self.cluster.admin_request(ApiKey::AlterPartitionReassignments, &request);
+        self.cluster.send_admin_request(ApiKey::AlterPartitionReassignments, &request);
     }
 
     fn admin(&mut self, step: &ModelStep) {
@@ -225,7 +225,7 @@ impl ControllerModel {
             }
             other => unreachable!("{other:?} is no admin's"),
         };
-        self.cluster.admin_request(api, &*request);
+        self.cluster.send_admin_request(api, &*request);
     }
 
     /// Applies the new records one by one, and checks each state.
@@ -294,7 +294,7 @@ fn assert_partitions(image: &MetadataImage, cluster: &ControllerHarness) {
 fn assert_no_electable_leader(image: &MetadataImage) {
     for (id, _, state) in image.partitions().filter(|(_, _, state)| state.leader.is_none()) {
         let candidates = if state.isr.is_empty() { &state.elr } else { &state.isr };
-        let candidate = candidates.iter().find(|candidate| image.is_active(**candidate));
+        let candidate = candidates.iter().find(|candidate| image.is_broker_active(**candidate));
         assert_eq!(candidate, None, "{id} has no leader: {state:?}");
     }
 }

@@ -239,7 +239,7 @@ impl<'a> PartitionChangeBuilder<'a> {
         if let Some(first) = self.replicas.iter().copied().find(|replica| self.is_valid_leader(*replica)) {
             return (Some(first), clean);
         }
-        if self.needs_last_resort() {
+        if self.needs_last_resort_leader() {
             if let Some(last_known) = self.last_resort_leader() {
                 return (Some(last_known), ElectionReason::LastKnownLeader);
             }
@@ -266,10 +266,10 @@ impl<'a> PartitionChangeBuilder<'a> {
     }
 
     /// Whether no replica is in sync or eligible, and the last leader is absent or damaged.
-    fn needs_last_resort(&self) -> bool {
+    fn needs_last_resort_leader(&self) -> bool {
         let is_lost =
             |broker: BrokerId| self.effective_damaged_replicas().iter().any(|damaged| damaged.broker == broker);
-        self.allows_last_resort()
+        self.allows_last_resort_leader()
             && self.isr.is_empty()
             && self.elr.is_empty()
             && self.before.leader.is_none_or(is_lost)
@@ -288,12 +288,12 @@ impl<'a> PartitionChangeBuilder<'a> {
     }
 
     /// Without ELR, there is one only if a replica is damaged.
-    fn allows_last_resort(&self) -> bool {
+    fn allows_last_resort_leader(&self) -> bool {
         self.rules.has_elr || !self.damaged.is_empty()
     }
 
     fn last_known_elr(&self, leader: Option<BrokerId>) -> Vec<BrokerId> {
-        if leader.is_some() || !self.allows_last_resort() {
+        if leader.is_some() || !self.allows_last_resort_leader() {
             return Vec::new();
         }
         let led_last = self.before.leader.filter(|_| self.isr.is_empty());

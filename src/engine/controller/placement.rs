@@ -128,13 +128,13 @@ impl<'r> ReplicaPlacer<'r> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::controller::harness::broker_image;
+    use crate::controller::harness::build_broker_image;
     use std::collections::BTreeSet;
 
     fn image(brokers: &[(i32, Option<&str>, bool)]) -> MetadataImage {
         let mut image = MetadataImage::default();
         for (id, rack, fenced) in brokers {
-            let mut broker = broker_image(*id);
+            let mut broker = build_broker_image(*id);
             broker.rack = rack.map(str::to_owned);
             broker.fenced = *fenced;
             image.brokers.insert(BrokerId(*id), broker);

@@ -160,7 +160,8 @@ mod tests {
 
     fn alter(cluster: &mut ControllerHarness, entries: Vec<RequestedEntry>) -> Vec<ErrorCode> {
         let request = AlterClientQuotasRequest::default().with_entries(entries);
-        let Response::AlterClientQuotas(response) = cluster.admin_request(ApiKey::AlterClientQuotas, &request) else {
+        let Response::AlterClientQuotas(response) = cluster.send_admin_request(ApiKey::AlterClientQuotas, &request)
+        else {
             panic!("another API's")
         };
         response.entries.iter().map(|entry| ErrorCode::from_code(entry.error_code)).collect()
@@ -225,7 +226,7 @@ mod tests {
         let mut cluster = ControllerHarness::new(1);
         let request = AlterClientQuotasRequest::default().with_validate_only(true);
         let request = request.with_entries(vec![entry("user=app", &[("producer_byte_rate", Some(1.0))])]);
-        cluster.admin_request(ApiKey::AlterClientQuotas, &request);
+        cluster.send_admin_request(ApiKey::AlterClientQuotas, &request);
         assert!(cluster.last_decision.records.is_empty());
     }
 }

@@ -70,7 +70,7 @@ pub fn redact_request(request: &Request) -> Option<Request> {
             Some(Request::SaslAuthenticate(auth.clone().with_auth_bytes(Bytes::from_static(HIDDEN_VALUE.as_bytes()))))
         }
         Request::AlterUserScramCredentials(request) => {
-            Some(Request::AlterUserScramCredentials(without_passwords(request)))
+            Some(Request::AlterUserScramCredentials(redact_scram_passwords(request)))
         }
         Request::RenewDelegationToken(request) => {
             Some(Request::RenewDelegationToken(request.clone().with_hmac(hidden_bytes())))
@@ -86,7 +86,7 @@ pub fn redact_request(request: &Request) -> Option<Request> {
 pub fn redact_peer_request(request: &PeerRequest) -> Option<PeerRequest> {
     let PeerRequest::Forward(forward) = request else { return None };
     let request = match &forward.request {
-        AdminRequest::AlterUserScramCredentials(passwords) => without_passwords(passwords).into(),
+        AdminRequest::AlterUserScramCredentials(passwords) => redact_scram_passwords(passwords).into(),
         AdminRequest::RenewDelegationToken(request) => request.clone().with_hmac(hidden_bytes()).into(),
         AdminRequest::ExpireDelegationToken(request) => request.clone().with_hmac(hidden_bytes()).into(),
         _ => return None,
@@ -120,7 +120,7 @@ fn hidden_bytes() -> Bytes {
     Bytes::from_static(HIDDEN_VALUE.as_bytes())
 }
 
-fn without_passwords(request: &AlterUserScramCredentialsRequest) -> AlterUserScramCredentialsRequest {
+fn redact_scram_passwords(request: &AlterUserScramCredentialsRequest) -> AlterUserScramCredentialsRequest {
     let mut request = request.clone();
     for credential in &mut request.upsertions {
         credential.salted_password = Bytes::from_static(HIDDEN_VALUE.as_bytes());

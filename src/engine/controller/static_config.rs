@@ -355,7 +355,7 @@ mod tests {
     use crate::config::Timing;
 
     fn kafka_config() -> ClusterConfig {
-        ClusterConfig::preset(Timing::Kafka, "test", 1)
+        ClusterConfig::for_timing(Timing::Kafka, "test", 1)
     }
 
     #[test]
@@ -371,7 +371,7 @@ mod tests {
 
     #[test]
     fn an_interval_of_retention_that_is_set_holds_for_every_topic() {
-        let mut config = ClusterConfig::preset(Timing::Lab, "test", 1);
+        let mut config = ClusterConfig::for_timing(Timing::Lab, "test", 1);
         assert_eq!((config.retention_check_interval_ms, config.own_retention_check_interval_ms), (300_000, 1_000));
         set_static(&mut config, "log.retention.check.interval.ms", "60000").expect("valid");
         assert_eq!((config.retention_check_interval_ms, config.own_retention_check_interval_ms), (60_000, 60_000));
@@ -427,7 +427,7 @@ mod tests {
     #[test]
     fn contradictory_timeouts_are_reported() {
         assert_eq!(validate_timeouts(&kafka_config()), Ok(()));
-        assert_eq!(validate_timeouts(&ClusterConfig::preset(Timing::Lab, "test", 3)), Ok(()));
+        assert_eq!(validate_timeouts(&ClusterConfig::for_timing(Timing::Lab, "test", 3)), Ok(()));
         let mut config = kafka_config();
         config.broker_heartbeat_interval_ms = 9_000;
         assert!(validate_timeouts(&config).is_err());

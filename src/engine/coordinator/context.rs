@@ -79,7 +79,7 @@ impl Broker {
         if is_due(self.share_coordinators.next_wake()) {
             self.with_share_coordinators(cx, |states, cx, context| states.on_wake(cx, context));
         }
-        self.wake_shares(cx);
+        self.run_share_timers(cx);
     }
 
     /// Ends each step of a broker: notifies coordinators of changes in their replicas, and sends their requests, until

@@ -44,7 +44,7 @@ impl<'a> RecordFieldReader<'a> {
         flexible_from: i16,
     ) -> Result<(i16, RecordFieldReader<'a>), MalformedRecordError> {
         let mut from = RecordFieldReader { bytes, is_flexible: false };
-        let version = from.int16()?;
+        let version = from.read_i16()?;
         // A later version may only add tagged fields (KIP-915).
         if version < 0 {
             return Err(MalformedRecordError);
@@ -59,35 +59,35 @@ impl<'a> RecordFieldReader<'a> {
     }
 
     /// One byte.
-    pub fn int8(&mut self) -> Result<i8, MalformedRecordError> {
+    pub fn read_i8(&mut self) -> Result<i8, MalformedRecordError> {
         self.bytes.try_get_i8().map_err(|_| MalformedRecordError)
     }
 
     /// Two bytes.
-    pub fn int16(&mut self) -> Result<i16, MalformedRecordError> {
+    pub fn read_i16(&mut self) -> Result<i16, MalformedRecordError> {
         self.bytes.try_get_i16().map_err(|_| MalformedRecordError)
     }
 
     /// Four bytes.
-    pub fn int32(&mut self) -> Result<i32, MalformedRecordError> {
+    pub fn read_i32(&mut self) -> Result<i32, MalformedRecordError> {
         self.bytes.try_get_i32().map_err(|_| MalformedRecordError)
     }
 
     /// Eight bytes.
-    pub fn int64(&mut self) -> Result<i64, MalformedRecordError> {
+    pub fn read_i64(&mut self) -> Result<i64, MalformedRecordError> {
         self.bytes.try_get_i64().map_err(|_| MalformedRecordError)
     }
 
-    fn varint(&mut self) -> Result<u32, MalformedRecordError> {
+    fn read_varint(&mut self) -> Result<u32, MalformedRecordError> {
         take_u32(&mut self.bytes).map_err(|_| MalformedRecordError)
     }
 
     /// A length; `None` for null.
-    fn length(&mut self, narrow: bool) -> Result<Option<usize>, MalformedRecordError> {
+    fn read_length(&mut self, narrow: bool) -> Result<Option<usize>, MalformedRecordError> {
         let length = match (self.is_flexible, narrow) {
-            (true, _) => i64::from(self.varint()?) - 1,
-            (false, true) => i64::from(self.int16()?),
-            (false, false) => i64::from(self.int32()?),
+            (true, _) => i64::from(self.read_varint()?) - 1,
+            (false, true) => i64::from(self.read_i16()?),
+            (false, false) => i64::from(self.read_i32()?),
         };
         match length {
             -1 => Ok(None),
@@ -96,8 +96,8 @@ impl<'a> RecordFieldReader<'a> {
     }
 
     /// The number of elements; `None` for null.
-    pub fn array_length(&mut self) -> Result<Option<usize>, MalformedRecordError> {
-        self.length(false)
+    pub fn read_array_length(&mut self) -> Result<Option<usize>, MalformedRecordError> {
+        self.read_length(false)
     }
 
     /// The next `length` bytes.
@@ -106,36 +106,36 @@ impl<'a> RecordFieldReader<'a> {
     }
 
     /// A text, or null.
-    pub fn nullable_string(&mut self) -> Result<Option<Arc<str>>, MalformedRecordError> {
-        let Some(length) = self.length(true)? else { return Ok(None) };
+    pub fn read_nullable_string(&mut self) -> Result<Option<Arc<str>>, MalformedRecordError> {
+        let Some(length) = self.read_length(true)? else { return Ok(None) };
         std::str::from_utf8(self.take_slice(length)?)
             .map(|text| Some(Arc::from(text)))
             .map_err(|_| MalformedRecordError)
     }
 
     /// A text.
-    pub fn string(&mut self) -> Result<Arc<str>, MalformedRecordError> {
-        self.nullable_string()?.ok_or(MalformedRecordError)
+    pub fn read_string(&mut self) -> Result<Arc<str>, MalformedRecordError> {
+        self.read_nullable_string()?.ok_or(MalformedRecordError)
     }
 
     /// Bytes with their length.
-    pub fn bytes(&mut self) -> Result<Bytes, MalformedRecordError> {
-        let length = self.array_length()?.ok_or(MalformedRecordError)?;
+    pub fn read_bytes(&mut self) -> Result<Bytes, MalformedRecordError> {
+        let length = self.read_array_length()?.ok_or(MalformedRecordError)?;
         Ok(Bytes::copy_from_slice(self.take_slice(length)?))
     }
 
     /// Skips the tagged fields.
     pub fn skip_tagged_fields(&mut self) -> Result<(), MalformedRecordError> {
-        self.tagged_fields().map(|_| ())
+        self.read_tagged_fields().map(|_| ())
     }
 
     /// The tagged fields: number and bytes.
-    pub fn tagged_fields(&mut self) -> Result<Vec<(u32, &'a [u8])>, MalformedRecordError> {
+    pub fn read_tagged_fields(&mut self) -> Result<Vec<(u32, &'a [u8])>, MalformedRecordError> {
         let mut fields = Vec::new();
         if self.is_flexible {
-            for _ in 0..self.varint()? {
-                let tag = self.varint()?;
-                let size = usize::try_from(self.varint()?).map_err(|_| MalformedRecordError)?;
+            for _ in 0..self.read_varint()? {
+                let tag = self.read_varint()?;
+                let size = usize::try_from(self.read_varint()?).map_err(|_| MalformedRecordError)?;
                 fields.push((tag, self.take_slice(size)?));
             }
         }

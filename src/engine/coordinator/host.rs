@@ -39,7 +39,7 @@ impl<C: CoordinatorShard> CoordinatorShards<C> {
     ///
     /// # Errors
     /// `NOT_COORDINATOR`, or `COORDINATOR_LOAD_IN_PROGRESS`.
-    pub(crate) fn shard(&mut self, context: &CoordinatorContext, key: &str) -> Result<&mut C, ErrorCode> {
+    pub(crate) fn shard_for_key(&mut self, context: &CoordinatorContext, key: &str) -> Result<&mut C, ErrorCode> {
         let id = Self::partition_of(context.env.image, key).ok_or(ErrorCode::NotCoordinator)?;
         let shard = self.shard_for_partition(id).ok_or(ErrorCode::NotCoordinator)?;
         if shard.partition().is_loaded() { Ok(shard) } else { Err(ErrorCode::CoordinatorLoadInProgress) }
@@ -65,7 +65,7 @@ impl<C: CoordinatorShard> CoordinatorShards<C> {
     /// Calls the coordinator of a key, then settles it.
     ///
     /// # Errors
-    /// As [`CoordinatorShards::shard`].
+    /// As [`CoordinatorShards::shard_for_key`].
     pub(crate) fn with_shard<R>(
         &mut self,
         cx: &mut Ctx,
@@ -73,7 +73,7 @@ impl<C: CoordinatorShard> CoordinatorShards<C> {
         key: &str,
         action: impl FnOnce(&mut C, &mut Ctx, &mut CoordinatorContext, &Arc<str>) -> R,
     ) -> Result<R, ErrorCode> {
-        let shard = self.shard(context, key)?;
+        let shard = self.shard_for_key(context, key)?;
         let number = shard.partition().id().partition;
         let result = action(shard, cx, context, &Arc::from(key));
         self.flush_shard(cx, context, number);
@@ -129,7 +129,7 @@ impl<C: CoordinatorShard> CoordinatorShards<C> {
             let shard = self.shards.entry(id.partition).or_insert_with(begin);
             shard.partition_mut().set_leader_epoch(log.leader_epoch);
             partition::load_next_chunk(shard, cx, context);
-            partition::advance_high_watermark(shard, cx, context, log.high_watermark);
+            partition::complete_committed_writes(shard, cx, context, log.high_watermark);
             self.flush_shard(cx, context, id.partition);
         }
     }
@@ -143,7 +143,7 @@ impl<C: CoordinatorShard> CoordinatorShards<C> {
 
     /// Handles expired timers.
     pub(crate) fn on_wake(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) {
-        while let Some(number) = self.timers.first_due(cx.now) {
+        while let Some(number) = self.timers.first_expired_key(cx.now) {
             self.timers.set(&number, None);
             let Some(shard) = self.shards.get_mut(&number) else { continue };
             partition::on_due(shard, cx, context);

@@ -79,7 +79,7 @@ pub trait CoordinatorShard: Debug + Clone {
 
 /// The partition of a key, for a number of partitions: Java's `String.hashCode` without its sign
 /// (`GroupCoordinator.partitionFor`, `TransactionStateManager.partitionFor`, `Utils.abs`).
-pub fn partition_for(key: &str, partitions: usize) -> i32 {
+pub fn hash_to_partition(key: &str, partitions: usize) -> i32 {
     let hash = key.encode_utf16().fold(0_i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(i32::from(unit)));
     let positive = if hash == i32::MIN { 0 } else { hash.abs() };
     let count = i32::try_from(partitions).unwrap_or(i32::MAX).max(1);
@@ -89,7 +89,7 @@ pub fn partition_for(key: &str, partitions: usize) -> i32 {
 /// The partition of a topic for a key, if the topic exists.
 pub fn partition_of(image: &MetadataImage, topic: &str, key: &str) -> Option<PartitionId> {
     let topic = image.topic_by_name(topic)?;
-    Some(PartitionId::new(topic.id, partition_for(key, topic.partitions.len())))
+    Some(PartitionId::new(topic.id, hash_to_partition(key, topic.partitions.len())))
 }
 
 /// The coordinator of a key, if there is one.

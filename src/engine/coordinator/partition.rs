@@ -99,7 +99,7 @@ impl<A> CoordinatorPartition<A> {
     }
 
     /// The follow-ups of all waiting writes, for a coordinator that is unloaded.
-    pub fn take_follow_ups(&mut self) -> Vec<A> {
+    pub fn take_all_follow_ups(&mut self) -> Vec<A> {
         self.take_follow_ups_while(|_| true)
     }
 
@@ -162,7 +162,7 @@ pub(super) fn load_next_chunk<C: CoordinatorShard>(
 }
 
 /// The high watermark may have moved: runs the follow-ups of committed writes.
-pub(super) fn advance_high_watermark<C: CoordinatorShard>(
+pub(super) fn complete_committed_writes<C: CoordinatorShard>(
     coordinator: &mut C,
     cx: &mut Ctx,
     context: &mut CoordinatorContext,
@@ -190,6 +190,6 @@ pub(super) fn on_due<C: CoordinatorShard>(coordinator: &mut C, cx: &mut Ctx, con
     if coordinator.partition().is_loaded()
         && let Some(log) = context.replicas.leader_log_info(coordinator.partition().id)
     {
-        advance_high_watermark(coordinator, cx, context, log.high_watermark);
+        complete_committed_writes(coordinator, cx, context, log.high_watermark);
     }
 }

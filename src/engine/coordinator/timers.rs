@@ -39,7 +39,7 @@ impl<K: Ord + Clone> TimerQueue<K> {
     }
 
     /// The next key whose timer has expired. The timer stays set.
-    pub fn first_due(&self, now: Instant) -> Option<K> {
+    pub fn first_expired_key(&self, now: Instant) -> Option<K> {
         self.first().filter(|(at, _)| *at <= now).map(|(_, key)| key.clone())
     }
 }
@@ -55,13 +55,13 @@ mod tests {
         timers.set(&"a", Some(at(20)));
         timers.set(&"b", Some(at(10)));
         assert_eq!(
-            (timers.first(), timers.first_due(at(9)), timers.first_due(at(10))),
+            (timers.first(), timers.first_expired_key(at(9)), timers.first_expired_key(at(10))),
             (Some(&(at(10), "b")), None, Some("b"))
         );
         timers.set(&"b", Some(at(30)));
-        assert_eq!(timers.first_due(at(99)), Some("a"));
+        assert_eq!(timers.first_expired_key(at(99)), Some("a"));
         timers.set(&"a", None);
-        assert_eq!(timers.first_due(at(99)), Some("b"));
+        assert_eq!(timers.first_expired_key(at(99)), Some("b"));
         timers.set(&"b", None);
         assert_eq!(timers.first(), None);
     }

@@ -238,7 +238,7 @@ impl ClassicGroup {
             client_host: Arc::clone(&member.client_host),
             rebalance_timeout_ms: clamp(member.rebalance_timeout_ms),
             session_timeout_ms: clamp(member.session_timeout_ms),
-            subscription: member.subscription(protocol),
+            subscription: member.protocol_metadata(protocol),
             assignment: assignment.get(&member.id).cloned().unwrap_or_default(),
         };
         let value = ClassicGroupMetadata {
@@ -253,7 +253,7 @@ impl ClassicGroup {
     }
 
     /// The assignment of each member.
-    pub(super) fn assignment(&self) -> BTreeMap<Arc<str>, Bytes> {
+    pub(super) fn member_assignments(&self) -> BTreeMap<Arc<str>, Bytes> {
         self.members.iter().map(|(id, member)| (Arc::clone(id), member.assignment.clone())).collect()
     }
 
@@ -420,25 +420,25 @@ impl ClassicGroup {
         true
     }
 
-    pub(super) fn set_join_due(&mut self, at: Instant, due: ClassicGroupTimer) {
-        self.clear_join_due();
+    pub(super) fn set_join_deadline(&mut self, at: Instant, due: ClassicGroupTimer) {
+        self.clear_join_deadline();
         self.timers.insert((at, due.clone()));
         self.join_due = Some((at, due));
     }
 
-    pub(super) fn clear_join_due(&mut self) {
+    pub(super) fn clear_join_deadline(&mut self) {
         if let Some(due) = self.join_due.take() {
             self.timers.remove(&due);
         }
     }
 
-    pub(super) fn set_sync_due(&mut self, at: Instant) {
-        self.clear_sync_due();
+    pub(super) fn set_sync_deadline(&mut self, at: Instant) {
+        self.clear_sync_deadline();
         self.timers.insert((at, ClassicGroupTimer::Sync));
         self.sync_due = Some(at);
     }
 
-    pub(super) fn clear_sync_due(&mut self) {
+    pub(super) fn clear_sync_deadline(&mut self) {
         if let Some(at) = self.sync_due.take() {
             self.timers.remove(&(at, ClassicGroupTimer::Sync));
         }
@@ -450,7 +450,7 @@ impl ClassicGroup {
         let one = |member: &ClassicGroupMember| {
             let entry = JoinGroupResponseMember::default()
                 .with_member_id(to_str_bytes(&member.id))
-                .with_metadata(member.subscription(protocol));
+                .with_metadata(member.protocol_metadata(protocol));
             match &member.instance {
                 Some(instance) if version >= 5 => entry.with_group_instance_id(Some(to_str_bytes(instance))),
                 _ => entry,
@@ -467,7 +467,7 @@ impl ClassicGroup {
         let protocol = self.protocol.as_deref()?;
         let mut topics = BTreeSet::new();
         for member in self.members.values() {
-            topics.extend(read_topics(&member.subscription(protocol))?);
+            topics.extend(read_topics(&member.protocol_metadata(protocol))?);
         }
         Some(topics)
     }

@@ -80,7 +80,7 @@ impl ClassicGroupMember {
     }
 
     /// Its metadata for a protocol; empty if it does not support the protocol.
-    pub fn subscription(&self, protocol: &str) -> Bytes {
+    pub fn protocol_metadata(&self, protocol: &str) -> Bytes {
         self.protocols
             .iter()
             .find(|(name, _)| **name == *protocol)

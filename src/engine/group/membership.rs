@@ -41,7 +41,7 @@ impl RebalanceProgress {
 
 impl GroupOutcome {
     /// Appends records, and responds when they and all earlier ones are committed.
-    pub(super) fn with_response(
+    pub(super) fn respond_after_commit(
         records: Vec<GroupRecord>,
         token: RequestToken,
         response: impl Into<DeferredResponse>,

@@ -31,7 +31,7 @@ pub(crate) mod tests;
 
 use crate::controller::configs::{GroupTimeouts, consumer_group_timeouts};
 use crate::controller::image::MetadataImage;
-pub use crate::coordinator::partition_for;
+pub use crate::coordinator::hash_to_partition;
 use crate::coordinator::{CoordinatorContext, CoordinatorShards};
 use crate::io::Ctx;
 use crate::txn::markers::TxnMarkerId;
@@ -78,14 +78,14 @@ impl GroupCoordinators {
     /// The coordinator of a group, once it has all committed state that clients may have seen.
     ///
     /// # Errors
-    /// As [`CoordinatorShards::shard`].
+    /// As [`CoordinatorShards::shard_for_key`].
     pub(crate) fn shard_for_read(
         &mut self,
         context: &CoordinatorContext,
         group: &str,
     ) -> Result<&GroupShard, ErrorCode> {
         let may_be_stale = self.shared.may_be_stale();
-        let shard = self.shard(context, group)?;
+        let shard = self.shard_for_key(context, group)?;
         if shard.has_caught_up() && !may_be_stale { Ok(shard) } else { Err(ErrorCode::CoordinatorLoadInProgress) }
     }
 
@@ -103,7 +103,7 @@ impl GroupCoordinators {
             _ if id.is_empty() => return Err((ErrorCode::InvalidGroupId, None)),
             found => found.map_err(|error| (error, None))?,
         };
-        let reason = match (shard.committed().group(id), kind) {
+        let reason = match (shard.committed_image().group(id), kind) {
             (Some(group), GroupKind::Consumer) if group.consumer.exists() => return Ok(group),
             (Some(group), GroupKind::Share) if group.share.exists() => return Ok(group),
             (Some(group), GroupKind::Streams) if group.streams.exists() => return Ok(group),
@@ -135,7 +135,7 @@ impl GroupCoordinators {
 }
 
 /// Applies what a record contains for a member; `None` is a tombstone.
-fn apply_entry<V: Clone>(to: &mut BTreeMap<Arc<str>, Arc<V>>, key: &Arc<str>, value: Option<&V>) {
+fn insert_or_remove<V: Clone>(to: &mut BTreeMap<Arc<str>, Arc<V>>, key: &Arc<str>, value: Option<&V>) {
     match value {
         Some(value) => to.insert(Arc::clone(key), Arc::new(value.clone())),
         None => to.remove(key),

@@ -163,7 +163,7 @@ pub(super) fn check_consumer_commit(
     let epoch = group.member_epoch(&committer.member);
     let was_assigned = |partition| {
         group
-            .assignment_epoch(&committer.member, partition)
+            .partition_assignment_epoch(&committer.member, partition)
             .is_some_and(|assigned_in| assigned_in <= committer.generation)
     };
     let may_be_late = !is_classic && !is_transactional && committer.generation < epoch;

@@ -161,9 +161,9 @@ impl ClassicGroup {
                     self.join_response(join.request, &new, self.is_leader(&new))
                 } else {
                     // An older client gets the old leader's id: as the leader it would compute a new assignment.
-                    self.join_response_with_leader(join.request, &new, &old_leader)
+                    self.join_response_without_members(join.request, &new, &old_leader)
                 };
-                out.records.push(self.to_record(&self.assignment()));
+                out.records.push(self.to_record(&self.member_assignments()));
                 let (group, old) = (Arc::clone(&self.id), Arc::clone(old));
                 out.follow_ups.push(GroupPostCommit::StaticMemberReplaced {
                     group,
@@ -240,12 +240,12 @@ impl ClassicGroup {
         if self.state == ClassicGroupState::CompletingRebalance {
             self.reset_assignment(env, ErrorCode::RebalanceInProgress, out);
         }
-        self.clear_sync_due();
+        self.clear_sync_deadline();
         let is_first = self.state == ClassicGroupState::Empty;
         if is_first {
             let delay_ms = env.config.group_initial_rebalance_delay_ms;
             self.initial_delay_left_ms = self.rebalance_timeout_ms().saturating_sub(delay_ms);
-            self.set_join_due(env.now.plus_millis(delay_ms), ClassicGroupTimer::InitialDelay);
+            self.set_join_deadline(env.now.plus_millis(delay_ms), ClassicGroupTimer::InitialDelay);
         }
         self.transition_to(env, ClassicGroupState::PreparingRebalance);
         let (group, generation) = (self.id.to_string(), self.generation);
@@ -261,11 +261,11 @@ impl ClassicGroup {
     }
 
     fn complete_join_or_wait(&mut self, env: &ClassicGroupEnv, out: &mut GroupOutcome) {
-        self.clear_join_due();
+        self.clear_join_deadline();
         if self.has_all_joined() {
             self.complete_join(env, out);
         } else {
-            self.set_join_due(env.now.plus_millis(self.rebalance_timeout_ms()), ClassicGroupTimer::Join);
+            self.set_join_deadline(env.now.plus_millis(self.rebalance_timeout_ms()), ClassicGroupTimer::Join);
         }
     }
 
@@ -282,7 +282,7 @@ impl ClassicGroup {
             self.has_new_member = false;
             let delay_ms = env.config.group_initial_rebalance_delay_ms.min(self.initial_delay_left_ms);
             self.initial_delay_left_ms = self.initial_delay_left_ms.saturating_sub(delay_ms);
-            self.set_join_due(env.now.plus_millis(delay_ms), ClassicGroupTimer::InitialDelay);
+            self.set_join_deadline(env.now.plus_millis(delay_ms), ClassicGroupTimer::InitialDelay);
         } else {
             self.complete_join(env, out);
         }
@@ -290,7 +290,7 @@ impl ClassicGroup {
 
     /// Starts the next generation with the members that have joined, and with all static members.
     pub(super) fn complete_join(&mut self, env: &ClassicGroupEnv, out: &mut GroupOutcome) {
-        self.clear_join_due();
+        self.clear_join_deadline();
         let is_late =
             |member: &&crate::group::member::ClassicGroupMember| member.joining.is_none() && member.instance.is_none();
         let late: Vec<Arc<str>> = self.members.values().filter(is_late).map(|member| Arc::clone(&member.id)).collect();
@@ -300,7 +300,7 @@ impl ClassicGroup {
         if !self.elect_leader() && !self.members.is_empty() {
             // Only static members are left and none has joined: waits until they join or their sessions expire.
             let pause_ms = self.rebalance_timeout_ms().max(MIN_STATIC_REJOIN_WAIT_MS);
-            self.set_join_due(env.now.plus_millis(pause_ms), ClassicGroupTimer::Join);
+            self.set_join_deadline(env.now.plus_millis(pause_ms), ClassicGroupTimer::Join);
             return;
         }
         self.generation += 1;
@@ -328,7 +328,7 @@ impl ClassicGroup {
             self.renew_session(&id, env.now);
             self.pending_sync.insert(id);
         }
-        self.set_sync_due(env.now.plus_millis(self.rebalance_timeout_ms()));
+        self.set_sync_deadline(env.now.plus_millis(self.rebalance_timeout_ms()));
     }
 
     /// Makes sure that the leader is a member that has joined.
@@ -347,15 +347,20 @@ impl ClassicGroup {
     fn join_response(&self, request: WaitingGroupRequest, member: &str, skip_assignment: bool) -> JoinGroupResponse {
         let leader = self.leader.as_deref().unwrap_or_default();
         let members = if self.is_leader(member) { self.members_for_leader(request.version) } else { Vec::new() };
-        let result = JoinGroupResult { member, leader, members, skip_assignment, ..self.base_join_result() };
+        let result = JoinGroupResult { member, leader, members, skip_assignment, ..self.default_join_result() };
         responses::join_response(request, result)
     }
 
-    fn join_response_with_leader(&self, request: WaitingGroupRequest, member: &str, leader: &str) -> JoinGroupResponse {
-        responses::join_response(request, JoinGroupResult { member, leader, ..self.base_join_result() })
+    fn join_response_without_members(
+        &self,
+        request: WaitingGroupRequest,
+        member: &str,
+        leader: &str,
+    ) -> JoinGroupResponse {
+        responses::join_response(request, JoinGroupResult { member, leader, ..self.default_join_result() })
     }
 
-    fn base_join_result(&self) -> JoinGroupResult<'_> {
+    fn default_join_result(&self) -> JoinGroupResult<'_> {
         JoinGroupResult {
             generation: self.generation,
             protocol_type: self.protocol_type.as_deref(),

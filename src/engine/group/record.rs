@@ -114,7 +114,7 @@ impl GroupRecord {
         }
     }
 
-    pub fn key(&self) -> Bytes {
+    pub fn encode_key(&self) -> Bytes {
         let mut to = BytesMut::with_capacity(64);
         match self {
             GroupRecord::Offset { group, topic, partition, .. } => {
@@ -127,21 +127,21 @@ impl GroupRecord {
                 to.put_i16(GROUP_KEY);
                 put_legacy_string(&mut to, group);
             }
-            GroupRecord::Consumer { group, record } => return record.key(group),
-            GroupRecord::Share { group, record } => return record.key(group),
-            GroupRecord::Streams { group, record } => return record.key(group),
+            GroupRecord::Consumer { group, record } => return record.encode_key(group),
+            GroupRecord::Share { group, record } => return record.encode_key(group),
+            GroupRecord::Streams { group, record } => return record.encode_key(group),
         }
         to.freeze()
     }
 
     /// The record's value; `None` for a tombstone.
-    pub fn value(&self) -> Option<Bytes> {
+    pub fn encode_value(&self) -> Option<Bytes> {
         match self {
             GroupRecord::Offset { value, .. } => value.as_ref().map(write_offset),
             GroupRecord::Group { value, .. } => value.as_ref().map(write_group),
-            GroupRecord::Consumer { record, .. } => record.value(),
-            GroupRecord::Share { record, .. } => record.value(),
-            GroupRecord::Streams { record, .. } => record.value(),
+            GroupRecord::Consumer { record, .. } => record.encode_value(),
+            GroupRecord::Share { record, .. } => record.encode_value(),
+            GroupRecord::Streams { record, .. } => record.encode_value(),
         }
     }
 
@@ -151,30 +151,30 @@ impl GroupRecord {
     /// If the bytes do not match their type and version.
     pub fn read(key: &[u8], value: Option<&[u8]>) -> Result<Option<GroupRecord>, MalformedRecordError> {
         let mut key = RecordFieldReader::for_key(key);
-        let kind = key.int16()?;
+        let kind = key.read_i16()?;
         if OFFSET_KEYS.contains(&kind) {
-            let (group, topic, partition) = (key.string()?, key.string()?, key.int32()?);
+            let (group, topic, partition) = (key.read_string()?, key.read_string()?, key.read_i32()?);
             let value = value.map(read_offset).transpose()?;
             return Ok(Some(GroupRecord::Offset { group, topic, partition, value }));
         }
         if kind == GROUP_KEY {
             let value = value.map(read_group).transpose()?;
-            return Ok(Some(GroupRecord::Group { group: key.string()?, value }));
+            return Ok(Some(GroupRecord::Group { group: key.read_string()?, value }));
         }
         if ShareGroupRecord::KINDS.contains(&kind) {
-            let group = key.string()?;
+            let group = key.read_string()?;
             let record = ShareGroupRecord::read(kind, &mut key, value)?;
             return Ok(Some(GroupRecord::Share { group, record }));
         }
         if StreamsGroupRecord::KINDS.contains(&kind) {
-            let group = key.string()?;
+            let group = key.read_string()?;
             let record = StreamsGroupRecord::read(kind, &mut key, value)?;
             return Ok(Some(GroupRecord::Streams { group, record }));
         }
         if !ConsumerGroupRecord::KINDS.contains(&kind) {
             return Ok(None);
         }
-        let group = key.string()?;
+        let group = key.read_string()?;
         let record = ConsumerGroupRecord::read(kind, &mut key, value)?;
         Ok(Some(GroupRecord::Consumer { group, record }))
     }
@@ -209,14 +209,14 @@ fn write_offset(value: &CommittedOffset) -> Bytes {
 
 fn read_offset(bytes: &[u8]) -> Result<CommittedOffset, MalformedRecordError> {
     let (version, mut from) = RecordFieldReader::for_value(bytes, FLEXIBLE_FROM)?;
-    let offset = from.int64()?;
-    let leader_epoch = if version >= 3 { from.int32()? } else { -1 };
-    let metadata = from.string()?;
-    let committed_at_ms = from.int64()?;
-    let expires_at_ms = if version == EXPIRING_OFFSET_VERSION { Some(from.int64()?) } else { None };
+    let offset = from.read_i64()?;
+    let leader_epoch = if version >= 3 { from.read_i32()? } else { -1 };
+    let metadata = from.read_string()?;
+    let committed_at_ms = from.read_i64()?;
+    let expires_at_ms = if version == EXPIRING_OFFSET_VERSION { Some(from.read_i64()?) } else { None };
     let expires_at_ms = expires_at_ms.filter(|at| *at >= 0);
     let mut topic_id = TopicId::NONE;
-    for (tag, bytes) in from.tagged_fields()? {
+    for (tag, bytes) in from.read_tagged_fields()? {
         if tag == TOPIC_ID_TAG {
             topic_id = TopicId(uuid::Uuid::from_slice(bytes).map_err(|_| MalformedRecordError)?);
         }
@@ -250,12 +250,12 @@ fn write_group(value: &ClassicGroupMetadata) -> Bytes {
 
 fn read_group(bytes: &[u8]) -> Result<ClassicGroupMetadata, MalformedRecordError> {
     let (version, mut from) = RecordFieldReader::for_value(bytes, FLEXIBLE_FROM)?;
-    let protocol_type = from.string()?;
-    let generation = from.int32()?;
-    let protocol = from.nullable_string()?;
-    let leader = from.nullable_string()?;
-    let state_since_ms = if version >= 2 { Some(from.int64()?).filter(|at| *at >= 0) } else { None };
-    let count = from.array_length()?.ok_or(MalformedRecordError)?;
+    let protocol_type = from.read_string()?;
+    let generation = from.read_i32()?;
+    let protocol = from.read_nullable_string()?;
+    let leader = from.read_nullable_string()?;
+    let state_since_ms = if version >= 2 { Some(from.read_i64()?).filter(|at| *at >= 0) } else { None };
+    let count = from.read_array_length()?.ok_or(MalformedRecordError)?;
     // Limits the preallocation, because the count may be wrong.
     let mut members = Vec::with_capacity(count.min(64));
     for _ in 0..count {
@@ -265,12 +265,12 @@ fn read_group(bytes: &[u8]) -> Result<ClassicGroupMetadata, MalformedRecordError
 }
 
 fn read_member(version: i16, from: &mut RecordFieldReader) -> Result<GenerationMember, MalformedRecordError> {
-    let member = from.string()?;
-    let instance = if version >= 3 { from.nullable_string()? } else { None };
-    let (client_id, client_host) = (from.string()?, from.string()?);
-    let rebalance_timeout_ms = if version >= 1 { from.int32()? } else { -1 };
-    let session_timeout_ms = from.int32()?;
-    let (subscription, assignment) = (from.bytes()?, from.bytes()?);
+    let member = from.read_string()?;
+    let instance = if version >= 3 { from.read_nullable_string()? } else { None };
+    let (client_id, client_host) = (from.read_string()?, from.read_string()?);
+    let rebalance_timeout_ms = if version >= 1 { from.read_i32()? } else { -1 };
+    let session_timeout_ms = from.read_i32()?;
+    let (subscription, assignment) = (from.read_bytes()?, from.read_bytes()?);
     from.skip_tagged_fields()?;
     Ok(GenerationMember {
         member,
@@ -336,26 +336,28 @@ mod tests {
     }
 
     fn round_trip(record: &GroupRecord) -> GroupRecord {
-        GroupRecord::read(&record.key(), record.value().as_deref()).expect("well formed").expect("a known kind")
+        GroupRecord::read(&record.encode_key(), record.encode_value().as_deref())
+            .expect("well formed")
+            .expect("a known kind")
     }
 
     #[test]
     fn an_offsets_bytes_are_kafkas() {
         let record = offset(None);
         let key = [0, 1, 0, 1, b'g', 0, 6, b'o', b'r', b'd', b'e', b'r', b's', 0, 0, 0, 5];
-        assert_eq!(record.key()[..], key);
+        assert_eq!(record.encode_key()[..], key);
         let mut value = vec![0, 4, 0, 0, 0, 0, 0, 0, 1, 2, 0, 0, 0, 3, 2, b'm'];
         value.extend(1_704_067_200_000_i64.to_be_bytes());
         value.extend([1, 0, 16]);
         value.extend(7_u128.to_be_bytes());
-        assert_eq!(record.value().expect("a value")[..], value);
+        assert_eq!(record.encode_value().expect("a value")[..], value);
         assert_eq!(round_trip(&record), record);
     }
 
     #[test]
     fn an_expiry_of_its_own_takes_version_one_which_has_no_epoch() {
         let record = offset(Some(77));
-        let value = record.value().expect("a value");
+        let value = record.encode_value().expect("a value");
         assert_eq!(value[..2], [0, 1]);
         assert_eq!(value.len(), 2 + 8 + 3 + 8 + 8);
         let GroupRecord::Offset { value: Some(read), .. } = round_trip(&record) else { panic!("an offset") };
@@ -365,7 +367,7 @@ mod tests {
     #[test]
     fn a_groups_bytes_are_kafkas() {
         let record = group();
-        assert_eq!(record.key()[..], [0, 2, 0, 1, b'g']);
+        assert_eq!(record.encode_key()[..], [0, 2, 0, 1, b'g']);
         let mut value = vec![0, 3, 0, 8];
         value.extend(b"consumer");
         value.extend([0, 0, 0, 7, 0, 5]);
@@ -375,7 +377,7 @@ mod tests {
         value.extend(300_000_i32.to_be_bytes());
         value.extend(10_000_i32.to_be_bytes());
         value.extend([0, 0, 0, 2, 0, 1, 0, 0, 0, 1, 2]);
-        assert_eq!(record.value().expect("a value")[..], value);
+        assert_eq!(record.encode_value().expect("a value")[..], value);
         assert_eq!(round_trip(&record), record);
         let tombstone = GroupRecord::Group { group: Arc::from("g"), value: None };
         assert_eq!(round_trip(&tombstone), tombstone);
@@ -386,7 +388,7 @@ mod tests {
         let mut value = vec![0, 4, 0, 0, 0, 0, 0, 0, 0, 9, 255, 255, 255, 255, 1];
         value.extend(5_i64.to_be_bytes());
         value.push(0);
-        let key = offset(None).key();
+        let key = offset(None).encode_key();
         let mut third = vec![0, 3, 0, 0, 0, 0, 0, 0, 0, 8, 0, 0, 0, 1, 0, 1, b'm'];
         third.extend(5_i64.to_be_bytes());
         let read = GroupRecord::read(&key, Some(&third)).expect("well formed").expect("an offset");
@@ -401,7 +403,7 @@ mod tests {
     #[test]
     fn every_truncation_is_rejected() {
         for record in [offset(None), group()] {
-            let (key, value) = (record.key(), record.value().expect("a value"));
+            let (key, value) = (record.encode_key(), record.encode_value().expect("a value"));
             for cut in 0..key.len() {
                 assert_eq!(GroupRecord::read(&key[..cut], Some(&value)), Err(MalformedRecordError), "key cut at {cut}");
             }

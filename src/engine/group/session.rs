@@ -87,7 +87,7 @@ impl ClassicGroup {
     fn mark_synced(&mut self, member: &str) {
         self.pending_sync.remove(member);
         if self.pending_sync.is_empty() {
-            self.clear_sync_due();
+            self.clear_sync_deadline();
         }
     }
 

@@ -86,12 +86,12 @@ impl GroupShard {
     }
 
     /// The committed state, for responses.
-    pub fn committed(&self) -> &GroupShardImage {
+    pub fn committed_image(&self) -> &GroupShardImage {
         &self.committed
     }
 
     /// The state from the complete log.
-    pub fn appended(&self) -> &GroupShardImage {
+    pub fn appended_image(&self) -> &GroupShardImage {
         &self.appended
     }
 
@@ -215,12 +215,12 @@ impl GroupShard {
             }
             None => self.apply_uncommitted(end, GroupImageChange::Plain(records.clone())),
         }
-        records.iter().for_each(|record| self.create_or_remove_group(cx, context, record));
+        records.iter().for_each(|record| self.update_group_runtime(cx, context, record));
         Ok(end)
     }
 
     /// Creates or removes a group for an appended record.
-    fn create_or_remove_group(&mut self, cx: &Ctx, context: &CoordinatorContext, record: &GroupRecord) {
+    fn update_group_runtime(&mut self, cx: &Ctx, context: &CoordinatorContext, record: &GroupRecord) {
         let id = record.group();
         match record {
             GroupRecord::Group { value: None, .. } => {
@@ -617,7 +617,7 @@ impl CoordinatorShard for GroupShard {
     }
 
     fn on_due(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) {
-        while let Some(id) = self.due.first_due(cx.now) {
+        while let Some(id) = self.due.first_expired_key(cx.now) {
             if self.consumers.contains_key(&id) {
                 self.on_members_due(cx, context, GroupKind::Consumer, &id);
             } else if self.shares.contains_key(&id) {
@@ -643,7 +643,7 @@ impl CoordinatorShard for GroupShard {
     fn unload(mut self, cx: &mut Ctx, shared: &mut CrossShardGroupState) {
         let (id, error) = (self.id(), ErrorCode::NotCoordinator);
         let mut out = GroupOutcome::default();
-        for after in self.partition.take_follow_ups().into_iter().flatten() {
+        for after in self.partition.take_all_follow_ups().into_iter().flatten() {
             match after {
                 GroupPostCommit::Respond { token, response: deferred } => {
                     out.respond(token, deferred.into_response(Err(error)))
@@ -714,7 +714,7 @@ fn build_batches(
     };
     let mut builder = empty.clone();
     for record in records {
-        let (key, value) = (record.key(), record.value());
+        let (key, value) = (record.encode_key(), record.encode_value());
         let size = key.len() + value.as_ref().map_or(0, bytes::Bytes::len);
         if !builder.is_empty() && builder.size_in_bytes() + size > limit / 2 {
             batches.push(std::mem::replace(&mut builder, empty.clone()));

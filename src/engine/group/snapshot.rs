@@ -139,7 +139,7 @@ impl GroupCoordinators {
         self.shards().find_map(|shard| match shard.classic_group(name) {
             Some(group) => Some(classic_snapshot(shard, group)),
             None => {
-                let (image, id) = (shard.committed().group(name)?, Arc::from(name));
+                let (image, id) = (shard.committed_image().group(name)?, Arc::from(name));
                 if image.share.exists() {
                     return Some(share_snapshot(shard, &id, &image.share, metadata, config));
                 }
@@ -153,7 +153,7 @@ impl GroupCoordinators {
 }
 
 /// Partitions with their topics' names.
-fn with_topic_names(metadata: &MetadataImage, partitions: &PartitionSet) -> Vec<(String, i32)> {
+fn named_partitions(metadata: &MetadataImage, partitions: &PartitionSet) -> Vec<(String, i32)> {
     let mut all = Vec::new();
     for (topic, numbers) in partitions {
         let Some(topic) = metadata.topics.get(topic) else { continue };
@@ -173,7 +173,7 @@ fn share_snapshot(
     let session_timeout_ms = share_group_config(metadata, config, id).session_timeout_ms;
     let member = |(id, member): (&Arc<str>, &Arc<ShareMember>)| {
         let current = group.current_assignment(id);
-        let owns = with_topic_names(metadata, &current.assigned);
+        let owns = named_partitions(metadata, &current.assigned);
         GroupMemberSnapshot {
             tasks: Vec::new(),
             member: Arc::clone(id),
@@ -224,7 +224,7 @@ fn consumer_snapshot(
     metadata: &MetadataImage,
     config: &ClusterConfig,
 ) -> GroupSnapshot {
-    let with_topic_names = |partitions: &PartitionSet| with_topic_names(metadata, partitions);
+    let with_topic_names = |partitions: &PartitionSet| named_partitions(metadata, partitions);
     let timers = shard.consumer_runtime(id);
     let timeouts = consumer_group_timeouts(metadata, config, id);
     let classic_timeout_ms =
@@ -270,7 +270,7 @@ fn consumer_snapshot(
         generation: group.epoch(),
         leader: None,
         members: group.members().map(member).collect(),
-        offsets: shard.committed().group(id).map(|image| image.offsets.clone()).unwrap_or_default(),
+        offsets: shard.committed_image().group(id).map(|image| image.offsets.clone()).unwrap_or_default(),
         rebalances: timers
             .into_iter()
             .flat_map(|timers| timers.recent_rebalances())
@@ -341,7 +341,7 @@ fn streams_snapshot(
         generation: group.epoch(),
         leader: None,
         members: group.members().map(member).collect(),
-        offsets: shard.committed().group(id).map(|image| image.offsets.clone()).unwrap_or_default(),
+        offsets: shard.committed_image().group(id).map(|image| image.offsets.clone()).unwrap_or_default(),
         rebalances: timers.into_iter().flat_map(|timers| timers.recent_rebalances()).cloned().collect(),
     }
 }
@@ -390,7 +390,7 @@ fn classic_snapshot(shard: &GroupShard, group: &ClassicGroup) -> GroupSnapshot {
         generation: group.generation(),
         leader: group.leader().cloned(),
         members: group.members().map(member).collect(),
-        offsets: shard.committed().group(group.id()).map(|image| image.offsets.clone()).unwrap_or_default(),
+        offsets: shard.committed_image().group(group.id()).map(|image| image.offsets.clone()).unwrap_or_default(),
         rebalances: group.recent_rebalances().cloned().collect(),
     }
 }

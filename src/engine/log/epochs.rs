@@ -33,7 +33,7 @@ impl LeaderEpochCache {
     }
 
     /// The latest epoch, with or without records.
-    pub(super) fn latest(&self) -> Option<i32> {
+    pub(super) fn latest_epoch(&self) -> Option<i32> {
         self.entries.last().map(|entry| entry.epoch)
     }
 
@@ -183,7 +183,7 @@ mod tests {
         let mut epochs = cache(&[(2, 0), (4, 10), (7, 30)]);
         assert!(!epochs.truncate_from_end(31));
         assert!(epochs.truncate_from_end(30));
-        assert_eq!(epochs.latest(), Some(4));
+        assert_eq!(epochs.latest_epoch(), Some(4));
         assert!(!epochs.truncate_from_start(0));
         assert!(epochs.truncate_from_start(5));
         assert_eq!(pairs(&epochs), [(2, 5), (4, 10)]);

@@ -234,7 +234,7 @@ impl ModelChecker {
             }
             LogOperation::Checkpoint => {
                 let log = &mut self.fixture.log;
-                self.fixture.harness.step(|cx| log.checkpoint_if_needed(cx));
+                self.fixture.harness.step(|cx| log.checkpoint_if_changed(cx));
             }
             LogOperation::Persist => {
                 self.persisted_ops = self.fixture.harness.store.ops().len();

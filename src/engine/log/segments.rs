@@ -227,7 +227,7 @@ impl LogSegments {
 }
 
 fn batch_size(header: &BatchHeader) -> u64 {
-    u64::try_from(header.size()).expect("a batch's size fits 64 bits")
+    u64::try_from(header.batch_size()).expect("a batch's size fits 64 bits")
 }
 
 #[cfg(test)]

@@ -43,7 +43,7 @@ impl TimeIndex {
     /// Adds a batch that was appended to the log.
     pub(super) fn append(&mut self, header: &BatchHeader) {
         self.max_timestamp = self.max_timestamp.max(header.max_timestamp);
-        self.bytes_since_entry += u64::try_from(header.size()).expect("a batch's size fits 64 bits");
+        self.bytes_since_entry += u64::try_from(header.batch_size()).expect("a batch's size fits 64 bits");
         if self.bytes_since_entry < self.stride_bytes {
             return;
         }
@@ -61,7 +61,7 @@ impl TimeIndex {
     }
 
     /// The offset at which a search for a timestamp of at least `target` can start; `None` for the log start offset.
-    pub(super) fn search_start(&self, target: i64) -> Option<i64> {
+    pub(super) fn search_start_offset(&self, target: i64) -> Option<i64> {
         let after = self.entries.partition_point(|entry| entry.max_timestamp < target);
         after.checked_sub(1).map(|position| self.entries[position].last_offset + 1)
     }
@@ -139,11 +139,11 @@ mod tests {
     #[test]
     fn a_search_starts_after_all_earlier_timestamps_whatever_their_order() {
         let index = index_with([10, 50, 20, 30, 60]);
-        assert_eq!(index.search_start(10), None);
-        assert_eq!(index.search_start(11), Some(1));
-        assert_eq!(index.search_start(50), Some(1));
-        assert_eq!(index.search_start(51), Some(4));
-        assert_eq!(index.search_start(61), Some(5));
+        assert_eq!(index.search_start_offset(10), None);
+        assert_eq!(index.search_start_offset(11), Some(1));
+        assert_eq!(index.search_start_offset(50), Some(1));
+        assert_eq!(index.search_start_offset(51), Some(4));
+        assert_eq!(index.search_start_offset(61), Some(5));
         assert_eq!((index.max_timestamp_below(4), index.max_timestamp_below(0)), (Some((50, 4)), None));
     }
 
@@ -152,7 +152,7 @@ mod tests {
         let index = index_with(0..5_000);
         assert!(index.entries.len() < ENTRIES_MAX && index.entries.len() > ENTRIES_MAX / 4);
         for target in [1, 700, 2_500, 4_999] {
-            let from = index.search_start(target).unwrap_or(0);
+            let from = index.search_start_offset(target).unwrap_or(0);
             assert!(from <= target && target - from <= 64, "{from} for {target}");
         }
     }
@@ -161,9 +161,9 @@ mod tests {
     fn a_truncated_end_forgets_its_largest_timestamp() {
         let mut index = index_with([10, 20, 90]);
         assert_eq!((index.max_timestamp(), index.truncate(2)), (90, Some(2)));
-        assert_eq!((index.max_timestamp(), index.search_start(20)), (20, Some(1)));
+        assert_eq!((index.max_timestamp(), index.search_start_offset(20)), (20, Some(1)));
         index.trim(1);
-        assert_eq!(index.search_start(15), None);
+        assert_eq!(index.search_start_offset(15), None);
         let mut bytes = BytesMut::new();
         index.encode(&mut bytes);
         let bytes = bytes.freeze();

@@ -243,7 +243,7 @@ impl Quorum {
             "cutting to {to} would lose what is committed up to {}",
             self.high_watermark
         );
-        let sync = self.must_sync();
+        let sync = self.requires_fsync();
         self.log.truncate(cx, to, sync);
         self.recent_records.truncate(to);
         let reason = TruncationReason::DivergingEpoch;
@@ -265,7 +265,7 @@ impl Quorum {
                 Ok(change) if fits => change,
                 _ => return false,
             };
-            let sync = self.must_sync();
+            let sync = self.requires_fsync();
             self.log.append(cx, batch, sync);
             if let Some(change) = change {
                 self.voters.push(change);
@@ -284,12 +284,12 @@ impl Quorum {
         correlation_id: u64,
         request: &BeginQuorumEpochRequest,
     ) {
-        let error = self.validate_voter_request(from, request.leader, request.epoch);
+        let error = self.validate_voter_only_request(from, request.leader, request.epoch);
         if error.is_none() {
             self.maybe_transition(cx, rpc, from, request.epoch, Some(request.leader));
         }
         let response = QuorumEpochResponse { error, epoch: self.epoch(), leader: self.leader() };
-        RpcTracker::respond(cx, from, correlation_id, PeerResponse::BeginQuorumEpoch(response));
+        RpcTracker::send_response(cx, from, correlation_id, PeerResponse::BeginQuorumEpoch(response));
     }
 
     /// The leader ends its epoch: the voter that it prefers starts an election at once, the others later, in order.
@@ -301,7 +301,7 @@ impl Quorum {
         correlation_id: u64,
         request: &EndQuorumEpochRequest,
     ) {
-        let error = self.validate_voter_request(from, request.leader, request.epoch);
+        let error = self.validate_voter_only_request(from, request.leader, request.epoch);
         if error.is_none() {
             self.maybe_transition(cx, rpc, from, request.epoch, Some(request.leader));
             let rank = request.preferred_candidates.iter().position(|id| *id == self.me);
@@ -322,11 +322,11 @@ impl Quorum {
             }
         }
         let response = QuorumEpochResponse { error, epoch: self.epoch(), leader: self.leader() };
-        RpcTracker::respond(cx, from, correlation_id, PeerResponse::EndQuorumEpoch(response));
+        RpcTracker::send_response(cx, from, correlation_id, PeerResponse::EndQuorumEpoch(response));
     }
 
     /// Why a leader's request is refused (`KafkaRaftClient.validateVoterOnlyRequest`).
-    fn validate_voter_request(&self, from: BrokerId, leader: BrokerId, epoch: i32) -> ErrorCode {
+    fn validate_voter_only_request(&self, from: BrokerId, leader: BrokerId, epoch: i32) -> ErrorCode {
         if from != leader || !self.is_initial_voter(leader) {
             ErrorCode::InconsistentVoterSet
         } else if epoch < self.epoch() {

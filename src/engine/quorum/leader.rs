@@ -196,7 +196,7 @@ impl QuorumLeaderState {
     }
 
     /// The timer for [`QuorumLeaderState::resigns_at`].
-    pub(super) fn resignation_timer(
+    pub(super) fn check_quorum_timer(
         &self,
         me: BrokerId,
         voters: &VoterSetHistory,
@@ -206,7 +206,7 @@ impl QuorumLeaderState {
     }
 
     /// When to announce the epoch (again) to a voter that does not fetch.
-    fn next_announcement(&self, voter: BrokerId, directory: DirectoryId, settings: &QuorumConfig) -> Instant {
+    fn next_announcement_at(&self, voter: BrokerId, directory: DirectoryId, settings: &QuorumConfig) -> Instant {
         let contact = self.last_contact(voter, directory);
         let latest = self.announced_at.get(&voter).map_or(contact, |announced| contact.max(*announced));
         latest.plus_millis((settings.fetch_timeout_ms / 2).max(1))
@@ -215,14 +215,14 @@ impl QuorumLeaderState {
     pub(super) fn next_wake(&self, me: BrokerId, voters: &VoterSetHistory, settings: &QuorumConfig) -> Option<Wake> {
         let parked = self.parked.values().map(|parked| parked.deadline).min();
         let parked = parked.map(|at| Wake { at, reason: "answers an idle metadata fetch" });
-        let check_quorum_timer = self.resignation_timer(me, voters, settings);
+        let check_quorum_timer = self.check_quorum_timer(me, voters, settings);
         let others = voters.current().iter().filter(|(id, _)| **id != me);
-        let announcement = others.map(|(id, directory)| self.next_announcement(*id, *directory, settings)).min();
+        let announcement = others.map(|(id, directory)| self.next_announcement_at(*id, *directory, settings)).min();
         let announcement = announcement.map(|at| Wake { at, reason: "announces its epoch to a voter" });
         Wake::earlier(parked, Wake::earlier(check_quorum_timer, announcement))
     }
 
-    pub(super) fn followers(&self) -> Vec<(BrokerId, i64, Instant)> {
+    pub(super) fn follower_progress(&self) -> Vec<(BrokerId, i64, Instant)> {
         self.progress.iter().map(|(id, progress)| (*id, progress.end_offset, progress.last_fetch)).collect()
     }
 
@@ -259,7 +259,7 @@ impl Quorum {
         let first = self.log.end_offset();
         let batch = log::encode(first, self.epoch(), cx.wall.0, records);
         let change = last_voter_change(&batch).expect("a batch that was just written is readable");
-        let sync = self.must_sync();
+        let sync = self.requires_fsync();
         self.log.append(cx, batch, sync);
         self.recent_records.add(first, self.epoch(), records);
         if let Some(change) = change {
@@ -286,13 +286,13 @@ impl Quorum {
     ///
     /// # Errors
     /// If this cannot be done, or not now; nothing is changed then.
-    pub fn request_voter_change(
+    pub fn replace_voter_directory(
         &mut self,
         cx: &mut Ctx,
         voter: BrokerId,
         directory: DirectoryId,
     ) -> Result<i64, VoterChangeError> {
-        let leader = self.leader_for_voter_change()?;
+        let leader = self.check_voter_change_allowed()?;
         let mut voters = self.voters.current().clone();
         match voters.get(&voter) {
             Some(current) if *current == directory => return Err(VoterChangeError::NoChange),
@@ -322,10 +322,10 @@ impl Quorum {
         voter: BrokerId,
         directory: DirectoryId,
     ) -> Result<i64, VoterChangeError> {
-        if self.leader_for_voter_change().is_ok() && self.voters.current().contains_key(&voter) {
+        if self.check_voter_change_allowed().is_ok() && self.voters.current().contains_key(&voter) {
             return Err(VoterChangeError::NoChange);
         }
-        self.request_voter_change(cx, voter, directory)
+        self.replace_voter_directory(cx, voter, directory)
     }
 
     /// Removes a voter (RemoveRaftVoter), if the remaining voters can commit that.
@@ -338,7 +338,7 @@ impl Quorum {
         voter: BrokerId,
         directory: DirectoryId,
     ) -> Result<i64, VoterChangeError> {
-        let leader = self.leader_for_voter_change()?;
+        let leader = self.check_voter_change_allowed()?;
         if !self.voters.is_voter(voter, directory) {
             return Err(VoterChangeError::NoSuchVoter);
         }
@@ -357,7 +357,7 @@ impl Quorum {
     }
 
     /// The leader, if it may change the voters now: it knows what is committed, and no other change is pending.
-    fn leader_for_voter_change(&self) -> Result<&QuorumLeaderState, VoterChangeError> {
+    fn check_voter_change_allowed(&self) -> Result<&QuorumLeaderState, VoterChangeError> {
         let RoleState::Leader(leader) = &self.role else { return Err(VoterChangeError::NotLeader) };
         let has_open_change = self.voters.last_change_offset().is_some_and(|offset| offset >= self.high_watermark);
         if !self.is_leader_caught_up() || has_open_change {
@@ -428,7 +428,7 @@ impl Quorum {
             "majority of votes",
         );
         let mut records = vec![MetadataRecord::LeaderChange { leader: self.me, epoch }];
-        if !self.voters.is_recorded() {
+        if !self.voters.has_voters_record() {
             records.push(MetadataRecord::Voters { voters: self.voters.current().clone() });
         }
         self.append(cx, &records).expect("it leads");
@@ -453,7 +453,7 @@ impl Quorum {
             return;
         }
         let is_due = |(id, directory): &(&BrokerId, &DirectoryId)| {
-            **id != self.me && cx.now >= leader.next_announcement(**id, **directory, &self.settings)
+            **id != self.me && cx.now >= leader.next_announcement_at(**id, **directory, &self.settings)
         };
         let silent: Vec<BrokerId> = self.voters.current().iter().filter(is_due).map(|(id, _)| *id).collect();
         for voter in silent {
@@ -469,10 +469,10 @@ impl Quorum {
         correlation_id: u64,
         request: QuorumFetchRequest,
     ) {
-        let error = self.validate_leader_request(request.epoch);
+        let error = self.validate_leader_only_request(request.epoch);
         if !error.is_none() || request.replica != from {
             let error = if error.is_none() { ErrorCode::InvalidRequest } else { error };
-            RpcTracker::respond(cx, from, correlation_id, PeerResponse::QuorumFetch(self.fetch_response(error)));
+            RpcTracker::send_response(cx, from, correlation_id, PeerResponse::QuorumFetch(self.fetch_response(error)));
             return;
         }
         let is_valid =
@@ -500,7 +500,7 @@ impl Quorum {
             self.advance_high_watermark(cx);
             if self.is_initial_voter(from) && !self.voters.is_voter(from, directory) {
                 // If this is refused, the next fetch tries again.
-                let _ = self.request_voter_change(cx, from, directory);
+                let _ = self.replace_voter_directory(cx, from, directory);
             }
         }
         self.complete_parked_fetches(cx);
@@ -527,7 +527,7 @@ impl Quorum {
             let RoleState::Leader(leader) = &self.role else { return };
             let parked = &leader.parked[&from];
             let is_over = cx.now >= parked.deadline;
-            let response = match self.try_complete_fetch(cx, &parked.request) {
+            let response = match self.try_build_fetch_response(cx, &parked.request) {
                 Ok(Some(response)) => response,
                 Ok(None) if is_over => self.fetch_response(ErrorCode::None),
                 Ok(None) => continue,
@@ -538,13 +538,13 @@ impl Quorum {
             };
             if let RoleState::Leader(leader) = &mut self.role {
                 let parked = leader.parked.remove(&from).expect("it waited");
-                RpcTracker::respond(cx, from, parked.correlation_id, PeerResponse::QuorumFetch(response));
+                RpcTracker::send_response(cx, from, parked.correlation_id, PeerResponse::QuorumFetch(response));
             }
         }
     }
 
     /// The response to a Fetch; `None` if there is nothing new yet.
-    fn try_complete_fetch(
+    fn try_build_fetch_response(
         &self,
         cx: &Ctx,
         request: &QuorumFetchRequest,
@@ -584,7 +584,7 @@ impl Quorum {
     pub(super) fn fail_parked_fetches(&mut self, cx: &mut Ctx, leader: QuorumLeaderState) {
         for (from, parked) in leader.parked {
             let response = self.fetch_response(ErrorCode::NotLeaderOrFollower);
-            RpcTracker::respond(cx, from, parked.correlation_id, PeerResponse::QuorumFetch(response));
+            RpcTracker::send_response(cx, from, parked.correlation_id, PeerResponse::QuorumFetch(response));
         }
     }
 }

@@ -222,8 +222,8 @@ impl MetadataLog {
         self.track_pending_write(cx);
         match self.repair_op.take() {
             // A new log is empty: its first write makes it safe too.
-            Some(op @ StorageOp::CreateLog { .. }) => write_op(cx, op, false),
-            Some(op) => write_op(cx, op, sync),
+            Some(op @ StorageOp::CreateLog { .. }) => write_storage_op(cx, op, false),
+            Some(op) => write_storage_op(cx, op, sync),
             None => return false,
         }
         true
@@ -237,7 +237,7 @@ impl MetadataLog {
         self.assign_epoch(header.leader_epoch, header.base_offset);
         self.end = header.next_offset();
         self.bytes += batch_size(&header);
-        write_op(cx, StorageOp::Append { log: LogId::METADATA, batch }, sync);
+        write_storage_op(cx, StorageOp::Append { log: LogId::METADATA, batch }, sync);
         self.track_pending_write(cx);
     }
 
@@ -252,7 +252,7 @@ impl MetadataLog {
         for (_, unpersisted) in &mut self.unpersisted {
             *unpersisted = end.min(*unpersisted);
         }
-        write_op(cx, StorageOp::Truncate { log: LogId::METADATA, end_offset: end }, sync);
+        write_storage_op(cx, StorageOp::Truncate { log: LogId::METADATA, end_offset: end }, sync);
         self.track_pending_write(cx);
     }
 
@@ -266,14 +266,14 @@ impl MetadataLog {
         self.start = start;
         self.persisted_end = self.persisted_end.max(start);
         self.bytes = 0;
-        write_op(cx, StorageOp::Trim { log: LogId::METADATA, start_offset: start }, sync);
+        write_storage_op(cx, StorageOp::Trim { log: LogId::METADATA, start_offset: start }, sync);
         self.track_pending_write(cx);
     }
 
     /// Empties the log, which continues after a snapshot from the leader.
     pub(super) fn reset(&mut self, cx: &mut Ctx, snapshot: SnapshotId, sync: bool) {
         self.restart_at(snapshot);
-        write_op(cx, StorageOp::Reset { log: LogId::METADATA, offset: snapshot.end_offset }, sync);
+        write_storage_op(cx, StorageOp::Reset { log: LogId::METADATA, offset: snapshot.end_offset }, sync);
         self.track_pending_write(cx);
     }
 
@@ -313,12 +313,12 @@ impl MetadataLog {
     }
 }
 
-fn write_op(cx: &mut Ctx, op: StorageOp, sync: bool) {
+fn write_storage_op(cx: &mut Ctx, op: StorageOp, sync: bool) {
     if sync { cx.write_synced(op) } else { cx.write(op) }
 }
 
 fn batch_size(header: &BatchHeader) -> u64 {
-    u64::try_from(header.size()).expect("a size fits 64 bits")
+    u64::try_from(header.batch_size()).expect("a size fits 64 bits")
 }
 
 /// A batch of metadata records: one offset a record. Those that the quorum itself uses go into control batches, as in

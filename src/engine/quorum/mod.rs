@@ -226,7 +226,7 @@ impl Quorum {
     pub fn start(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         self.begin_recovery(cx);
         let is_fresh = self.election == ElectionState::default() && self.log.end_offset() == 0 && !self.is_recovering();
-        let sync = self.must_sync();
+        let sync = self.requires_fsync();
         if !self.log.create_or_repair(cx, sync) {
             // A synced write makes safe what the last process had not synced.
             self.write_election_state(cx);
@@ -304,7 +304,7 @@ impl Quorum {
         while self.deferred.front().is_some_and(|deferred| deferred.seq <= seq) {
             let DeferredPeerResponse { to, correlation_id, response, .. } =
                 self.deferred.pop_front().expect("there is one");
-            RpcTracker::respond(cx, to, correlation_id, response);
+            RpcTracker::send_response(cx, to, correlation_id, response);
         }
         match &self.role {
             RoleState::Candidate(_) => self.on_candidate_persisted(cx, rpc),
@@ -352,7 +352,7 @@ impl Quorum {
 
     /// Hands the leadership over in a controlled shutdown: notifies the voters that the epoch ends, and starts no more
     /// elections. A follower continues to follow.
-    pub fn resign(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
+    pub fn resign_for_shutdown(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         self.is_stopping = true;
         match &self.role {
             RoleState::Leader(_) => self.become_resigned(cx, rpc, "controlled shutdown"),
@@ -426,7 +426,7 @@ impl Quorum {
     }
 
     /// Whether its writes have to survive a power loss: it is a voter, or will be again.
-    fn must_sync(&self) -> bool {
+    fn requires_fsync(&self) -> bool {
         self.is_initial_voter(self.me)
     }
 
@@ -448,7 +448,7 @@ impl Quorum {
     fn respond_when_persisted(&mut self, cx: &mut Ctx, to: BrokerId, correlation_id: u64, response: PeerResponse) {
         match self.election_seq {
             Some(seq) => self.deferred.push_back(DeferredPeerResponse { seq, to, correlation_id, response }),
-            None => RpcTracker::respond(cx, to, correlation_id, response),
+            None => RpcTracker::send_response(cx, to, correlation_id, response),
         }
     }
 
@@ -467,7 +467,7 @@ impl Quorum {
     }
 
     /// Why a request that only the leader answers is refused (`KafkaRaftClient.validateLeaderOnlyRequest`).
-    fn validate_leader_request(&self, epoch: i32) -> ErrorCode {
+    fn validate_leader_only_request(&self, epoch: i32) -> ErrorCode {
         if epoch < self.epoch() {
             ErrorCode::FencedLeaderEpoch
         } else if epoch > self.epoch() {

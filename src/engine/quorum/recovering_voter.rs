@@ -95,7 +95,7 @@ impl Quorum {
         losses.to_ops().into_iter().for_each(|op| cx.write_synced(op));
         self.recovering = RecoveringVoter::from_losses(&losses, None, cx.now);
         self.begin_recovery(cx);
-        let sync = self.must_sync();
+        let sync = self.requires_fsync();
         self.log.truncate(cx, end, sync);
         self.recent_records.truncate(end);
         self.high_watermark = self.high_watermark.min(end);
@@ -113,7 +113,7 @@ impl Quorum {
     }
 
     /// Whether it has become the leader since the last call although records of the metadata log are lost.
-    pub fn take_led_with_loss(&mut self) -> bool {
+    pub fn take_elected_with_loss(&mut self) -> bool {
         std::mem::take(&mut self.has_led_with_loss)
     }
 

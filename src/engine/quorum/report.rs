@@ -93,11 +93,11 @@ impl Quorum {
             votes_refused: votes(|candidate| candidate.rejected.iter().copied().collect()),
             failed_elections: self.failed_elections,
             vote_decisions: self.vote_decisions.0.iter().copied().collect(),
-            requests: self.in_flight.values().map(|(to, sent)| (*to, to_pending_request(*sent))).collect(),
+            requests: self.in_flight.values().map(|(to, sent)| (*to, summarize_request(*sent))).collect(),
             timer: self.election_timer(),
             recent_records: self.recent_records.to_vec(),
             followers: match &self.role {
-                RoleState::Leader(leader) => leader.followers(),
+                RoleState::Leader(leader) => leader.follower_progress(),
                 _ => Vec::new(),
             },
         }
@@ -115,7 +115,7 @@ impl Quorum {
                 let runs = can_be_candidate && follower.fetch != QuorumFetchState::AwaitsPersist;
                 runs.then_some(Wake { at: follower.deadline, reason: "fetch timeout" })
             }
-            RoleState::Leader(leader) => leader.resignation_timer(self.me, &self.voters, &self.settings),
+            RoleState::Leader(leader) => leader.check_quorum_timer(self.me, &self.voters, &self.settings),
             RoleState::Resigned(resigned) => {
                 can_be_candidate.then_some(Wake { at: resigned.deadline, reason: "election timeout" })
             }
@@ -123,7 +123,7 @@ impl Quorum {
     }
 }
 
-fn to_pending_request(sent: SentQuorumRequest) -> QuorumRequestSummary {
+fn summarize_request(sent: SentQuorumRequest) -> QuorumRequestSummary {
     match sent {
         SentQuorumRequest::Vote { epoch, pre_vote } => QuorumRequestSummary::Vote { epoch, is_pre_vote: pre_vote },
         SentQuorumRequest::Begin => QuorumRequestSummary::Begin,

@@ -50,13 +50,13 @@ pub(super) fn store_key(snapshot: SnapshotId) -> String {
     format!("{SNAPSHOT_PREFIX}{:020}-{:010}", snapshot.end_offset, snapshot.epoch)
 }
 
-fn byte_count(bytes: &[u8]) -> u64 {
+fn len_as_u64(bytes: &[u8]) -> u64 {
     u64::try_from(bytes.len()).expect("a size fits 64 bits")
 }
 
 /// The size of the latest of these, in bytes; 0 if there is none.
 pub(super) fn latest_size(snapshots: &[SnapshotId], read: &dyn LogReader) -> u64 {
-    snapshots.last().and_then(|latest| read.meta(&store_key(*latest))).map_or(0, |bytes| byte_count(&bytes))
+    snapshots.last().and_then(|latest| read.meta(&store_key(*latest))).map_or(0, |bytes| len_as_u64(&bytes))
 }
 
 /// The snapshots in the store, the latest last.
@@ -147,7 +147,7 @@ impl Quorum {
     }
 
     /// The last snapshot in a controlled shutdown, so that the next start has little to read.
-    pub fn snapshot_for_shutdown(&mut self, cx: &mut Ctx, image: &MetadataImage) {
+    pub fn write_shutdown_snapshot(&mut self, cx: &mut Ctx, image: &MetadataImage) {
         self.snapshot_if_grown(cx, image, SHUTDOWN_SNAPSHOT_BYTES);
     }
 
@@ -163,10 +163,10 @@ impl Quorum {
         }
         assert!(image.end_offset <= self.high_watermark, "only what is committed goes into a snapshot");
         let snapshot = SnapshotId { end_offset: image.end_offset, epoch: image.epoch };
-        let sync = self.must_sync();
+        let sync = self.requires_fsync();
         let value = image.to_bytes();
-        self.snapshot_size = byte_count(&value);
-        write_op(cx, StorageOp::PutMeta { key: store_key(snapshot), value }, sync);
+        self.snapshot_size = len_as_u64(&value);
+        write_storage_op(cx, StorageOp::PutMeta { key: store_key(snapshot), value }, sync);
         self.log.trim(cx, snapshot, sync);
         self.voters.trim(snapshot.end_offset);
         self.add_snapshot(cx, snapshot);
@@ -189,7 +189,7 @@ impl Quorum {
         request: FetchSnapshotRequest,
     ) {
         let mut response = FetchSnapshotResponse {
-            error: self.validate_leader_request(request.epoch),
+            error: self.validate_leader_only_request(request.epoch),
             epoch: self.epoch(),
             leader: self.leader(),
             snapshot: request.snapshot,
@@ -207,7 +207,7 @@ impl Quorum {
             match held.filter(|_| is_known) {
                 None => response.error = ErrorCode::SnapshotNotFound,
                 Some((id, bytes)) => {
-                    response.size = byte_count(&bytes);
+                    response.size = len_as_u64(&bytes);
                     match snapshot_chunk(&bytes, request.position, request.max_bytes) {
                         Some(snapshot_chunk) => response.bytes = snapshot_chunk,
                         None => response.error = ErrorCode::PositionOutOfRange,
@@ -216,14 +216,14 @@ impl Quorum {
                 }
             }
         }
-        RpcTracker::respond(cx, from, correlation_id, PeerResponse::FetchSnapshot(response));
+        RpcTracker::send_response(cx, from, correlation_id, PeerResponse::FetchSnapshot(response));
     }
 
     /// Fetches the next piece from the leader.
     pub(super) fn fetch_snapshot_chunk(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         let RoleState::Follower(follower) = &self.role else { return };
         let Some(download) = &follower.download else { return };
-        let position = byte_count(&download.bytes);
+        let position = len_as_u64(&download.bytes);
         let (to, snapshot) = (follower.leader, download.snapshot);
         let request = PeerRequest::FetchSnapshot(FetchSnapshotRequest {
             epoch: self.epoch(),
@@ -243,7 +243,7 @@ impl Quorum {
         let fetch_timeout_ms = self.settings.fetch_timeout_ms;
         let RoleState::Follower(follower) = &mut self.role else { return };
         let Some(download) = &mut follower.download else { return };
-        let position = byte_count(&download.bytes);
+        let position = len_as_u64(&download.bytes);
         let fits = response.error.is_none()
             && response.snapshot == download.snapshot
             && response.position == position
@@ -280,8 +280,8 @@ impl Quorum {
             return;
         }
         let (from, to) = (self.log.end_offset(), snapshot.end_offset);
-        self.snapshot_size = byte_count(&bytes);
-        write_op(cx, StorageOp::PutMeta { key: store_key(snapshot), value: bytes }, true);
+        self.snapshot_size = len_as_u64(&bytes);
+        write_storage_op(cx, StorageOp::PutMeta { key: store_key(snapshot), value: bytes }, true);
         self.log.reset(cx, snapshot, true);
         self.recent_records.truncate(0);
         if self.snapshots.last() != Some(&snapshot) {
@@ -302,7 +302,7 @@ impl Quorum {
     }
 }
 
-fn write_op(cx: &mut Ctx, op: StorageOp, sync: bool) {
+fn write_storage_op(cx: &mut Ctx, op: StorageOp, sync: bool) {
     if sync { cx.write_synced(op) } else { cx.write(op) }
 }
 

@@ -88,7 +88,7 @@ impl VoterSetHistory {
     }
 
     /// Whether the log or a snapshot names the voters.
-    pub(super) fn is_recorded(&self) -> bool {
+    pub(super) fn has_voters_record(&self) -> bool {
         self.base_is_recorded || !self.changes.is_empty()
     }
 
@@ -146,7 +146,7 @@ mod tests {
     fn the_latest_change_counts_until_it_is_truncated_and_a_trim_keeps_it() {
         let change = |offset, voters| VoterSetChange { offset, voters };
         let mut history = VoterSetHistory::new(&voter_set(&[1, 2, 3]), Some(&VoterSet::new()), Vec::new());
-        assert!(!history.is_recorded());
+        assert!(!history.has_voters_record());
         history.push(change(1, voter_set(&[1, 2, 3])));
         history.push(change(9, voter_set(&[1, 2, 4])));
         assert!(!history.is_voter(BrokerId(3), DirectoryId(Uuid::from_u128(3))));
@@ -155,6 +155,6 @@ mod tests {
         history.push(change(9, voter_set(&[1, 2, 5])));
         history.trim(20);
         assert_eq!((history.current(), history.last_change_offset()), (&voter_set(&[1, 2, 5]), None));
-        assert!(history.is_recorded() && history.majority_size() == 2);
+        assert!(history.has_voters_record() && history.majority_size() == 2);
     }
 }

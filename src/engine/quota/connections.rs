@@ -31,7 +31,7 @@ impl ConnectionQuotas {
         let limit = quotas.connection_rate_limit(address)?;
         let now_ms = now.as_millis();
         if self.rates.len() >= ADDRESSES_MAX {
-            self.rates.retain(|_, rate| rate.has_recent_usage(windows, now_ms));
+            self.rates.retain(|_, rate| rate.retain_recent_usage(windows, now_ms));
         }
         let (rate, one) =
             (self.rates.entry(address.to_canonical()).or_default(), QuotaLimit::from_integer(1).billionths());

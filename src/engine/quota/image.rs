@@ -26,7 +26,7 @@ pub struct QuotaImage {
 
 impl QuotaImage {
     /// Whether there are no quotas to store.
-    pub fn is_unused(quotas: &Arc<QuotaImage>) -> bool {
+    pub fn has_no_quotas(quotas: &Arc<QuotaImage>) -> bool {
         quotas.is_empty()
     }
 

@@ -124,7 +124,7 @@ impl QuotaManager {
         self.in_flight.retain(|_, in_flight| in_flight.connection != connection);
     }
 
-    fn client_quotas(&mut self, connection: ConnectionId, user: &str, client_id: &str) -> Arc<ClientQuotas> {
+    fn resolve_client_quotas(&mut self, connection: ConnectionId, user: &str, client_id: &str) -> Arc<ClientQuotas> {
         let known = self.clients.get(&connection).filter(|client| client.user == user && client.client_id == client_id);
         if let Some(client) = known {
             return Arc::clone(client);
@@ -154,7 +154,7 @@ impl QuotaManager {
         request: &mut Request,
     ) {
         self.remove_expired(now);
-        let client = self.client_quotas(connection, user, header.client_id.as_deref().unwrap_or_default());
+        let client = self.resolve_client_quotas(connection, user, header.client_id.as_deref().unwrap_or_default());
         let mut bytes = 0;
         match request {
             Request::Produce(produce) => {
@@ -244,7 +244,7 @@ impl QuotaManager {
                 let mut is_withheld = is_late;
                 if let Some(quota) = &client.fetch {
                     let rate = &mut self.usage_mut(QuotaType::ConsumerByteRate, quota).rate;
-                    let was_used = rate.has_recent_usage(windows, now_ms);
+                    let was_used = rate.retain_recent_usage(windows, now_ms);
                     rate.record(windows, now_ms, amount);
                     excess_ms = rate.throttle_time_ms(windows, now_ms, quota.limit);
                     is_withheld |= excess_ms > 0 && was_used;
@@ -299,7 +299,7 @@ impl QuotaManager {
         let windows = self.windows;
         self.usage.retain(|_, meter| {
             let is_muted = meter.throttled_until.is_some_and(|until| until.plus_millis(windows.span_ms()) > now);
-            meter.rate.has_recent_usage(windows, now.as_millis()) || is_muted
+            meter.rate.retain_recent_usage(windows, now.as_millis()) || is_muted
         });
     }
 }

@@ -76,7 +76,7 @@ impl SampledRate {
     }
 
     /// Drops old samples, and returns whether any are left.
-    pub fn has_recent_usage(&mut self, windows: QuotaWindows, now_ms: u64) -> bool {
+    pub fn retain_recent_usage(&mut self, windows: QuotaWindows, now_ms: u64) -> bool {
         self.samples.retain(|sample| now_ms.saturating_sub(sample.last_ms) < windows.span_ms());
         self.samples.iter().any(|sample| sample.amount > 0)
     }
@@ -94,13 +94,13 @@ impl SampledRate {
     }
 
     pub fn per_second(&mut self, windows: QuotaWindows, now_ms: u64) -> u128 {
-        self.has_recent_usage(windows, now_ms);
+        self.retain_recent_usage(windows, now_ms);
         self.total().saturating_mul(1_000) / u128::from(self.elapsed_ms(windows, now_ms))
     }
 
     /// How long to wait until the rate is within a limit, in milliseconds (`QuotaUtils.throttleTime`).
     pub fn throttle_time_ms(&mut self, windows: QuotaWindows, now_ms: u64, limit: QuotaLimit) -> u64 {
-        self.has_recent_usage(windows, now_ms);
+        self.retain_recent_usage(windows, now_ms);
         let allowed_for_ms = div_rounded(self.total().saturating_mul(1_000), limit.billionths());
         allowed_for_ms.saturating_sub(self.elapsed_ms(windows, now_ms))
     }
@@ -177,7 +177,7 @@ mod tests {
         assert!(rate.samples.len() <= 12);
         assert_eq!(rate.per_second(WINDOWS, 99_000), bytes(20) * 11 / 10);
         assert!(rate.throttle_time_ms(WINDOWS, 99_000, limit) > 10_000);
-        assert!(rate.has_recent_usage(WINDOWS, 109_999) && !rate.has_recent_usage(WINDOWS, 110_000));
+        assert!(rate.retain_recent_usage(WINDOWS, 109_999) && !rate.retain_recent_usage(WINDOWS, 110_000));
         assert_eq!(rate.throttle_time_ms(WINDOWS, 110_000, limit), 0);
     }
 

@@ -111,7 +111,7 @@ impl ReplicaManager {
         if !(-1..=1).contains(&params.acks) {
             return Err(ProduceError::from_code(ErrorCode::InvalidRequiredAcks));
         }
-        if let Err(code) = self.check_leader(cx, env, id, params.acks) {
+        if let Err(code) = self.check_leader_and_isr(cx, env, id, params.acks) {
             self.track_rejected_batch(cx, id, records, code);
             return Err(ProduceError::from_code(code));
         }
@@ -128,13 +128,13 @@ impl ReplicaManager {
         if let Some(code) = self.rejected.earlier_error(cx.now, id, &header) {
             return Err(ProduceError::from_code(code));
         }
-        let written = self.append_checked(cx, env, id, batch, guard)?;
+        let written = self.append_to_leader_log(cx, env, id, batch, guard)?;
         self.rejected.on_accepted(id, &header);
         Ok(written)
     }
 
     /// Appends a client's batch to a log that this broker leads.
-    fn append_checked(
+    fn append_to_leader_log(
         &mut self,
         cx: &mut Ctx,
         env: &ReplicaEnv,
@@ -212,8 +212,14 @@ impl ReplicaManager {
     }
 
     /// Whether this broker leads and, for acks=all, enough replicas are in sync.
-    fn check_leader(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId, acks: i16) -> Result<(), ErrorCode> {
-        let replica = self.find_replica(env, id, -1, RequiredReplicaRole::Leader)?;
+    fn check_leader_and_isr(
+        &mut self,
+        cx: &mut Ctx,
+        env: &ReplicaEnv,
+        id: PartitionId,
+        acks: i16,
+    ) -> Result<(), ErrorCode> {
+        let replica = self.find_serving_replica(env, id, -1, RequiredReplicaRole::Leader)?;
         let leader = replica.as_leader().expect("the lookup returns only leaders");
         if acks == -1 && leader.is_under_min_isr(&replica.config) {
             self.emit_not_enough_replicas(cx, id);

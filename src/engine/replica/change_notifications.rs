@@ -27,7 +27,7 @@ impl ReplicaManager {
     }
 
     /// Share groups start or stop watching a partition.
-    pub(crate) fn set_share_watched(&mut self, id: PartitionId, is_read: bool) {
+    pub(crate) fn set_watched_by_shares(&mut self, id: PartitionId, is_read: bool) {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         if is_read {
             replica.readers.insert(PartitionWatcher::Shares);

@@ -34,7 +34,7 @@ impl ReplicaManager {
                 self.cleaner.in_progress = Some((id, cleaning));
                 STORE_FULL_PAUSE_MS
             }
-            Some((id, cleaning)) => match self.clean_slice(cx, id, cleaning) {
+            Some((id, cleaning)) => match self.continue_cleaning(cx, id, cleaning) {
                 true => PAUSE_MS,
                 false => env.config.cleaner_backoff_ms,
             },
@@ -45,7 +45,7 @@ impl ReplicaManager {
     }
 
     /// Returns whether to continue at once, with this log or the next.
-    fn clean_slice(&mut self, cx: &mut Ctx, id: PartitionId, mut cleaning: CleaningPass) -> bool {
+    fn continue_cleaning(&mut self, cx: &mut Ctx, id: PartitionId, mut cleaning: CleaningPass) -> bool {
         self.touch_log(id);
         if self.is_moving(id) {
             return true;
@@ -54,7 +54,7 @@ impl ReplicaManager {
             return true;
         };
         let config = std::sync::Arc::clone(&replica.config);
-        match replica.log.clean_slice(cx, &mut cleaning, &config) {
+        match replica.log.continue_cleaning(cx, &mut cleaning, &config) {
             Ok(CleaningProgress::InProgress) => self.cleaner.in_progress = Some((id, cleaning)),
             Ok(CleaningProgress::Done(_)) => {}
             Ok(CleaningProgress::Aborted) => return false,

@@ -108,13 +108,13 @@ impl DamagedReplicaTracker {
     }
 
     /// All losses, for a registration.
-    pub fn all(&self) -> DamagedReplicas {
+    pub fn all_losses(&self) -> DamagedReplicas {
         let partitions = self.replicas.iter().map(|(id, damaged)| (*id, damaged.loss.from));
         DamagedReplicas { partitions: partitions.collect(), everything: self.store_loss_reason.is_some() }
     }
 
     /// The losses that the metadata does not have, for a heartbeat.
-    pub fn unreported(&self) -> BTreeMap<PartitionId, i64> {
+    pub fn unreported_losses(&self) -> BTreeMap<PartitionId, i64> {
         let unreported = self.replicas.iter().filter(|(_, damaged)| !damaged.is_in_metadata);
         unreported.map(|(id, damaged)| (*id, damaged.loss.from)).collect()
     }
@@ -137,7 +137,7 @@ fn emit_log_damaged(cx: &mut Ctx, partition: PartitionId, loss: &LostLogRange) {
 
 impl ReplicaManager {
     /// After every input: records the unreadable ranges of logs, for a report to the controller.
-    pub(super) fn handle_read_errors(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
+    pub(super) fn record_damaged_ranges(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
         for error in cx.take_damage() {
             let found = self.partitions.iter().find(|(_, replica)| replica.log.id() == error.log).map(|(id, _)| *id);
             let (Some(id), Some(range)) = (found, error.damaged) else { continue };
@@ -160,7 +160,7 @@ impl ReplicaManager {
     }
 
     /// If nothing in the store could be read, every replica of this broker is damaged: records each one separately.
-    pub(super) fn apply_store_loss(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
+    pub(super) fn record_store_loss(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
         let is_removed =
             |id: &PartitionId| env.image.partition(*id).is_none_or(|state| !state.replicas.contains(&env.broker));
         let needless: Vec<PartitionId> = self.damages.replicas.keys().copied().filter(is_removed).collect();
@@ -169,7 +169,7 @@ impl ReplicaManager {
         }
         let Some(reason) = self.damages.store_loss_reason.take() else { return };
         let mut losses = StoreDataLoss::default();
-        for (id, _, _) in env.image.partitions().filter(|(_, _, state)| state.is_damaged(env.broker)) {
+        for (id, _, _) in env.image.partitions().filter(|(_, _, state)| state.is_replica_damaged(env.broker)) {
             self.damages.replicas.entry(id).or_insert_with(|| {
                 let loss = LostLogRange { from: 0, until: None, is_certain: true, reason: reason.clone() };
                 emit_log_damaged(cx, id, &loss);
@@ -182,7 +182,7 @@ impl ReplicaManager {
     }
 
     /// Applies a partition's metadata to its damaged replica, which may now be the leader, or in sync again.
-    pub(super) fn update_damage_state(
+    pub(super) fn reconcile_damaged_replica(
         &mut self,
         cx: &mut Ctx,
         env: &ReplicaEnv,
@@ -192,7 +192,7 @@ impl ReplicaManager {
         let Some(damaged) = self.damages.replicas.get_mut(&id) else { return };
         if is_damaged_leader(env, state) {
             self.lead_with_loss(cx, id);
-        } else if state.is_damaged(env.broker) {
+        } else if state.is_replica_damaged(env.broker) {
             damaged.is_in_metadata = true;
         } else if damaged.is_in_metadata && state.isr.contains(&env.broker) {
             self.clear_damage(cx, id);
@@ -211,7 +211,7 @@ impl ReplicaManager {
         let LostLogRange { from, until, is_certain, .. } = damaged.loss;
         cx.emit(EventKind::LeadsWithLoss { partition: id, from, until, is_certain });
         self.clear_damage(cx, id);
-        self.record_write(cx, id);
+        self.track_unpersisted_write(cx, id);
         self.notify_watchers(id);
     }
 
@@ -254,5 +254,5 @@ impl ReplicaManager {
 }
 
 fn is_damaged_leader(env: &ReplicaEnv, state: &PartitionState) -> bool {
-    state.leader == Some(env.broker) && state.is_damaged(env.broker)
+    state.leader == Some(env.broker) && state.is_replica_damaged(env.broker)
 }

@@ -275,7 +275,7 @@ impl ReplicaManager {
             },
             ErrorCode::OffsetOutOfRange => self.on_offset_out_of_range(cx, env, leader, &response),
             // Fenced: this broker will get newer metadata. Unknown epoch or not the leader: the other one will.
-            _ => self.delay_partition(cx, env, leader, id),
+            _ => self.back_off_partition(cx, env, leader, id),
         }
         if needs_position {
             self.queue_fetch_position(leader, id);
@@ -297,7 +297,7 @@ impl ReplicaManager {
     }
 
     /// A follower's log start has moved, by its own retention or with the leader's: the leader may wait for that (DeleteRecords, KIP-107).
-    pub(super) fn report_log_start(&mut self, id: PartitionId) {
+    pub(super) fn queue_log_start_report(&mut self, id: PartitionId) {
         let leader = self.partitions.get(&id).and_then(|replica| replica.leader);
         if let Some(leader) = leader.filter(|leader| self.is_fetching(*leader, id)) {
             self.queue_fetch_position(leader, id);
@@ -322,9 +322,9 @@ impl ReplicaManager {
         let replica = self.partitions.get_mut(&id).expect("checked");
         if !response.batches.is_empty() {
             let appended = replica.log.append_as_follower(cx, &response.batches);
-            self.record_write(cx, id);
+            self.track_unpersisted_write(cx, id);
             if appended.is_err() {
-                self.delay_partition(cx, env, leader, id);
+                self.back_off_partition(cx, env, leader, id);
                 return;
             }
         }
@@ -352,8 +352,8 @@ impl ReplicaManager {
         if start > replica.log.start_offset() {
             replica.log.advance_start_offset(cx, start);
             is_changed = true;
-            self.record_write(cx, id);
-            self.report_log_start(id);
+            self.track_unpersisted_write(cx, id);
+            self.queue_log_start_report(id);
         }
         if is_changed {
             self.notify_watchers(id);
@@ -385,7 +385,7 @@ impl ReplicaManager {
         let replica = self.partitions.get_mut(&id).expect("checked");
         if let Err(error) = replica.log.truncate(cx, target, TruncationReason::DivergingEpoch) {
             Self::on_read_error(cx, &error);
-            self.delay_partition(cx, env, leader, id);
+            self.back_off_partition(cx, env, leader, id);
         }
         self.after_truncation(cx, id);
     }
@@ -410,7 +410,7 @@ impl ReplicaManager {
                 replica.log.reset(cx, response.log_start_offset, TruncationReason::OutOfRange);
                 self.after_truncation(cx, id);
             }
-            _ => self.delay_partition(cx, env, leader, id),
+            _ => self.back_off_partition(cx, env, leader, id),
         }
     }
 
@@ -426,7 +426,7 @@ impl ReplicaManager {
 
     /// A log was truncated: lowers the high watermark to its end, and writes that at once.
     pub(super) fn after_truncation(&mut self, cx: &Ctx, id: PartitionId) {
-        self.record_write(cx, id);
+        self.track_unpersisted_write(cx, id);
         let replica = self.partitions.get_mut(&id).expect("checked");
         let end = replica.log.end_offset();
         if replica.high_watermark > end {
@@ -439,7 +439,7 @@ impl ReplicaManager {
         self.notify_watchers(id);
     }
 
-    fn delay_partition(&mut self, cx: &Ctx, env: &ReplicaEnv, leader: BrokerId, id: PartitionId) {
+    fn back_off_partition(&mut self, cx: &Ctx, env: &ReplicaEnv, leader: BrokerId, id: PartitionId) {
         let fetcher = self.fetchers.get_mut(&leader).expect("the fetcher that sent the request");
         if fetcher.paused.insert(id) {
             let errors = fetcher.errors.entry(id).or_default();

@@ -110,7 +110,7 @@ impl FollowerFetchSession {
         self.is_urgent
     }
 
-    fn deactivate(&mut self, id: PartitionId) {
+    fn deactivate_partition(&mut self, id: PartitionId) {
         self.active.remove(&id);
         self.ready.remove(&id);
         self.throttled.remove(&id);
@@ -138,7 +138,7 @@ impl ReplicaManager {
             Ok(()) => self.handle_fetch_positions(cx, env, from, correlation_id, request),
             Err(error) => {
                 let response = ReplicaFetchResponse { error, session_id: 0, partitions: Vec::new() };
-                RpcTracker::respond(cx, from, correlation_id, PeerResponse::ReplicaFetch(response));
+                RpcTracker::send_response(cx, from, correlation_id, PeerResponse::ReplicaFetch(response));
             }
         }
         self.finish_step(cx, rpc, env);
@@ -188,7 +188,7 @@ impl ReplicaManager {
         self.respond_to_follower(cx, from);
         let requested = request.partitions.iter().map(|partition| &partition.partition);
         for id in request.forgotten.iter().chain(requested) {
-            self.deactivate_follower(*id, from);
+            self.deactivate_for_follower(*id, from);
             self.follower_sessions.get_mut(&from).expect("just opened").early_positions.remove(id);
         }
         for partition in request.partitions {
@@ -259,7 +259,7 @@ impl ReplicaManager {
         let id = position.partition;
         let error_response = |error| Box::new(error_response(env, id, error));
         let fence = if cx.has_mutant(Mutant::NoLeaderEpochFencing) { -1 } else { position.current_leader_epoch };
-        let replica = self.find_replica(env, id, fence, RequiredReplicaRole::Leader).map_err(error_response)?;
+        let replica = self.find_serving_replica(env, id, fence, RequiredReplicaRole::Leader).map_err(error_response)?;
         let leader = replica.as_leader().expect("a leader was asked for");
         if !leader.followers.contains_key(&from) {
             // The follower knows of a reassignment that this broker has not applied yet.
@@ -357,15 +357,19 @@ impl ReplicaManager {
     }
 
     /// Followers get nothing more of a partition until they send their position again.
-    pub(super) fn deactivate_followers<'a>(&mut self, id: PartitionId, followers: impl Iterator<Item = &'a BrokerId>) {
+    pub(super) fn deactivate_for_followers<'a>(
+        &mut self,
+        id: PartitionId,
+        followers: impl Iterator<Item = &'a BrokerId>,
+    ) {
         for follower in followers {
-            self.deactivate_follower(id, *follower);
+            self.deactivate_for_follower(id, *follower);
         }
     }
 
-    fn deactivate_follower(&mut self, id: PartitionId, follower: BrokerId) {
+    fn deactivate_for_follower(&mut self, id: PartitionId, follower: BrokerId) {
         if let Some(peer) = self.follower_sessions.get_mut(&follower) {
-            peer.deactivate(id);
+            peer.deactivate_partition(id);
         }
         let leader = self.partitions.get_mut(&id).and_then(|replica| replica.as_leader_mut());
         if let Some(progress) = leader.and_then(|leader| leader.followers.get_mut(&follower)) {
@@ -376,7 +380,7 @@ impl ReplicaManager {
     fn close_follower_session(&mut self, follower: BrokerId) {
         let Some(peer) = self.follower_sessions.remove(&follower) else { return };
         for id in peer.active.into_keys() {
-            self.deactivate_follower(id, follower);
+            self.deactivate_for_follower(id, follower);
         }
         if let Some(parked) = peer.parked {
             self.timers.cancel(parked.deadline, ReplicaTimer::PeerFetch(follower));
@@ -387,7 +391,7 @@ impl ReplicaManager {
     pub(crate) fn notify_log_start(&mut self, cx: &Ctx, id: PartitionId) {
         let Some(leader) = self.partitions.get(&id).and_then(|replica| replica.as_leader()) else {
             if !cx.has_mutant(Mutant::OwnStartNotTold) {
-                self.report_log_start(id);
+                self.queue_log_start_report(id);
             }
             return;
         };
@@ -457,7 +461,7 @@ impl ReplicaManager {
         }
         let response = ReplicaFetchResponse { error: ErrorCode::None, session_id: peer.id, partitions: responses };
         self.follower_sessions.insert(follower, peer);
-        RpcTracker::respond(cx, follower, parked.correlation_id, PeerResponse::ReplicaFetch(response));
+        RpcTracker::send_response(cx, follower, parked.correlation_id, PeerResponse::ReplicaFetch(response));
     }
 
     /// Records for the partitions that have some, in turns, up to the limit; the first always gets a complete batch.
@@ -471,13 +475,13 @@ impl ReplicaManager {
     ) {
         let mut left = max_bytes;
         let mut has_records = false;
-        for id in round_robin(&peer.ready, peer.next_partition) {
+        for id in round_robin_order(&peer.ready, peer.next_partition) {
             if has_records && left == 0 {
                 peer.next_partition = Some(id);
                 return;
             }
             let Some(slot) = peer.active.get(&id) else { continue };
-            let rate = self.throttled_rate(id, follower);
+            let rate = self.throttle_rate_limit(id, follower);
             if rate.is_some() && self.defer_if_throttled(cx, follower) {
                 peer.ready.remove(&id);
                 peer.throttled.insert(id);
@@ -519,7 +523,7 @@ impl ReplicaManager {
             });
             let high_watermark = replica.high_watermark;
             rate.into_iter().for_each(|rate| self.charge_throttle(cx, size, rate));
-            peer.deactivate(id);
+            peer.deactivate_partition(id);
             let leader = self.partitions.get_mut(&id).and_then(|replica| replica.as_leader_mut());
             if let Some(progress) = leader.and_then(|leader| leader.followers.get_mut(&follower)) {
                 progress.is_active_in_session = false;
@@ -540,7 +544,7 @@ impl ReplicaManager {
     }
 
     /// A consumer is sent to a follower, which needs the high watermark soon.
-    pub(crate) fn mark_read_replica(&mut self, now: Instant, id: PartitionId, follower: BrokerId) {
+    pub(crate) fn mark_preferred_read_replica(&mut self, now: Instant, id: PartitionId, follower: BrokerId) {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         let high_watermark = replica.high_watermark;
         let progress = replica.as_leader_mut().and_then(|leader| leader.followers.get_mut(&follower));
@@ -554,7 +558,7 @@ impl ReplicaManager {
 }
 
 /// A set's members, starting with the next one in turn.
-fn round_robin(set: &BTreeSet<PartitionId>, next: Option<PartitionId>) -> Vec<PartitionId> {
+fn round_robin_order(set: &BTreeSet<PartitionId>, next: Option<PartitionId>) -> Vec<PartitionId> {
     match next {
         None => set.iter().copied().collect(),
         Some(next) => set.range(next..).chain(set.range(..next)).copied().collect(),

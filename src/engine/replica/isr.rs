@@ -58,7 +58,7 @@ impl AlterPartitionManager {
 }
 
 impl ReplicaManager {
-    /// The request for this broker's own controller, once. Its response goes to [`ReplicaManager::on_local_alter_partition`].
+    /// The request for this broker's own controller, once. Its response goes to [`ReplicaManager::on_local_isr_response`].
     pub fn take_local_alter_partition(&mut self) -> Option<AlterPartitionRequest> {
         match std::mem::take(&mut self.isr_changes.in_flight) {
             InFlightAlterPartition::Local(request) => {
@@ -73,7 +73,7 @@ impl ReplicaManager {
     }
 
     /// The decision of this broker's own controller; `None` if it is no longer the controller.
-    pub fn on_local_alter_partition(
+    pub fn on_local_isr_response(
         &mut self,
         cx: &mut Ctx,
         rpc: &mut RpcTracker,
@@ -177,11 +177,11 @@ impl ReplicaManager {
         self.isr_changes.queue.remove(&id);
         self.raise_high_watermark(cx, env, id);
         self.complete_deletion_waits(cx, env, id);
-        self.check_isr(cx, env, id);
+        self.maybe_change_isr(cx, env, id);
     }
 
     /// Looks for members to add or to remove.
-    pub(super) fn check_isr(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId) {
+    pub(super) fn maybe_change_isr(&mut self, cx: &mut Ctx, env: &ReplicaEnv, id: PartitionId) {
         self.maybe_expand_isr(cx, env, id);
         self.maybe_shrink_isr(cx, env, id);
         self.schedule_lag_check(cx, env, id);

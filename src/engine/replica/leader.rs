@@ -62,7 +62,7 @@ impl FollowerProgress {
     }
 
     /// The leader's log is about to grow beyond `end`: a follower with all of it was caught up at its last fetch.
-    pub fn before_append(&mut self, end: i64, last_fetch_at: Option<Instant>) {
+    pub fn update_caught_up_time(&mut self, end: i64, last_fetch_at: Option<Instant>) {
         if self.is_active_in_session && self.offset == Some(end) {
             self.caught_up_at = self.caught_up_at.max(last_fetch_at);
         }
@@ -282,7 +282,7 @@ impl IsrCheckContext<'_> {
     /// Whether a follower may be in the ISR: unfenced, not stopping, and fetching with the broker epoch that the
     /// controller knows (KIP-903).
     fn is_eligible(&self, broker: BrokerId, progress: &FollowerProgress) -> bool {
-        let is_active = self.image.is_active(broker) || self.mutant == Some(Mutant::FencedReplicaJoinsIsr);
+        let is_active = self.image.is_broker_active(broker) || self.mutant == Some(Mutant::FencedReplicaJoinsIsr);
         let is_stale_allowed = self.mutant == Some(Mutant::StaleBrokerEpochJoinsIsr);
         is_active
             && (is_stale_allowed

@@ -27,7 +27,7 @@ impl LogDirAllocator {
     /// Reads the stored last log ids. [`LogDirAllocator::add_log`] adds the store's logs.
     pub fn recover(read: &dyn LogReader) -> LogDirAllocator {
         let mut dirs = LogDirAllocator::default();
-        for dir in LogDirNumber::up_to(LogDirNumber::MAX) {
+        for dir in LogDirNumber::iter_first(LogDirNumber::MAX) {
             let stored = read.meta(&dir_meta_key(dir, LAST_LOG_KEY)).filter(|value| value.len() == 8);
             dirs.stored_last_log[dir.index()] = stored.map_or(0, |mut value| value.get_u64());
         }
@@ -55,7 +55,7 @@ impl LogDirAllocator {
 
     /// Of the first directories the one with the fewest logs (`LogManager.nextLogDirs`).
     pub fn emptiest(&self, count: u8) -> LogDirNumber {
-        LogDirNumber::up_to(count).min_by_key(|dir| self.log_counts[dir.index()]).unwrap_or(LogDirNumber::FIRST)
+        LogDirNumber::iter_first(count).min_by_key(|dir| self.log_counts[dir.index()]).unwrap_or(LogDirNumber::FIRST)
     }
 
     /// The number of the last log.
@@ -67,7 +67,7 @@ impl LogDirAllocator {
 
 impl ReplicaManager {
     /// Before a log is deleted: writes the number of the last one. If that one is deleted, a restart would assign its number again.
-    pub(super) fn before_log_deletion(&mut self, cx: &mut Ctx, log: LogId) {
+    pub(super) fn prepare_log_deletion(&mut self, cx: &mut Ctx, log: LogId) {
         let index = log.dir().index();
         self.dirs.log_counts[index] = self.dirs.log_counts[index].saturating_sub(1);
         let last = self.dirs.last_log;

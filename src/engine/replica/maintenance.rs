@@ -157,7 +157,7 @@ impl ReplicaManager {
     /// A store with a limit (`--memory-limit`) is too full: deletes the oldest records below the high watermark, from each log by its size, and a sixteenth of
     /// all more than necessary, so that this is rare.
     pub(super) fn enforce_memory_limit(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
-        let excess = cx.log_reader().excess_bytes();
+        let excess = cx.log_reader().bytes_over_limit();
         // Until the metadata is current, compacted topics are not known.
         if excess == 0 || !self.is_metadata_current {
             return;
@@ -179,7 +179,7 @@ impl ReplicaManager {
                 if removed >= share || header.next_offset() > high_watermark {
                     return ControlFlow::Break(());
                 }
-                removed += header.size() as u128;
+                removed += header.batch_size() as u128;
                 start_offset = header.next_offset();
                 ControlFlow::Continue(())
             });
@@ -213,7 +213,7 @@ impl ReplicaManager {
         for id in some {
             self.maintenance.needs_checkpoint.remove(&id);
             if let Some(replica) = self.partitions.get_mut(&id) {
-                replica.log.checkpoint_if_needed(cx);
+                replica.log.checkpoint_if_changed(cx);
             }
         }
         let is_done = self.maintenance.needs_checkpoint.is_empty();

@@ -59,7 +59,7 @@ impl ReplicaManager {
         id: PartitionId,
         marker: &TxnMarker,
     ) -> Result<i64, ErrorCode> {
-        let replica = self.find_replica(env, id, -1, RequiredReplicaRole::Leader)?;
+        let replica = self.find_serving_replica(env, id, -1, RequiredReplicaRole::Leader)?;
         let leader_epoch = replica.leader_epoch;
         // Version 2 bumps the epoch before the marker: one in the epoch of an open transaction is late, and must not
         // end a later one (KIP-890). Without an open transaction it is a repetition (KAFKA-19999).

@@ -52,10 +52,10 @@ impl MetadataBacklog {
     /// All changes up to an end of the metadata were added.
     fn set_end(&mut self, end_offset: i64) {
         self.next_queue_end = end_offset;
-        self.swap_queues_if_empty();
+        self.advance_queue_if_empty();
     }
 
-    fn swap_queues_if_empty(&mut self) {
+    fn advance_queue_if_empty(&mut self) {
         if self.queue.is_empty() {
             self.applied_end = self.queue_end;
             self.queue = std::mem::take(&mut self.next_queue);
@@ -108,7 +108,7 @@ impl ReplicaManager {
 
     /// Compares all replicas with the complete image: after the start, and when a snapshot has replaced the image.
     pub(super) fn apply_full_image(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
-        self.apply_store_loss(cx, env);
+        self.record_store_loss(cx, env);
         for id in self.partitions.keys() {
             self.backlog.add(*id, true);
         }
@@ -169,7 +169,7 @@ impl ReplicaManager {
         for _ in 0..env.config.partitions_per_step.div_ceil(ROLE_WEIGHT) {
             let Some((id, with_settings)) = self.backlog.pop() else { break };
             self.apply_backlog_entry(cx, env, id, with_settings, &mut configs);
-            self.backlog.swap_queues_if_empty();
+            self.backlog.advance_queue_if_empty();
         }
         if !self.backlog.queue.is_empty() && !std::mem::replace(&mut self.backlog.is_scheduled, true) {
             self.timers.set(cx.now.just_after(), ReplicaTimer::Metadata);
@@ -226,7 +226,7 @@ impl ReplicaManager {
                 replica.partition_epoch = state.partition_epoch;
             }
         }
-        self.update_damage_state(cx, env, id, state);
+        self.reconcile_damaged_replica(cx, env, id, state);
         self.apply_early_positions(cx, env, id);
     }
 
@@ -269,11 +269,11 @@ impl ReplicaManager {
                 leader.waits_replicated.append(&mut old.waits_replicated);
                 leader.waits_persisted.append(&mut old.waits_persisted);
                 leader.waits_deleted.append(&mut old.waits_deleted);
-                self.deactivate_followers(id, old.followers.keys());
+                self.deactivate_for_followers(id, old.followers.keys());
             }
             ReplicaRoleState::Follower | ReplicaRoleState::Idle => {}
         }
-        self.record_write(cx, id);
+        self.track_unpersisted_write(cx, id);
         self.notify_coordinator(id);
         cx.emit(EventKind::BecameLeader { partition: id, leader_epoch: state.leader_epoch, log_end, high_watermark });
         self.notify_watchers(id);
@@ -288,7 +288,7 @@ impl ReplicaManager {
         replica.leader = state.leader;
         replica.leader_epoch = state.leader_epoch;
         if let ReplicaRoleState::Leader(old) = std::mem::replace(&mut replica.role, ReplicaRoleState::Follower) {
-            self.deactivate_followers(id, old.followers.keys());
+            self.deactivate_for_followers(id, old.followers.keys());
             self.fail_waits(cx, env, id, *old);
         }
         let (leader_epoch, leader) = (state.leader_epoch, state.leader);
@@ -299,7 +299,7 @@ impl ReplicaManager {
         }
         self.notify_coordinator(id);
         if let Some(leader) = leader {
-            if state.is_damaged(env.broker) {
+            if state.is_replica_damaged(env.broker) {
                 self.truncate_at_damage(cx, id);
             }
             self.start_fetching(leader, id);
@@ -319,10 +319,10 @@ impl ReplicaManager {
         let replica = self.partitions.remove(&id).expect("just seen");
         self.maintenance.remove(id, &replica);
         self.checkpoint.remove(replica.log.id());
-        self.before_log_deletion(cx, replica.log.id());
+        self.prepare_log_deletion(cx, replica.log.id());
         replica.log.delete(cx);
         if let ReplicaRoleState::Leader(old) = replica.role {
-            self.deactivate_followers(id, old.followers.keys());
+            self.deactivate_for_followers(id, old.followers.keys());
             self.fail_waits(cx, env, id, *old);
         }
     }

@@ -230,10 +230,10 @@ impl ReplicaManager {
 
     /// A client has disconnected: removes its waiting requests. Its fetch sessions stay, as in Kafka.
     pub fn on_connection_closed(&mut self, connection: ConnectionId) {
-        for parked in self.purgatory.requests_by_connection(connection) {
+        for parked in self.purgatory.request_ids_for(connection) {
             self.cancel_parked(parked);
         }
-        self.cancel_fetches_of(connection);
+        self.cancel_connection_fetches(connection);
     }
 
     /// Bytes of records received from clients since the start.
@@ -267,7 +267,7 @@ impl ReplicaManager {
                 self.touched_fetchers.insert(leader);
             }
             ReplicaTimer::Lag(id) => self.on_lag_timer(cx, env, id),
-            ReplicaTimer::Isr(id) => self.check_isr(cx, env, id),
+            ReplicaTimer::Isr(id) => self.maybe_change_isr(cx, env, id),
             ReplicaTimer::AlterPartition => self.isr_changes.end_backoff(),
             ReplicaTimer::Metadata => self.resume_backlog(cx, env),
             ReplicaTimer::Checkpoint => self.checkpoint_high_watermarks(cx),
@@ -308,14 +308,14 @@ impl ReplicaManager {
     fn finish_step(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaEnv) {
         self.serve_touched_clients(cx, env);
         self.serve_touched_followers(cx);
-        self.handle_read_errors(cx, env);
+        self.record_damaged_ranges(cx, env);
         self.send_fetches(cx, rpc, env);
         self.send_isr_changes(cx, rpc, env);
         self.write_checkpoint_if_urgent(cx);
     }
 
     /// A step wrote to a replica's log, which has to learn when that is safe.
-    pub(crate) fn record_write(&mut self, cx: &Ctx, id: PartitionId) {
+    pub(crate) fn track_unpersisted_write(&mut self, cx: &Ctx, id: PartitionId) {
         let seq = cx.persist_seq();
         if let Some(replica) = self.partitions.get_mut(&id)
             && replica.last_write_seq != seq
@@ -341,7 +341,7 @@ impl ReplicaManager {
     /// # Errors
     /// `UNKNOWN_TOPIC_OR_PARTITION`, `NOT_LEADER_OR_FOLLOWER`, `FENCED_LEADER_EPOCH` or `UNKNOWN_LEADER_EPOCH`; `KAFKA_STORAGE_ERROR` of a
     /// follower that lacks records.
-    pub(crate) fn find_replica(
+    pub(crate) fn find_serving_replica(
         &self,
         env: &ReplicaEnv,
         id: PartitionId,
@@ -389,7 +389,7 @@ impl ReplicaManager {
     }
 
     /// A client's fetch session.
-    pub(crate) fn fetch_session_mut(&mut self, id: i32) -> Option<&mut session::FetchSession> {
+    pub(crate) fn client_session_mut(&mut self, id: i32) -> Option<&mut session::FetchSession> {
         self.client_fetches.session_mut(id)
     }
 
@@ -420,7 +420,7 @@ impl ReplicaManager {
 ///
 /// # Errors
 /// `UNKNOWN_TOPIC_ID` or `UNKNOWN_TOPIC_OR_PARTITION`.
-pub(crate) fn resolve_topic(image: &MetadataImage, name: &TopicName, id: uuid::Uuid) -> Result<TopicId, ErrorCode> {
+pub(crate) fn resolve_topic_id(image: &MetadataImage, name: &TopicName, id: uuid::Uuid) -> Result<TopicId, ErrorCode> {
     let id = TopicId(id);
     if id.is_none() {
         return image.topic_ids.get(name.as_str()).copied().ok_or(ErrorCode::UnknownTopicOrPartition);

@@ -58,7 +58,7 @@ impl FutureLog {
     }
 
     /// One that the store has after a restart.
-    fn recovered(info: &StoreLogSummary) -> FutureLog {
+    fn from_stored(info: &StoreLogSummary) -> FutureLog {
         let (start, end) = (info.start_offset, info.end_offset);
         FutureLog { range: Some((start, end)), compared: Some(start), ..FutureLog::new(info.log) }
     }
@@ -125,7 +125,7 @@ impl FutureLog {
 }
 
 fn batch_size(header: &BatchHeader) -> u64 {
-    u64::try_from(header.size()).expect("a batch's size fits 64 bits")
+    u64::try_from(header.batch_size()).expect("a batch's size fits 64 bits")
 }
 
 /// The result of a step.
@@ -165,18 +165,18 @@ pub fn future_marker_key(log: LogId) -> String {
 }
 
 /// The log that a named value marks as a future one.
-pub fn parse_future_marker(key: &str) -> Option<LogId> {
+pub fn parse_future_marker_key(key: &str) -> Option<LogId> {
     key.strip_prefix(DIR_META_PREFIX)?.split_once('/')?.1.strip_prefix(FUTURE_PREFIX)?.parse().ok().map(LogId)
 }
 
 /// The future logs of a store, with those that were never created.
-fn future_logs(read: &dyn LogReader) -> BTreeSet<LogId> {
-    read.meta_keys(DIR_META_PREFIX).iter().filter_map(|key| parse_future_marker(key)).collect()
+fn future_log_ids(read: &dyn LogReader) -> BTreeSet<LogId> {
+    read.meta_keys(DIR_META_PREFIX).iter().filter_map(|key| parse_future_marker_key(key)).collect()
 }
 
 /// The current logs of a store, without future and replaced ones.
 pub fn current_logs(read: &dyn LogReader) -> Vec<StoreLogSummary> {
-    let (logs, future_ids) = (read.logs(), future_logs(read));
+    let (logs, future_ids) = (read.logs(), future_log_ids(read));
     let mut latest: BTreeMap<PartitionId, LogId> = BTreeMap::new();
     for info in logs.iter().filter(|info| !future_ids.contains(&info.log)) {
         let log = latest.entry(info.partition).or_insert(info.log);
@@ -188,7 +188,7 @@ pub fn current_logs(read: &dyn LogReader) -> Vec<StoreLogSummary> {
 impl ReplicaManager {
     /// After a restart: continues moves, and deletes the logs that others have replaced.
     pub(super) fn recover_moves(&mut self, cx: &mut Ctx, current: &[StoreLogSummary]) {
-        let future_ids = future_logs(cx.log_reader());
+        let future_ids = future_log_ids(cx.log_reader());
         let logs = cx.log_reader().logs();
         if future_ids.is_empty() && logs.len() == current.len() {
             return;
@@ -212,7 +212,7 @@ impl ReplicaManager {
                 // The current log may have been replaced just before the crash, and not be synced.
                 Some(latest) if !is_future => self.delete_replaced_later(cx, partition, (log, latest)),
                 Some(latest) if latest.number() < log.number() && !self.moves.futures.contains_key(&partition) => {
-                    self.moves.futures.insert(partition, FutureLog::recovered(&info));
+                    self.moves.futures.insert(partition, FutureLog::from_stored(&info));
                 }
                 _ => self.delete_future_log(cx, log),
             }
@@ -236,7 +236,7 @@ impl ReplicaManager {
     }
 
     /// Chooses the directory of a replica that this broker does not have yet.
-    pub(crate) fn prefer_dir(&mut self, id: PartitionId, dir: LogDirNumber) {
+    pub(crate) fn set_preferred_dir(&mut self, id: PartitionId, dir: LogDirNumber) {
         self.moves.preferred.insert(id, dir);
     }
 
@@ -355,7 +355,7 @@ impl ReplicaManager {
         self.checkpoint.write_now(cx, future.log, replica.high_watermark);
         self.moves.futures.remove(&id);
         self.delete_replaced_later(cx, id, (old, future.log));
-        self.record_write(cx, id);
+        self.track_unpersisted_write(cx, id);
         cx.emit(EventKind::LogDirChanged { partition: id, from: old.dir().0, to: future.log.dir().0 });
     }
 
@@ -368,7 +368,7 @@ impl ReplicaManager {
     fn delete_replaced(&mut self, cx: &mut Ctx, replaced: VecDeque<(u64, PartitionId, LogId)>) {
         for (_, _, log) in replaced {
             self.checkpoint.remove(log);
-            self.before_log_deletion(cx, log);
+            self.prepare_log_deletion(cx, log);
             cx.write(StorageOp::DeleteLog { log });
         }
     }
@@ -382,7 +382,7 @@ impl ReplicaManager {
     }
 
     fn delete_future_log(&mut self, cx: &mut Ctx, log: LogId) {
-        self.before_log_deletion(cx, log);
+        self.prepare_log_deletion(cx, log);
         cx.write(StorageOp::DeleteLog { log });
         cx.write(StorageOp::DeleteMeta { key: future_marker_key(log) });
     }

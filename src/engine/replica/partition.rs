@@ -33,7 +33,7 @@ pub(crate) struct VerificationGuards {
 }
 
 impl VerificationGuards {
-    pub(super) fn is_open(&self, producer_id: i64, epoch: i16, number: u64) -> bool {
+    pub(super) fn has_guard(&self, producer_id: i64, epoch: i16, number: u64) -> bool {
         self.open.get(&producer_id).is_some_and(|open| (open.epoch, open.number) == (epoch, number))
     }
 

@@ -80,12 +80,12 @@ impl Purgatory {
         self.parked.len()
     }
 
-    pub fn requests_by_connection(&self, connection: ConnectionId) -> Vec<u64> {
+    pub fn request_ids_for(&self, connection: ConnectionId) -> Vec<u64> {
         self.by_connection.range((connection, 0)..=(connection, u64::MAX)).map(|(_, parked)| *parked).collect()
     }
 
     /// Sets the low watermark in a DeleteRecords response.
-    pub fn set_low_watermark(&mut self, wait: OffsetWaiter, low_watermark: i64) {
+    pub fn set_response_low_watermark(&mut self, wait: OffsetWaiter, low_watermark: i64) {
         if let Some(parked) = self.parked.get_mut(&wait.parked)
             && let ParkedResponse::DeleteRecords(response) = &mut parked.pending
         {

@@ -181,7 +181,7 @@ impl FetchSession {
     }
 
     /// Marks all partitions after a change of ACLs, so that those without new records are authorized again too.
-    fn mark_if_acls_changed(&mut self, acls: &Arc<SecurityImage>) {
+    fn mark_dirty_if_acls_changed(&mut self, acls: &Arc<SecurityImage>) {
         if self.acls.as_ptr() != Arc::as_ptr(acls) {
             self.acls = Arc::downgrade(acls);
             self.set.dirty.extend(self.by_key.values().copied());
@@ -296,7 +296,7 @@ impl ClientFetchManager {
             if last_used.plus_millis(MIN_EVICTION_AGE_MS) > now {
                 return None;
             }
-            removed = self.watchers_of(oldest);
+            removed = self.session_watchers(oldest);
             self.remove_session(oldest);
         }
         let id = loop {
@@ -310,7 +310,7 @@ impl ClientFetchManager {
         Some((id, removed))
     }
 
-    fn watchers_of(&self, id: i32) -> Vec<PartitionWatcher> {
+    fn session_watchers(&self, id: i32) -> Vec<PartitionWatcher> {
         let slots = self.sessions.get(&id).map(|session| session.set.slot_indexes()).unwrap_or_default();
         slots.into_iter().map(|slot| PartitionWatcher::Session(id, slot)).collect()
     }
@@ -397,7 +397,7 @@ impl ReplicaManager {
         let session = self.client_fetches.session_mut(id).ok_or(ErrorCode::FetchSessionIdNotFound)?;
         session.next_epoch = session.next_epoch.checked_add(1).unwrap_or(1);
         if client.is_some() {
-            session.mark_if_acls_changed(&env.image.access);
+            session.mark_dirty_if_acls_changed(&env.image.access);
         }
         for (slot, removed) in session.update(request) {
             if let Some(replica) = removed.watched.and_then(|watched| self.partitions.get_mut(&watched)) {
@@ -413,7 +413,7 @@ impl ReplicaManager {
     }
 
     fn drop_session(&mut self, id: i32) {
-        let watchers = self.client_fetches.watchers_of(id);
+        let watchers = self.client_fetches.session_watchers(id);
         self.unwatch_session(&watchers, id);
         self.client_fetches.remove_session(id);
     }
@@ -526,7 +526,7 @@ impl ReplicaManager {
     }
 
     /// A client has disconnected.
-    pub(super) fn cancel_fetches_of(&mut self, connection: ConnectionId) {
+    pub(super) fn cancel_connection_fetches(&mut self, connection: ConnectionId) {
         let range = (connection, 0)..=(connection, u64::MAX);
         let parked: Vec<u64> = self.client_fetches.by_connection.range(range).map(|(_, parked)| *parked).collect();
         for parked in parked {

@@ -38,7 +38,7 @@ impl ReplicaManager {
             if header.base_offset >= range.to {
                 return ControlFlow::Break(());
             }
-            bytes += header.size();
+            bytes += header.batch_size();
             batches.push(BatchSummary::from_header(header));
             if batches.len() >= DETAIL_BATCHES_MAX || bytes >= DETAIL_BYTES_MAX {
                 return ControlFlow::Break(());
@@ -68,11 +68,11 @@ impl ReplicaManager {
     }
 
     /// The log of a partition, if this broker leads it.
-    pub fn leader_log(&self, id: PartitionId) -> Option<LeaderLogStatus> {
+    pub fn leader_log_status(&self, id: PartitionId) -> Option<LeaderLogStatus> {
         let replica = self.partitions.get(&id)?;
         replica.as_leader()?;
         let (log, leader_epoch) = (&replica.log, replica.leader_epoch);
-        Some(LeaderLogStatus { log: log.id(), leader_epoch, clean_end: log.clean_end() })
+        Some(LeaderLogStatus { log: log.id(), leader_epoch, clean_end: log.first_dirty_offset() })
     }
 
     fn replica_snapshot(&self, id: PartitionId) -> Option<ReplicaSnapshot> {
@@ -109,7 +109,7 @@ impl ReplicaManager {
     }
 
     pub(super) fn on_log_start_moved(&mut self, cx: &Ctx, id: PartitionId) {
-        self.record_write(cx, id);
+        self.track_unpersisted_write(cx, id);
         self.notify_watchers(id);
         self.notify_log_start(cx, id);
     }

@@ -26,7 +26,7 @@ impl ReplicationThrottle {
 
 impl ReplicaManager {
     /// The limit for a partition's records to a follower, in bytes per second; `None` for no limit.
-    pub(super) fn throttled_rate(&self, id: PartitionId, follower: BrokerId) -> Option<u64> {
+    pub(super) fn throttle_rate_limit(&self, id: PartitionId, follower: BrokerId) -> Option<u64> {
         let replica = self.partitions.get(&id)?;
         let throttle = replica.config.leader_throttle.as_ref()?;
         let is_throttled = throttle.partitions.as_ref().is_none_or(|throttled| throttled.contains(&id.partition));

@@ -7,7 +7,7 @@
 //! Guards are not stored: a leader that dies has sent no response yet.
 
 use super::partition::{Replica, VerificationStateEntry};
-use super::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, resolve_topic};
+use super::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, resolve_topic_id};
 use crate::controller::record::ConfigResource;
 use crate::txn::metadata::TopicPartition;
 use kafka_protocol::messages::{ProduceRequest, TopicName};
@@ -36,7 +36,7 @@ pub(crate) type TxnVerificationResults = BTreeMap<PartitionId, Result<Verificati
 
 /// Whether leaders verify (`transaction.partition.verification.enable`).
 pub(crate) fn is_enabled(env: &ReplicaEnv) -> bool {
-    let set = env.image.config(&ConfigResource::Cluster, ENABLE_CONFIG).map(ToString::to_string);
+    let set = env.image.config_override(&ConfigResource::Cluster, ENABLE_CONFIG).map(ToString::to_string);
     let set = set.or_else(|| env.config.properties.get(ENABLE_CONFIG).cloned());
     set.is_none_or(|value| !value.eq_ignore_ascii_case("false"))
 }
@@ -71,7 +71,7 @@ impl Replica {
         if guard.leader_epoch != self.leader_epoch {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
-        if !self.guards.is_open(producer_id, epoch, guard.number) {
+        if !self.guards.has_guard(producer_id, epoch, guard.number) {
             return Err(ErrorCode::InvalidTxnState);
         }
         if guard.adds_partitions && header.base_sequence > 0 && !self.log.has_producer(producer_id) {
@@ -105,11 +105,15 @@ impl ReplicaManager {
         if guard.leader_epoch != replica.leader_epoch {
             return Err(ErrorCode::NotCoordinator);
         }
-        if replica.guards.is_open(producer_id, epoch, guard.number) { Ok(()) } else { Err(ErrorCode::InvalidTxnState) }
+        if replica.guards.has_guard(producer_id, epoch, guard.number) {
+            Ok(())
+        } else {
+            Err(ErrorCode::InvalidTxnState)
+        }
     }
 
     /// The request to a coordinator that a Produce needs first, if any.
-    pub(crate) fn verification_for_produce(
+    pub(crate) fn begin_produce_verification(
         &mut self,
         env: &ReplicaEnv,
         version: i16,
@@ -124,7 +128,7 @@ impl ReplicaManager {
         let mut producer = None;
         let (mut partitions, mut refused) = (Vec::new(), Vec::new());
         for topic in &request.topic_data {
-            let topic_id = resolve_topic(env.image, &topic.name, topic.topic_id);
+            let topic_id = resolve_topic_id(env.image, &topic.name, topic.topic_id);
             for data in &topic.partition_data {
                 let partition = PartitionId::new(topic_id.unwrap_or(TopicId(topic.topic_id)), data.index);
                 let Some(header) = first_producer_header(data.records.as_ref()) else { continue };
@@ -132,7 +136,8 @@ impl ReplicaManager {
                 if !header.is_transactional() {
                     continue;
                 }
-                let found = topic_id.and_then(|_| self.find_replica(env, partition, -1, RequiredReplicaRole::Leader));
+                let found =
+                    topic_id.and_then(|_| self.find_serving_replica(env, partition, -1, RequiredReplicaRole::Leader));
                 if let Err(error) = found {
                     // This broker may become the leader before the response, but has not verified this partition.
                     refused.push((topic.name.clone(), partition, error));
@@ -166,7 +171,7 @@ impl ReplicaManager {
     }
 
     /// The request to a coordinator for one partition of the offsets topic, which the group coordinator writes to.
-    pub(crate) fn verification_for_offsets(
+    pub(crate) fn begin_offsets_verification(
         &mut self,
         env: &ReplicaEnv,
         id: PartitionId,
@@ -175,7 +180,7 @@ impl ReplicaManager {
         adds_partitions: bool,
     ) -> Option<TxnVerificationRequest> {
         if (!adds_partitions && !is_enabled(env))
-            || self.find_replica(env, id, -1, RequiredReplicaRole::Leader).is_err()
+            || self.find_serving_replica(env, id, -1, RequiredReplicaRole::Leader).is_err()
         {
             return None;
         }

@@ -83,20 +83,20 @@ impl ReplicaManager {
             let due = leader.waits_deleted.first().copied().filter(|wait| wait.offset <= low_watermark);
             let Some(wait) = due else { return };
             leader.waits_deleted.pop_first();
-            self.purgatory.set_low_watermark(wait, low_watermark);
+            self.purgatory.set_response_low_watermark(wait, low_watermark);
             self.finish_wait(cx, env, id, wait, ErrorCode::None);
         }
     }
 
     /// A leader's log has grown from `old_end`: waiting followers get the records.
     pub(super) fn on_leader_appended(&mut self, cx: &Ctx, env: &ReplicaEnv, id: PartitionId, old_end: i64) {
-        self.record_write(cx, id);
+        self.track_unpersisted_write(cx, id);
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         let ReplicaRoleState::Leader(leader) = &mut replica.role else { return };
         leader.stalled_since.get_or_insert(cx.now);
         for (follower, progress) in &mut leader.followers {
             let peer = self.follower_sessions.get_mut(follower);
-            progress.before_append(old_end, peer.as_ref().map(|peer| peer.last_fetch_at));
+            progress.update_caught_up_time(old_end, peer.as_ref().map(|peer| peer.last_fetch_at));
             let Some(peer) = peer else { continue };
             let should_respond = match cx.has_mutant(Mutant::FetchSessionLostUpdate) {
                 true => peer.mark_ready_if_parked(id),

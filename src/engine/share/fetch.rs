@@ -108,7 +108,7 @@ impl SharePartitionManager {
         settings: &ShareGroupConfig,
     ) -> ShareReadOutcome {
         let leader_epoch =
-            match context.replicas.find_replica(context.env, key.partition, -1, RequiredReplicaRole::Leader) {
+            match context.replicas.find_serving_replica(context.env, key.partition, -1, RequiredReplicaRole::Leader) {
                 Ok(replica) => replica.leader_epoch,
                 Err(error) => return ShareReadOutcome::Error(error),
             };
@@ -122,7 +122,8 @@ impl SharePartitionManager {
             }
             SharePartitionPhase::Active => {}
         }
-        let Ok(replica) = context.replicas.find_replica(context.env, key.partition, -1, RequiredReplicaRole::Leader)
+        let Ok(replica) =
+            context.replicas.find_serving_replica(context.env, key.partition, -1, RequiredReplicaRole::Leader)
         else {
             return ShareReadOutcome::Empty;
         };
@@ -130,7 +131,7 @@ impl SharePartitionManager {
             partition.in_flight.expire_locks(Instant(u64::MAX), i16::MAX);
         }
         let start = partition.in_flight.start_offset();
-        partition.in_flight.advance_start(replica.log.start_offset());
+        partition.in_flight.archive_before(replica.log.start_offset());
         let limit = replica.readable_end(settings.read_committed);
         let outcome = loop {
             let from = partition.in_flight.next_available();
@@ -143,7 +144,7 @@ impl SharePartitionManager {
                 Err(error) => break ShareReadOutcome::Error(ReplicaManager::on_read_error(cx, &error)),
             };
             let Some(last) = results.last() else {
-                partition.in_flight.skip_to(limit);
+                partition.in_flight.archive_available_until(limit);
                 continue;
             };
             let end = last.header.next_offset();
@@ -155,12 +156,12 @@ impl SharePartitionManager {
             if ranges.iter().any(|batch| partition.in_flight.has_available_in(batch)) {
                 break ShareReadOutcome::Batches(results, ranges);
             }
-            partition.in_flight.skip_to(end);
+            partition.in_flight.archive_available_until(end);
         };
         if partition.in_flight.start_offset() != start {
             // The coordinator reports the lag of the group, so it has to get the new start.
             partition.is_dirty = true;
-            self.write_state(key);
+            self.queue_state_write(key);
         }
         outcome
     }

@@ -118,7 +118,7 @@ const RENEW: i8 = 4;
 
 /// The settings of a group that affect acknowledgements.
 #[derive(Debug, Clone, Copy)]
-pub struct AcknowledgeParams {
+pub struct GroupAckSettings {
     /// The maximum number of deliveries of a record.
     pub delivery_limit: i16,
     /// The new expiry of a lock that is renewed; `None` if the group does not allow that.
@@ -273,7 +273,7 @@ impl InFlightRecords {
     }
 
     /// The log start offset has risen. Members can still acknowledge deleted records that they have acquired.
-    pub fn advance_start(&mut self, log_start: i64) {
+    pub fn archive_before(&mut self, log_start: i64) {
         if self.start_offset < log_start {
             self.archive_range(self.start_offset, log_start - 1);
             self.merge_ranges();
@@ -281,7 +281,7 @@ impl InFlightRecords {
     }
 
     /// There are no records for members from the next one up to an offset.
-    pub fn skip_to(&mut self, end: i64) {
+    pub fn archive_available_until(&mut self, end: i64) {
         self.archive_range(self.next_available(), end - 1);
         self.merge_ranges();
     }
@@ -369,7 +369,7 @@ impl InFlightRecords {
         member: &str,
         acks: &[AcknowledgementBatch],
         write: u64,
-        params: AcknowledgeParams,
+        params: GroupAckSettings,
     ) -> Result<bool, ErrorCode> {
         let mut runs: Vec<(i64, i64, i8)> = Vec::new();
         for (index, one) in acks.iter().enumerate() {
@@ -540,7 +540,7 @@ mod tests {
     use crate::prng::Prng;
     use std::collections::BTreeSet;
 
-    const PARAMS: AcknowledgeParams = AcknowledgeParams { delivery_limit: 3, renewed_until: None };
+    const PARAMS: GroupAckSettings = GroupAckSettings { delivery_limit: 3, renewed_until: None };
 
     fn at(milliseconds: u64) -> Instant {
         Instant::from_millis(milliseconds)
@@ -674,7 +674,7 @@ mod tests {
                         // Gap, accept or release.
                         let ack_type = i8::try_from(rng.next_below(3)).expect("small");
                         let is_acknowledged = ack_type > 0;
-                        let params = AcknowledgeParams { delivery_limit: i16::MAX, renewed_until: None };
+                        let params = GroupAckSettings { delivery_limit: i16::MAX, renewed_until: None };
                         if is_acknowledged
                             && records.acknowledge(member, &acks(offset, offset, &[ack_type]), write, params).is_ok()
                         {

@@ -9,7 +9,7 @@
 use crate::coordinator::{CoordinatorContext, TimerQueue};
 use crate::io::{Ctx, Wake};
 use crate::replica::{ReplicaManager, RequiredReplicaRole};
-use crate::share::in_flight::{AcknowledgeParams, AcknowledgementBatch, InFlightRecords};
+use crate::share::in_flight::{AcknowledgementBatch, GroupAckSettings, InFlightRecords};
 use crate::share::partition::{AckRequestRef, SharePartition, SharePartitionPhase, to_client_error};
 use crate::share::request::{PendingShareRequest, ShareRequestKind};
 use crate::share::session::{FINAL_EPOCH, INITIAL_EPOCH, ShareSession};
@@ -140,7 +140,9 @@ impl SharePartitionManager {
         origin: AckRequestRef,
         settings: &ShareGroupConfig,
     ) -> Option<ErrorCode> {
-        if let Err(error) = context.replicas.find_replica(context.env, key.partition, -1, RequiredReplicaRole::Leader) {
+        if let Err(error) =
+            context.replicas.find_serving_replica(context.env, key.partition, -1, RequiredReplicaRole::Leader)
+        {
             return Some(error);
         }
         let Some(partition) =
@@ -149,7 +151,7 @@ impl SharePartitionManager {
             return Some(ErrorCode::InvalidRecordState);
         };
         let renewed_until = settings.allows_renewal.then(|| cx.now.plus_millis(settings.lock_ms));
-        let params = AcknowledgeParams { delivery_limit: settings.delivery_limit, renewed_until };
+        let params = GroupAckSettings { delivery_limit: settings.delivery_limit, renewed_until };
         let write = partition.next_write;
         let result = match partition.in_flight.acknowledge(member, acks, write, params) {
             Err(error) => Some(error),
@@ -168,7 +170,7 @@ impl SharePartitionManager {
     pub(super) fn on_partition_changed(&mut self, key: &SharePartitionKey) {
         let Some(partition) = self.partitions.get_mut(key) else { return };
         self.touched.append(&mut partition.waiting);
-        self.write_state(key);
+        self.queue_state_write(key);
         self.schedule_lock_timer(key);
         // Its stored state is complete, so the leader can forget it.
         if self.partitions.get(key).is_some_and(SharePartition::is_idle) {
@@ -177,7 +179,7 @@ impl SharePartitionManager {
     }
 
     /// Stores the state of a share partition, unless another write is in progress.
-    pub(super) fn write_state(&mut self, key: &SharePartitionKey) {
+    pub(super) fn queue_state_write(&mut self, key: &SharePartitionKey) {
         if let Some(operation) = self.partitions.get_mut(key).and_then(SharePartition::begin_next_write) {
             self.state_requests.push(ShareStateRequest {
                 group: Arc::clone(&key.group),
@@ -196,7 +198,7 @@ impl SharePartitionManager {
     ) -> &mut SharePartition {
         let state_requests = &mut self.state_requests;
         self.partitions.entry(key.clone()).or_insert_with(|| {
-            replicas.set_share_watched(key.partition, true);
+            replicas.set_watched_by_shares(key.partition, true);
             let (group, partition) = (Arc::clone(&key.group), key.partition);
             state_requests.push(ShareStateRequest { group, partition, op: ShareStateOperation::Read { leader_epoch } });
             SharePartition::new(leader_epoch)
@@ -262,7 +264,7 @@ impl SharePartitionManager {
     }
 
     /// Whether a member has a session on a connection.
-    pub fn has_session(&self, connection: ConnectionId) -> bool {
+    pub fn has_session_on(&self, connection: ConnectionId) -> bool {
         self.sessions.values().any(|session| session.connection == connection)
     }
 
@@ -303,7 +305,7 @@ impl SharePartitionManager {
                 self.unload_partition(&key, ErrorCode::NotLeaderOrFollower);
             }
             if !is_read {
-                context.replicas.set_share_watched(*id, false);
+                context.replicas.set_watched_by_shares(*id, false);
             }
         }
         self.complete_touched(cx, context);
@@ -403,7 +405,7 @@ impl SharePartitionManager {
 
     /// Handles expired timers.
     pub fn on_wake(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) {
-        while let Some(timer) = self.timers.first_due(cx.now) {
+        while let Some(timer) = self.timers.first_expired_key(cx.now) {
             self.timers.set(&timer, None);
             match timer {
                 ShareTimer::Request(number) => self.try_complete(cx, context, number, false),
@@ -426,7 +428,7 @@ fn load_in_flight(
     key: &SharePartitionKey,
     stored: &ShareStateResponse,
 ) -> Result<InFlightRecords, ErrorCode> {
-    let replica = context.replicas.find_replica(context.env, key.partition, -1, RequiredReplicaRole::Leader)?;
+    let replica = context.replicas.find_serving_replica(context.env, key.partition, -1, RequiredReplicaRole::Leader)?;
     if stored.start_offset != NO_START_OFFSET {
         return Ok(InFlightRecords::load(stored.start_offset, &stored.batches, replica.log.end_offset()));
     }

@@ -91,12 +91,12 @@ impl ShareStateRecord {
     /// If the bytes do not match their type and version.
     pub fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<ShareStateRecord>, MalformedRecordError> {
         let mut key = RecordFieldReader::for_key(key);
-        if key.int16()? != SNAPSHOT_KEY {
+        if key.read_i16()? != SNAPSHOT_KEY {
             return Ok(None);
         }
-        let group = key.string()?;
+        let group = key.read_string()?;
         let topic = TopicId(Uuid::from_slice(key.take_slice(16)?).map_err(|_| MalformedRecordError)?);
-        let key = SharePartitionKey { partition: PartitionId::new(topic, key.int32()?), group };
+        let key = SharePartitionKey { partition: PartitionId::new(topic, key.read_i32()?), group };
         let value = value.map(decode_state).transpose()?;
         Ok(Some(ShareStateRecord { key, value }))
     }
@@ -105,24 +105,24 @@ impl ShareStateRecord {
 fn decode_state(bytes: &[u8]) -> Result<StoredShareState, MalformedRecordError> {
     let (_, mut from) = RecordFieldReader::for_value(bytes, 0)?;
     let mut state = StoredShareState {
-        snapshot_epoch: from.int32()?,
-        state_epoch: from.int32()?,
-        leader_epoch: from.int32()?,
-        start_offset: from.int64()?,
+        snapshot_epoch: from.read_i32()?,
+        state_epoch: from.read_i32()?,
+        leader_epoch: from.read_i32()?,
+        start_offset: from.read_i64()?,
         complete_count: -1,
-        created_at_ms: from.int64()?,
-        written_at_ms: from.int64()?,
+        created_at_ms: from.read_i64()?,
+        written_at_ms: from.read_i64()?,
         batches: Vec::new(),
     };
-    for _ in 0..from.array_length()?.ok_or(MalformedRecordError)? {
-        let (first, last) = (from.int64()?, from.int64()?);
-        let state_of = DeliveryState::from_code(from.int8()?);
-        state.batches.push(ShareStateBatch { first, last, state: state_of, count: from.int16()? });
+    for _ in 0..from.read_array_length()?.ok_or(MalformedRecordError)? {
+        let (first, last) = (from.read_i64()?, from.read_i64()?);
+        let state_of = DeliveryState::from_code(from.read_i8()?);
+        state.batches.push(ShareStateBatch { first, last, state: state_of, count: from.read_i16()? });
         from.skip_tagged_fields()?;
     }
-    for (tag, bytes) in from.tagged_fields()? {
+    for (tag, bytes) in from.read_tagged_fields()? {
         if tag == COMPLETE_COUNT {
-            state.complete_count = RecordFieldReader::for_tagged_field(bytes).int32()?;
+            state.complete_count = RecordFieldReader::for_tagged_field(bytes).read_i32()?;
         }
     }
     Ok(state)

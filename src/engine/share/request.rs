@@ -87,7 +87,7 @@ fn error_message(error: ErrorCode) -> Option<StrBytes> {
 type PartitionLeaders = BTreeMap<PartitionId, (BrokerId, i32)>;
 
 /// The leaders of the partitions whose requests failed because they have moved.
-fn current_leaders(
+fn moved_partition_leaders(
     context: &CoordinatorContext,
     errors: impl Iterator<Item = (PartitionId, ErrorCode)>,
 ) -> PartitionLeaders {
@@ -137,7 +137,7 @@ fn ack_results(request: &PendingShareRequest) -> impl Iterator<Item = (Partition
 }
 
 fn build_acknowledge_response(context: &CoordinatorContext, request: &PendingShareRequest) -> ShareAcknowledgeResponse {
-    let moved = current_leaders(context, ack_results(request));
+    let moved = moved_partition_leaders(context, ack_results(request));
     let mut topics: BTreeMap<TopicId, Vec<acknowledged::PartitionData>> = BTreeMap::new();
     for (id, error) in ack_results(request) {
         let mut partition = acknowledged::PartitionData::default()
@@ -170,8 +170,10 @@ fn build_fetch_response(
     request: &PendingShareRequest,
     results: Vec<ShareFetchResult>,
 ) -> ShareFetchResponse {
-    let moved =
-        current_leaders(context, ack_results(request).chain(results.iter().map(|results| (results.id, results.error))));
+    let moved = moved_partition_leaders(
+        context,
+        ack_results(request).chain(results.iter().map(|results| (results.id, results.error))),
+    );
     let mut partitions: BTreeMap<PartitionId, fetched::PartitionData> = BTreeMap::new();
     let blank = |id: PartitionId| {
         fetched::PartitionData::default().with_partition_index(id.partition).with_records(Some(Bytes::new()))

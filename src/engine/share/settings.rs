@@ -42,12 +42,12 @@ impl ShareOffsetReset {
         if value.eq_ignore_ascii_case("latest") {
             return Some(ShareOffsetReset::Latest);
         }
-        parse_duration_ms(value.strip_prefix("by_duration:")?).map(ShareOffsetReset::ByDuration)
+        parse_iso_duration_ms(value.strip_prefix("by_duration:")?).map(ShareOffsetReset::ByDuration)
     }
 }
 
 /// A duration of ISO 8601, as Java reads it, in milliseconds.
-fn parse_duration_ms(text: &str) -> Option<u64> {
+fn parse_iso_duration_ms(text: &str) -> Option<u64> {
     let text = text.to_ascii_uppercase();
     let (days, times) = text.strip_prefix('P')?.split_once('T').unwrap_or((&text[1..], ""));
     let (mut total, mut is_any) = (0_u64, false);

@@ -309,7 +309,7 @@ impl CoordinatorShard for ShareCoordinatorShard {
 
     fn unload(mut self, _cx: &mut Ctx, shared: &mut ShareStateOutbox) {
         shared.ready.append(&mut self.ready);
-        for OutgoingShareResponse { requester, response } in self.partition.take_follow_ups() {
+        for OutgoingShareResponse { requester, response } in self.partition.take_all_follow_ups() {
             let response = ShareStateResponse::from_error(response.api_name, ErrorCode::NotCoordinator);
             shared.ready.push(OutgoingShareResponse { requester, response });
         }

@@ -106,7 +106,7 @@ impl Broker {
                 cx.respond(token, share_group_state::build_response(api, &responses))
             }
             MultiShareStateOpKind::Describe { token, version, groups } => {
-                let response = share_group_offsets::describe_offsets_response(self, version, &groups, &responses);
+                let response = share_group_offsets::build_describe_response(self, version, &groups, &responses);
                 cx.respond(token, response);
             }
             MultiShareStateOpKind::Alter { token, group, response } => {
@@ -115,7 +115,7 @@ impl Broker {
                 let _ = self.with_group_shard(cx, &group, |shard, cx, context, id| {
                     shard.on_states_initialized(cx, context, id, &initialized)
                 });
-                cx.respond(token, share_group_offsets::alter_offsets_response(response, &responses));
+                cx.respond(token, share_group_offsets::finish_alter_response(response, &responses));
             }
             MultiShareStateOpKind::Delete { token, group, response } => {
                 let is_left = |topic: &TopicId| {
@@ -129,7 +129,7 @@ impl Broker {
                 let _ = self.with_group_shard(cx, &group, |shard, cx, context, id| {
                     shard.on_states_deleted(cx, context, id, &ended)
                 });
-                cx.respond(token, share_group_offsets::delete_offsets_response(response, &responses));
+                cx.respond(token, share_group_offsets::finish_delete_response(response, &responses));
             }
         }
     }
@@ -259,7 +259,7 @@ impl Broker {
         for OutgoingShareResponse { requester, response } in responses {
             match requester {
                 ShareStateRequester::Peer(broker, id) => {
-                    RpcTracker::respond(cx, broker, id, PeerResponse::ShareState(response))
+                    RpcTracker::send_response(cx, broker, id, PeerResponse::ShareState(response))
                 }
                 ShareStateRequester::Local(number) => self.on_share_state_response(cx, number, Some(response)),
             }
@@ -277,7 +277,7 @@ impl Broker {
     }
 
     /// Handles expired timers.
-    pub(crate) fn wake_shares(&mut self, cx: &mut Ctx) {
+    pub(crate) fn run_share_timers(&mut self, cx: &mut Ctx) {
         if self.shares.next_wake().is_some_and(|wake| wake.at <= cx.now) {
             self.with_share_partitions(cx, |shares, cx, context| shares.on_wake(cx, context));
         }

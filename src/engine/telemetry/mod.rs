@@ -61,7 +61,7 @@ impl ClientMetricsInstance {
         self.subscribed_at.max(self.pushed_at)
     }
 
-    fn is_due(&self, now: Instant, since: Option<Instant>) -> bool {
+    fn has_interval_elapsed(&self, now: Instant, since: Option<Instant>) -> bool {
         since.is_none_or(|since| since.plus_millis(self.metrics.interval_ms) <= now)
     }
 }
@@ -89,7 +89,12 @@ impl ClientMetricsManager {
     }
 
     /// The state of a client with the current subscriptions.
-    fn instance_mut(&mut self, image: &MetadataImage, id: Uuid, caller: &RequestContext) -> &mut ClientMetricsInstance {
+    fn get_or_create_instance(
+        &mut self,
+        image: &MetadataImage,
+        id: Uuid,
+        caller: &RequestContext,
+    ) -> &mut ClientMetricsInstance {
         let metrics = RequestedMetrics::for_client(image, |attribute| match attribute {
             "client_id" => caller.header.client_id.clone(),
             "client_instance_id" => Some(BASE64_URL_SAFE_NO_PAD.encode(id)),
@@ -121,7 +126,7 @@ impl ClientMetricsManager {
         instance
     }
 
-    pub fn get_subscriptions(
+    pub fn handle_get_subscriptions(
         &mut self,
         cx: &mut Ctx,
         image: &MetadataImage,
@@ -131,9 +136,9 @@ impl ClientMetricsManager {
     ) -> GetTelemetrySubscriptionsResponse {
         let requested_id = request.client_instance_id;
         let id = if requested_id.is_nil() { cx.rng.uuid() } else { requested_id };
-        let instance = self.instance_mut(image, id, caller);
+        let instance = self.get_or_create_instance(image, id, caller);
         let response = GetTelemetrySubscriptionsResponse::default();
-        if !instance.may_resubscribe && !instance.is_due(cx.now, instance.last_request_at()) {
+        if !instance.may_resubscribe && !instance.has_interval_elapsed(cx.now, instance.last_request_at()) {
             return response.with_error_code(ErrorCode::ThrottlingQuotaExceeded.code());
         }
         (instance.subscribed_at, instance.may_resubscribe) = (Some(cx.now), false);
@@ -160,14 +165,14 @@ impl ClientMetricsManager {
         if request.client_instance_id.as_u128() <= 1 {
             return ErrorCode::InvalidRequest;
         }
-        let instance = self.instance_mut(image, request.client_instance_id, caller);
+        let instance = self.get_or_create_instance(image, request.client_instance_id, caller);
         if std::mem::replace(&mut instance.is_terminated, request.terminating) {
             instance.is_terminated = true;
             return ErrorCode::InvalidRequest;
         }
         // The first push after a subscription can come at any time.
         let is_first = instance.subscribed_at > instance.pushed_at;
-        if !is_first && !instance.is_due(now, instance.pushed_at) && !request.terminating {
+        if !is_first && !instance.has_interval_elapsed(now, instance.pushed_at) && !request.terminating {
             return ErrorCode::ThrottlingQuotaExceeded;
         }
         instance.pushed_at = Some(now);

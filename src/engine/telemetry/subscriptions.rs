@@ -30,7 +30,7 @@ const ATTRIBUTES: [&str; 6] = [
 
 /// The value of a subscription's setting: its own, or the default.
 pub fn config_value(image: &MetadataImage, subscription: &str, key: &str) -> String {
-    let own = image.config(&ConfigResource::ClientMetrics(subscription.to_owned()), key);
+    let own = image.config_override(&ConfigResource::ClientMetrics(subscription.to_owned()), key);
     let built_in = || match key {
         "metrics" if subscription == BUILT_IN_SUBSCRIPTION => telemetry::metric_names().collect::<Vec<_>>().join(","),
         "interval.ms" if subscription == BUILT_IN_SUBSCRIPTION => BUILT_IN_INTERVAL_MS.to_string(),

@@ -54,7 +54,7 @@ impl Broker {
             }
             AddPartitionsRequester::Peer(broker, correlation_id) => {
                 let response = AddPartitionsToTxnResponse { results: flat(results) };
-                RpcTracker::respond(cx, broker, correlation_id, PeerResponse::AddPartitionsToTxn(response));
+                RpcTracker::send_response(cx, broker, correlation_id, PeerResponse::AddPartitionsToTxn(response));
             }
             AddPartitionsRequester::Local(number) => self.on_verification_result(cx, number, Some(flat(results))),
         }

@@ -46,10 +46,10 @@ impl TransactionLogRecord {
     /// If the bytes do not match their type and version.
     pub fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<TransactionLogRecord>, MalformedRecordError> {
         let mut key = RecordFieldReader::for_key(key);
-        if key.int16()? != KEY_VERSION {
+        if key.read_i16()? != KEY_VERSION {
             return Ok(None);
         }
-        let id = key.string()?;
+        let id = key.read_string()?;
         let Some(bytes) = value else { return Ok(Some(TransactionLogRecord { id, value: None })) };
         let (version, mut from) = RecordFieldReader::for_value(bytes, FLEXIBLE_FROM)?;
         let is_known = version <= VALUE_VERSION;
@@ -108,20 +108,20 @@ fn encode_value(value: &TransactionMetadata) -> Bytes {
 }
 
 fn decode_value(from: &mut RecordFieldReader) -> Result<TransactionMetadata, MalformedRecordError> {
-    let producer_id = from.int64()?;
-    let producer_epoch = from.int16()?;
-    let timeout_ms = from.int32()?;
-    let status = TransactionStatus::from_number(from.int8()?).ok_or(MalformedRecordError)?;
+    let producer_id = from.read_i64()?;
+    let producer_epoch = from.read_i16()?;
+    let timeout_ms = from.read_i32()?;
+    let status = TransactionStatus::from_number(from.read_i8()?).ok_or(MalformedRecordError)?;
     let mut partitions: BTreeSet<TopicPartition> = BTreeSet::new();
-    for _ in 0..from.array_length()?.unwrap_or(0) {
-        let topic = from.string()?;
-        for _ in 0..from.array_length()?.ok_or(MalformedRecordError)? {
-            partitions.insert((Arc::clone(&topic), from.int32()?));
+    for _ in 0..from.read_array_length()?.unwrap_or(0) {
+        let topic = from.read_string()?;
+        for _ in 0..from.read_array_length()?.ok_or(MalformedRecordError)? {
+            partitions.insert((Arc::clone(&topic), from.read_i32()?));
         }
         from.skip_tagged_fields()?;
     }
-    let updated_at_ms = from.int64()?;
-    let started_at_ms = from.int64()?;
+    let updated_at_ms = from.read_i64()?;
+    let started_at_ms = from.read_i64()?;
     let mut found = TransactionMetadata {
         producer_id,
         previous_producer_id: NO_PRODUCER,
@@ -135,12 +135,12 @@ fn decode_value(from: &mut RecordFieldReader) -> Result<TransactionMetadata, Mal
         updated_at_ms,
         client_version: 0,
     };
-    for (tag, bytes) in from.tagged_fields()? {
+    for (tag, bytes) in from.read_tagged_fields()? {
         let mut value = RecordFieldReader::for_tagged_field(bytes);
         match tag {
-            PREVIOUS_PRODUCER_ID => found.previous_producer_id = value.int64()?,
-            NEXT_PRODUCER_ID => found.next_producer_id = value.int64()?,
-            CLIENT_VERSION => found.client_version = value.int16()?,
+            PREVIOUS_PRODUCER_ID => found.previous_producer_id = value.read_i64()?,
+            NEXT_PRODUCER_ID => found.next_producer_id = value.read_i64()?,
+            CLIENT_VERSION => found.client_version = value.read_i16()?,
             _ => {}
         }
     }

@@ -54,7 +54,7 @@ struct TransactionalIdEntry {
 impl TransactionalIdEntry {
     /// Whether its transaction has exceeded its timeout. If its start time is in the future, the time since that was noticed counts. Otherwise
     /// the transaction would stay open for as long as the previous coordinator's clock was ahead.
-    fn is_overdue(&mut self, now_ms: i64) -> bool {
+    fn has_timed_out(&mut self, now_ms: i64) -> bool {
         let Some(state) = &self.state else { return false };
         let started_at_ms = state.started_at_ms;
         self.future_start = self.future_start.filter(|(future_start, _)| *future_start == started_at_ms);
@@ -122,7 +122,7 @@ impl TxnCoordinatorShard {
     ///
     /// # Errors
     /// `CONCURRENT_TRANSACTIONS` while the last decision is not committed.
-    pub(crate) fn current_state(&self, id: &str) -> Result<Option<&TransactionMetadata>, ErrorCode> {
+    pub(crate) fn settled_state(&self, id: &str) -> Result<Option<&TransactionMetadata>, ErrorCode> {
         match self.entries.get(id) {
             Some(entry) if entry.pending.is_some() => Err(ErrorCode::ConcurrentTransactions),
             Some(entry) => Ok(entry.state.as_ref()),
@@ -135,7 +135,7 @@ impl TxnCoordinatorShard {
     /// # Errors
     /// `CONCURRENT_TRANSACTIONS`, or `INVALID_PRODUCER_ID_MAPPING` if the id is unknown.
     pub(crate) fn existing_state(&self, id: &str) -> Result<&TransactionMetadata, ErrorCode> {
-        self.current_state(id)?.ok_or(ErrorCode::InvalidProducerIdMapping)
+        self.settled_state(id)?.ok_or(ErrorCode::InvalidProducerIdMapping)
     }
 
     /// The state with which leaders verify that partitions are in a transaction. It is the committed one, even if a new one is being
@@ -269,7 +269,7 @@ impl TxnCoordinatorShard {
         let expiration_ms = i64::try_from(context.env.config.transactional_id_expiration_ms).unwrap_or(i64::MAX);
         let (mut overdue, mut expired) = (Vec::new(), Vec::new());
         for (id, entry) in self.entries.iter_mut().filter(|(_, entry)| entry.pending.is_none()) {
-            if entry.is_overdue(now_ms) {
+            if entry.has_timed_out(now_ms) {
                 overdue.push(Arc::clone(id));
             } else if entry.state.as_ref().is_some_and(|state| state.is_expired(now_ms, expiration_ms)) {
                 expired.push(Arc::clone(id));
@@ -278,7 +278,7 @@ impl TxnCoordinatorShard {
         for id in overdue {
             let state = self.entries[&id].state.as_ref().expect("just seen");
             // Without an available producer id the next sweep retries.
-            let Ok(fenced) = state.fence(now_ms, &mut || context.producer_ids.next_id()) else {
+            let Ok(fenced) = state.prepare_fencing_abort(now_ms, &mut || context.producer_ids.next_id()) else {
                 context.producer_ids.request_block();
                 continue;
             };
@@ -469,7 +469,7 @@ impl CoordinatorShard for TxnCoordinatorShard {
 
     fn unload(mut self, cx: &mut Ctx, shared: &mut PendingTxnRequests) {
         let id = self.id();
-        for after in self.partition.take_follow_ups() {
+        for after in self.partition.take_all_follow_ups() {
             self.complete_write(cx, after, Err(ErrorCode::NotCoordinator));
         }
         cx.emit(EventKind::Transaction(TransactionEvent::CoordinatorUnloaded { partition: id }));
@@ -490,10 +490,10 @@ mod tests {
             ..TransactionMetadata::new(7, 1_000, 0)
         };
         let mut entry = TransactionalIdEntry { state: Some(ongoing.clone()), ..TransactionalIdEntry::default() };
-        assert!(!entry.is_overdue(40_000) && !entry.is_overdue(41_000) && entry.is_overdue(41_001));
+        assert!(!entry.has_timed_out(40_000) && !entry.has_timed_out(41_000) && entry.has_timed_out(41_001));
         entry.state = Some(TransactionMetadata { started_at_ms: 41_500, ..ongoing.clone() });
-        assert!(!entry.is_overdue(42_500) && entry.is_overdue(42_501));
+        assert!(!entry.has_timed_out(42_500) && entry.has_timed_out(42_501));
         let mut entry = TransactionalIdEntry { state: Some(ongoing), ..TransactionalIdEntry::default() };
-        assert!(!entry.is_overdue(101_000) && entry.is_overdue(101_001));
+        assert!(!entry.has_timed_out(101_000) && entry.has_timed_out(101_001));
     }
 }

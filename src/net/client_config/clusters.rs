@@ -46,20 +46,20 @@ impl ClustersFile {
     ///
     /// # Errors
     /// Why it cannot be read.
-    pub fn open() -> Result<ClustersFile, String> {
+    pub fn load_default() -> Result<ClustersFile, String> {
         let named = std::env::var_os(PATH_VARIABLE).filter(|path| !path.is_empty()).map(PathBuf::from);
         let default_path = || Some(etcetera::base_strategy::Xdg::new().ok()?.config_dir().join(DEFAULT_PATH));
         let path = named
             .or_else(default_path)
             .ok_or_else(|| format!("no home folder is known: {PATH_VARIABLE} may name a file"))?;
-        ClustersFile::read(&path)
+        ClustersFile::load(&path)
     }
 
     /// Opens a file.
     ///
     /// # Errors
     /// Why it cannot be read.
-    pub fn read(path: &Path) -> Result<ClustersFile, String> {
+    pub fn load(path: &Path) -> Result<ClustersFile, String> {
         let text = match fs::read_to_string(path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
             read => read.map_err(|error| format!("{}: {error}", path.display()))?,
@@ -247,7 +247,7 @@ mod tests {
         let text = "[one]\nbootstrap.servers = \"a:1\"\nsecurity.protocol = \"SASL_SSL\"\nsasl.password.command = \"pass kafka\"\n\n\
                     [two]\n\"bootstrap.servers\" = [\"b:1\", \"b:2\"]\nread-only = true\n";
         let (_folder, path) = file(text);
-        let clusters = ClustersFile::read(&path).expect("read");
+        let clusters = ClustersFile::load(&path).expect("read");
         let entries = clusters.entries();
         assert_eq!(entries.iter().map(|entry| entry.name.as_str()).collect::<Vec<_>>(), ["one", "two"]);
         assert_eq!(entries[1].servers.as_deref(), Some("b:1,b:2"));
@@ -261,12 +261,12 @@ mod tests {
     fn comments_are_preserved_when_a_cluster_is_added_and_removed() {
         let text = "# Ask Ada before you change this.\n[one]\nbootstrap.servers = \"a:1\" # in the cellar\n";
         let (folder, path) = file(text);
-        let mut clusters = ClustersFile::read(&path).expect("read");
+        let mut clusters = ClustersFile::load(&path).expect("read");
         let pairs = [("bootstrap.servers".to_owned(), "b:1".to_owned())];
         clusters.add("two", &pairs, Some(true)).expect("added");
         assert!(clusters.add("two", &pairs, None).is_err() && clusters.add("a b", &pairs, None).is_err());
         clusters.save().expect("saved");
-        let mut clusters = ClustersFile::read(&path).expect("read");
+        let mut clusters = ClustersFile::load(&path).expect("read");
         assert_eq!(clusters.entries()[1].is_read_only, Some(true));
         assert!(clusters.remove("two") && !clusters.remove("two"));
         clusters.save().expect("saved");
@@ -278,7 +278,7 @@ mod tests {
     fn a_new_file_is_readable_only_by_its_owner() {
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("new/clusters.toml");
-        let mut clusters = ClustersFile::read(&path).expect("nothing there yet");
+        let mut clusters = ClustersFile::load(&path).expect("nothing there yet");
         clusters.add("one", &[], None).expect("added");
         clusters.save().expect("saved");
         assert_eq!(fs::metadata(&path).expect("there").permissions().mode() & 0o777, 0o600);
@@ -289,14 +289,14 @@ mod tests {
         let (folder, path) = file("[one]\nconfig = \"client.properties\"\nclient.id = \"mine\"\n");
         fs::write(folder.path().join("client.properties"), "bootstrap.servers=a:1\nclient.id=other\n")
             .expect("written");
-        let settings = ClustersFile::read(&path).expect("read").settings("one").expect("an entry");
+        let settings = ClustersFile::load(&path).expect("read").settings("one").expect("an entry");
         assert_eq!((settings.get("bootstrap.servers"), settings.get("client.id")), (Some("a:1"), Some("mine")));
     }
 
     #[test]
     fn a_broken_file_is_reported_by_line_number_without_its_content() {
         let (_folder, path) = file("[one]\nbootstrap.servers = \"a:1\"\nsasl.password = hunter2\n");
-        let reason = ClustersFile::read(&path).expect_err("no TOML");
+        let reason = ClustersFile::load(&path).expect_err("no TOML");
         assert!(reason.contains("line 3") && !reason.contains("hunter2"), "{reason}");
     }
 }

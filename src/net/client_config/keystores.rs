@@ -59,7 +59,7 @@ fn detect_format(bytes: &[u8]) -> Result<KeyStoreFormat, String> {
 /// Why there is none, without secrets.
 pub fn parse_certificates(bytes: &[u8], password: Option<&Secret>) -> Result<Vec<CertificateDer<'static>>, String> {
     let found = match detect_format(bytes)? {
-        KeyStoreFormat::Pem => pem_certificates(bytes)?,
+        KeyStoreFormat::Pem => parse_pem_certificates(bytes)?,
         KeyStoreFormat::Der if x509::parse(bytes).is_some() => vec![CertificateDer::from(bytes.to_vec())],
         KeyStoreFormat::Der => return Err(KeyStoreError::Damaged.to_string()),
         KeyStoreFormat::Jks => parse_jks(bytes, password)?.into_iter().flat_map(|entry| entry.chain).collect(),
@@ -76,7 +76,7 @@ pub fn parse_certificates(bytes: &[u8], password: Option<&Secret>) -> Result<Vec
 /// What is missing, without secrets.
 pub fn parse_identity(bytes: &[u8], store: Option<&Secret>, key: Option<&Secret>) -> Result<TlsIdentity, String> {
     match detect_format(bytes)? {
-        KeyStoreFormat::Pem => pem_identity(bytes, bytes, key.or(store)),
+        KeyStoreFormat::Pem => parse_pem_identity(bytes, bytes, key.or(store)),
         KeyStoreFormat::Der => Err("it holds a certificate, but not its key".to_owned()),
         KeyStoreFormat::Jks => {
             let found = parse_jks(bytes, store)?.into_iter().find_map(|entry| Some((entry.key?, entry.chain)));
@@ -114,7 +114,7 @@ fn identity_with_public_key(chain: Vec<CertificateDer<'static>>, key: PrivateKey
     TlsIdentity { chain, key: completed.unwrap_or(key) }
 }
 
-fn pem_certificates(text: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {
+fn parse_pem_certificates(text: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {
     // Only the sections of certificates are parsed: `pki_types` fails on the headers of an encrypted key between them.
     let starts_line = |at: usize| at == 0 || matches!(text[at - 1], b'\n' | b'\r');
     let starts =
@@ -127,8 +127,12 @@ fn pem_certificates(text: &[u8]) -> Result<Vec<CertificateDer<'static>>, String>
 ///
 /// # Errors
 /// What is missing, without secrets.
-pub fn pem_identity(certificates_pem: &[u8], key: &[u8], password: Option<&Secret>) -> Result<TlsIdentity, String> {
-    let chain = pem_certificates(certificates_pem)?;
+pub fn parse_pem_identity(
+    certificates_pem: &[u8],
+    key: &[u8],
+    password: Option<&Secret>,
+) -> Result<TlsIdentity, String> {
+    let chain = parse_pem_certificates(certificates_pem)?;
     if chain.is_empty() {
         return Err("there is a key, but no certificate for it".to_owned());
     }
@@ -348,7 +352,7 @@ mod tests {
     /// Reads a key store or a key of `formats/`, and loads it for TLS. Returns the length of its chain.
     fn load(name: &str, bytes: &[u8], secret: &str) -> Result<usize, String> {
         let found = if name.ends_with(".pem") {
-            pem_identity(&fixture("x509/v1.pem"), bytes, password(secret).as_ref())?
+            parse_pem_identity(&fixture("x509/v1.pem"), bytes, password(secret).as_ref())?
         } else {
             parse_identity(bytes, password(secret).as_ref(), None)?
         };

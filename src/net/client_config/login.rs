@@ -39,7 +39,7 @@ impl ClientProperties {
         let source = match mechanism {
             SaslMechanism::OauthBearer => {
                 let google =
-                    addresses.iter().any(|address| is_google_broker(&address.host)).then(|| self.google_account());
+                    addresses.iter().any(|address| is_google_broker(&address.host)).then(|| self.google_account_name());
                 let mut token_provider = self.token_provider(jaas.as_ref())?;
                 token_provider.google = google;
                 CredentialSource::Tokens(token_provider)
@@ -51,7 +51,7 @@ impl ClientProperties {
 
     fn sasl_mechanism(&self, jaas: Option<&JaasConfig>) -> Result<SaslMechanism, String> {
         let module = jaas.map(|jaas| jaas.module.as_str()).unwrap_or_default();
-        let Some((key, name)) = self.first_set(&["sasl.mechanism", "sasl.mechanisms"]) else {
+        let Some((key, name)) = self.first_non_empty(&["sasl.mechanism", "sasl.mechanisms"]) else {
             // If only one mechanism fits, Kafka's default (Kerberos) is not meant.
             return match module {
                 module if module.ends_with("PlainLoginModule") => Ok(SaslMechanism::Plain),
@@ -94,11 +94,11 @@ impl ClientProperties {
         if let Some(path) = self.resolve_path("sasl.oauthbearer.token.file") {
             return Ok(OAuthTokenProvider::new(OAuthTokenSource::File(path), extensions));
         }
-        if let Some((_, command)) = self.first_set(&[TOKEN_COMMAND]) {
+        if let Some((_, command)) = self.first_non_empty(&[TOKEN_COMMAND]) {
             return Ok(OAuthTokenProvider::new(OAuthTokenSource::Command(command.to_owned()), extensions));
         }
         self.check_oauth_classes()?;
-        if self.first_set(&[TOKEN_ENDPOINT]).is_none() {
+        if self.first_non_empty(&[TOKEN_ENDPOINT]).is_none() {
             if let Some(jaas) = jaas.filter(|jaas| unsecured_jwt::is_requested(jaas)) {
                 return unsecured_jwt::from_jaas(jaas).map_err(|reason| self.config_error(JAAS_CONFIG, reason));
             }
@@ -108,7 +108,7 @@ impl ClientProperties {
                     .map_err(|reason| self.config_error(UNSECURED_CONFIG, reason));
             }
         }
-        let (_, url) = self.first_set(&[TOKEN_ENDPOINT]).ok_or_else(|| {
+        let (_, url) = self.first_non_empty(&[TOKEN_ENDPOINT]).ok_or_else(|| {
             format!(
                 "{}: OAUTHBEARER needs a token: {TOKEN_ENDPOINT}, sasl.oauthbearer.token.file or {TOKEN_COMMAND}",
                 self.name
@@ -122,8 +122,10 @@ impl ClientProperties {
             return Err(self.config_error(TOKEN_ENDPOINT, "it begins with none of https://, http:// and file:"));
         }
         let id = ["sasl.oauthbearer.client.credentials.client.id", "sasl.oauthbearer.client.id"];
-        let id =
-            self.first_set(&id).map(|(_, id)| id.to_owned()).or_else(|| Some(option("clientId")?.reveal().to_owned()));
+        let id = self
+            .first_non_empty(&id)
+            .map(|(_, id)| id.to_owned())
+            .or_else(|| Some(option("clientId")?.reveal().to_owned()));
         let secret = match self.resolve_secret("sasl.oauthbearer.client.credentials.client.secret")? {
             Some(secret) => Some(secret),
             None => self.resolve_secret("sasl.oauthbearer.client.secret")?,
@@ -138,7 +140,7 @@ impl ClientProperties {
             client_secret: secret.or_else(|| option("clientSecret")).ok_or_else(|| missing("secret"))?,
             scope: scope.map(|scope| scope.reveal().to_owned()).filter(|scope| !scope.is_empty()),
             is_url_encoded: self.get(URL_ENCODED).is_some_and(|text| text.eq_ignore_ascii_case("true")),
-            trusted: self.trusted_certificates("")?,
+            trusted: self.load_trusted_certificates("")?,
         };
         Ok(OAuthTokenProvider::new(OAuthTokenSource::TokenEndpoint(Arc::new(endpoint)), extensions))
     }
@@ -168,7 +170,7 @@ impl ClientProperties {
     }
 
     /// The account of a Google token, from this setting or from the environment variable of Google's own tools.
-    fn google_account(&self) -> Option<String> {
+    fn google_account_name(&self) -> Option<String> {
         let configured = self.get("sasl.username").filter(|name| !name.is_empty()).map(str::to_owned);
         configured.or_else(|| std::env::var("GOOGLE_MANAGED_KAFKA_AUTH_PRINCIPAL").ok())
     }

@@ -149,7 +149,7 @@ impl ClientProperties {
 
     /// The address of the cluster, if it is set.
     pub fn servers(&self) -> Option<&str> {
-        self.first_set(&["bootstrap.servers", "metadata.broker.list"]).map(|(_, servers)| servers)
+        self.first_non_empty(&["bootstrap.servers", "metadata.broker.list"]).map(|(_, servers)| servers)
     }
 
     /// Sets a value, and replaces the old one.
@@ -191,7 +191,7 @@ impl ClientProperties {
     }
 
     /// The first of these settings that is set, and its name.
-    fn first_set<'k>(&self, keys: &[&'k str]) -> Option<(&'k str, &str)> {
+    fn first_non_empty<'k>(&self, keys: &[&'k str]) -> Option<(&'k str, &str)> {
         keys.iter().find_map(|key| Some((*key, self.get(key).filter(|text| !text.is_empty())?)))
     }
 
@@ -208,7 +208,7 @@ impl ClientProperties {
         } else if let Some(bytes) = self.read_file(&file)? {
             (file, properties::decode_text(&bytes))
         } else if let Some(line) = self.get(&command) {
-            let text = run_command(line).map_err(|reason| self.config_error(&command, reason))?;
+            let text = run_shell_command(line).map_err(|reason| self.config_error(&command, reason))?;
             (command, text)
         } else {
             return Ok(None);
@@ -272,7 +272,7 @@ impl ClientProperties {
     /// The schema registry, from the settings of Confluent's clients.
     fn registry_config(&self) -> Result<Option<SchemaRegistryConfig>, String> {
         let key = "schema.registry.url";
-        let Some((_, urls)) = self.first_set(&[key]) else { return Ok(None) };
+        let Some((_, urls)) = self.first_non_empty(&[key]) else { return Ok(None) };
         let url = urls.split(',').next().unwrap_or_default();
         let mut config = SchemaRegistryConfig::from_url(url).map_err(|reason| self.config_error(key, reason))?;
         for before in ["schema.registry.", ""] {
@@ -285,7 +285,7 @@ impl ClientProperties {
                 break;
             }
         }
-        config.trusted_cas = self.trusted_certificates("schema.registry.")?;
+        config.trusted_cas = self.load_trusted_certificates("schema.registry.")?;
         Ok(Some(config))
     }
 
@@ -324,8 +324,12 @@ impl ClientProperties {
         };
         let verification = if is_insecure { CertVerification::Disabled } else { self.cert_verification()? };
         let options = TlsOptions {
-            trusted_cas: if verification == CertVerification::Disabled { None } else { self.trusted_certificates("")? },
-            identity: self.client_identity()?,
+            trusted_cas: if verification == CertVerification::Disabled {
+                None
+            } else {
+                self.load_trusted_certificates("")?
+            },
+            identity: self.load_client_identity()?,
             verification,
             protocols: list("ssl.enabled.protocols"),
             cipher_suites: list("ssl.cipher.suites"),
@@ -349,11 +353,11 @@ impl ClientProperties {
     }
 
     /// The trusted authorities; `None`: those of the system. `prefix` is the prefix of the settings.
-    fn trusted_certificates(&self, prefix: &str) -> Result<Option<Vec<CertificateDer<'static>>>, String> {
+    fn load_trusted_certificates(&self, prefix: &str) -> Result<Option<Vec<CertificateDer<'static>>>, String> {
         let mut all = Vec::new();
         for key in ["ssl.ca.pem", "ssl.truststore.certificates"].map(|key| format!("{prefix}{key}")) {
             let key = key.as_str();
-            if let Some((_, text)) = self.first_set(&[key]) {
+            if let Some((_, text)) = self.first_non_empty(&[key]) {
                 all.extend(
                     keystores::parse_certificates(normalize_pem(text).as_bytes(), None)
                         .map_err(|reason| self.config_error(key, reason))?,
@@ -387,11 +391,11 @@ impl ClientProperties {
             "ssl.key.pem",
             "ssl.key.location",
         ];
-        self.first_set(&keys).is_some()
+        self.first_non_empty(&keys).is_some()
     }
 
     /// Our client certificate, if there is one.
-    fn client_identity(&self) -> Result<Option<TlsIdentity>, String> {
+    fn load_client_identity(&self) -> Result<Option<TlsIdentity>, String> {
         let key_password = self.resolve_secret("ssl.key.password")?;
         let key = "ssl.keystore.location";
         if let Some(bytes) = self.read_file(key)? {
@@ -399,7 +403,7 @@ impl ClientProperties {
             let identity = keystores::parse_identity(&bytes, password.as_ref(), key_password.as_ref());
             return identity.map(Some).map_err(|reason| self.config_error(key, reason));
         }
-        let part = |inline: &[&'static str], file: &'static str| match self.first_set(inline) {
+        let part = |inline: &[&'static str], file: &'static str| match self.first_non_empty(inline) {
             Some((key, text)) => Ok(Some((key, normalize_pem(text).into_bytes()))),
             None => self.read_file(file).map(|bytes| bytes.map(|bytes| (file, bytes))),
         };
@@ -408,12 +412,12 @@ impl ClientProperties {
         match (chain, private) {
             (None, None) => Ok(None),
             (Some((_, chain)), Some((key, private))) => {
-                let identity = keystores::pem_identity(&chain, &private, key_password.as_ref());
+                let identity = keystores::parse_pem_identity(&chain, &private, key_password.as_ref());
                 identity.map(Some).map_err(|reason| self.config_error(key, reason))
             }
             // One file may contain both.
             (Some((key, both)), None) | (None, Some((key, both))) => {
-                let identity = keystores::pem_identity(&both, &both, key_password.as_ref());
+                let identity = keystores::parse_pem_identity(&both, &both, key_password.as_ref());
                 identity.map(Some).map_err(|reason| self.config_error(key, reason))
             }
         }
@@ -439,7 +443,7 @@ fn normalize_pem(text: &str) -> String {
 }
 
 /// The output of a command. It may ask for input at the terminal.
-fn run_command(command: &str) -> Result<String, String> {
+fn run_shell_command(command: &str) -> Result<String, String> {
     let output = Command::new("sh").args(["-c", command]).stderr(Stdio::inherit()).stdin(Stdio::inherit()).output();
     let output = output.map_err(|error| format!("the command did not start: {error}"))?;
     if !output.status.success() {

@@ -51,10 +51,10 @@ pub fn open(bytes: &[u8], password: &str, key_password: Option<&str>) -> Result<
         }
         _ => {}
     }
-    let plain = match strip_protection(bytes, &KeyStorePassword::new(password), key_password) {
+    let plain = match strip_mac_and_encryption(bytes, &KeyStorePassword::new(password), key_password) {
         // OpenSSL hashes no final zero if there is no password.
         Err(KeyStoreError::WrongPassword) if password.is_empty() => {
-            strip_protection(bytes, &KeyStorePassword { text: "", utf16: Vec::new() }, key_password)
+            strip_mac_and_encryption(bytes, &KeyStorePassword { text: "", utf16: Vec::new() }, key_password)
         }
         result => result,
     };
@@ -62,7 +62,7 @@ pub fn open(bytes: &[u8], password: &str, key_password: Option<&str>) -> Result<
 }
 
 /// The store without checksum and encryption.
-fn strip_protection(
+fn strip_mac_and_encryption(
     bytes: &[u8],
     password: &KeyStorePassword<'_>,
     key_password: Option<&str>,

@@ -43,7 +43,7 @@ async fn a_java_configuration_of_a_cloud_works_as_it_is() {
         )
         .expect("it works");
     assert_eq!((config.bootstrap_servers().as_str(), config.client_id.as_str()), ("pkc-1.cloud:9092", "test"));
-    assert!(config.tls.is_some() && !config.is_insecure());
+    assert!(config.tls.is_some() && !config.skips_certificate_check());
     let account = config.account.as_ref().expect("a login");
     let expected =
         SaslCredentials::Password { user: "KEY".to_owned(), password: "SECRET".into(), is_delegation_token: false };

@@ -185,7 +185,7 @@ impl Ledger {
                 Some(_) => {
                     // The log was truncated and continues with others: the records read from here on are gone.
                     let dropped: Vec<_> = tracked.window.drain(index..).collect();
-                    self.revoke_reads(partition, dropped);
+                    self.retract_truncated_reads(partition, dropped);
                 }
                 None => {}
             }
@@ -207,7 +207,7 @@ impl Ledger {
         let index = tracked.window.partition_point(|(known, _)| *known < log_end);
         let dropped: Vec<_> = tracked.window.drain(index..).collect();
         let waiting = tracked.unread.split_off(&log_end);
-        self.revoke_reads(partition, dropped);
+        self.retract_truncated_reads(partition, dropped);
         for (offset, tag) in waiting {
             self.mark_lost(tag, partition.clone(), offset);
         }
@@ -269,7 +269,7 @@ impl Ledger {
     }
 
     /// Takes back records that were read and are no longer in the log.
-    fn revoke_reads(&mut self, partition: &TopicPartition, dropped: Vec<(i64, Option<LedgerTag>)>) {
+    fn retract_truncated_reads(&mut self, partition: &TopicPartition, dropped: Vec<(i64, Option<LedgerTag>)>) {
         // If a record was written twice, the other one may still be there.
         let retained: BTreeSet<LedgerTag> = match self.partitions.get(partition).filter(|_| self.counts.duplicated > 0)
         {

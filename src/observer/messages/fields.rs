@@ -30,7 +30,7 @@ const RECORDS_SHOWN: usize = 3;
 pub(super) fn message_detail(id: u64, body: &CapturedBody) -> NetworkMessageDetail {
     let summary = summary::summarize(body);
     let meaning = api_description(summary.api, summary.is_response);
-    let (mut frame, tree) = summary::encode_with_fields(body, DETAIL_FIELDS);
+    let (mut frame, tree) = summary::encode_with_field_tree(body, DETAIL_FIELDS);
     let (fields, left_out) = match (body, tree) {
         (CapturedBody::Peer(message), _) => peer_message_fields(message),
         (_, Some(tree)) => (frame_fields(&frame, &tree), tree.omitted),
@@ -50,7 +50,7 @@ fn frame_fields(frame: &[u8], tree: &FrameFieldTree) -> Vec<NetworkMessageField>
         }
         fields.push(NetworkMessageField {
             name: node.index.map_or_else(|| node.name.to_owned(), |index| format!("{} {index}", node.name)),
-            note: describe_value(node.name, &value, api),
+            note: explain_field_value(node.name, &value, api),
             value: truncate_value(&value),
             depth: node.depth,
             range: Some(node.range.clone()),
@@ -65,7 +65,7 @@ fn frame_fields(frame: &[u8], tree: &FrameFieldTree) -> Vec<NetworkMessageField>
 }
 
 /// What a value means.
-fn describe_value(name: &str, value: &str, api: Option<ApiKey>) -> String {
+fn explain_field_value(name: &str, value: &str, api: Option<ApiKey>) -> String {
     let note = match (name, value) {
         ("RequestApiKey", _) => api.map_or("", ApiKey::name),
         ("Acks", "-1") => "all in-sync replicas",
@@ -89,7 +89,7 @@ fn push_batch_fields(frame: &[u8], range: Range<usize>, depth: usize, fields: &m
         && let Some(Ok(head)) = frame.get(at..at + HEADER_SIZE).map(<&[u8; HEADER_SIZE]>::try_from)
     {
         let header = BatchHeader::parse(head);
-        let end = (at + header.size()).min(range.end);
+        let end = (at + header.batch_size()).min(range.end);
         let mut field = |name: &str, value: String, note: String, deeper: usize, range: Range<usize>| {
             fields.push(NetworkMessageField {
                 name: name.to_owned(),

@@ -251,7 +251,7 @@ impl MessageCaptureRing {
     }
 
     /// The key and the state of a message; `None` if the ring has lost it.
-    pub fn find(&self, id: u64) -> Option<(InFlightMessageKey, NetworkMessageState)> {
+    pub fn key_and_state(&self, id: u64) -> Option<(InFlightMessageKey, NetworkMessageState)> {
         self.entry(id).map(|entry| (entry.key, entry.state))
     }
 
@@ -261,7 +261,7 @@ impl MessageCaptureRing {
     }
 
     /// How many messages have arrived so far, and the id of the last one.
-    pub fn arrival_progress(&self) -> (u64, u64) {
+    pub fn arrival_count_and_last_id(&self) -> (u64, u64) {
         self.arrivals
     }
 
@@ -326,7 +326,7 @@ impl MessageCaptureRing {
         }
         let find = |id: u64| messages.iter().find(|message| message.id == id);
         let next = || match is_paused {
-            true => messages.iter().filter(|message| message.state.is_in_flight()).min_by_key(arrival_key),
+            true => messages.iter().filter(|message| message.state.is_in_flight()).min_by_key(arrival_sort_key),
             false => None,
         };
         let chosen = request.selected.and_then(find).or_else(next).or(messages.last());
@@ -344,7 +344,7 @@ impl MessageCaptureRing {
 }
 
 /// When a message arrives; messages that a link holds come last.
-fn arrival_key(message: &&NetworkMessageRow) -> (u64, u64) {
+fn arrival_sort_key(message: &&NetworkMessageRow) -> (u64, u64) {
     match message.state {
         NetworkMessageState::InFlight(Some(at_us)) => (at_us, message.id),
         _ => (u64::MAX, message.id),
@@ -446,8 +446,8 @@ mod tests {
         let first: Vec<_> = view.messages[..2].iter().map(|message| (message.id, message.hidden_before)).collect();
         assert_eq!((first, view.messages.len()), (vec![(7, 0), (100, 92)], CAPACITY + 1));
         assert_eq!(view.messages[0].state, NetworkMessageState::Delivered(900_000));
-        assert_eq!(ring.find(7).map(|(_, state)| state), Some(NetworkMessageState::Delivered(900_000)));
-        assert!(ring.find(8).is_none());
+        assert_eq!(ring.key_and_state(7).map(|(_, state)| state), Some(NetworkMessageState::Delivered(900_000)));
+        assert!(ring.key_and_state(8).is_none());
     }
 
     #[test]

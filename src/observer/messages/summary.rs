@@ -36,11 +36,11 @@ pub(super) fn summarize(body: &CapturedBody) -> MessageSummary {
     match body {
         CapturedBody::Peer(message) => summarize_peer(message),
         CapturedBody::Request(..) | CapturedBody::Response(..) => summarize_client(body),
-        CapturedBody::Outline(outline) => summarize_metadata(outline),
+        CapturedBody::Outline(outline) => summarize_outline(outline),
     }
 }
 
-fn summarize_metadata(outline: &MessageMetadata) -> MessageSummary {
+fn summarize_outline(outline: &MessageMetadata) -> MessageSummary {
     let MessageMetadata { api, version, correlation_id, is_response, size } = *outline;
     let kibibytes = size / 1_024;
     let text = match (api, is_response) {
@@ -59,7 +59,7 @@ fn summarize_client(body: &CapturedBody) -> MessageSummary {
         CapturedBody::Peer(_) | CapturedBody::Outline(_) => unreachable!("a client's message"),
     };
     let api = header.api.name();
-    let (frame, tree) = encode_with_fields(body, SUMMARY_FIELDS);
+    let (frame, tree) = encode_with_field_tree(body, SUMMARY_FIELDS);
     let found = FrameSummary::from_frame(&frame, tree.as_ref());
     let error = found.error.filter(|_| is_response);
     let is_heartbeat = matches!(api, "Heartbeat" | "ConsumerGroupHeartbeat" | "ShareGroupHeartbeat");
@@ -128,7 +128,7 @@ impl FrameSummary {
 }
 
 /// A client's message as it is encoded, without its length and with secrets hidden, and its fields.
-pub(super) fn encode_with_fields(body: &CapturedBody, max_fields: usize) -> (Vec<u8>, Option<FrameFieldTree>) {
+pub(super) fn encode_with_field_tree(body: &CapturedBody, max_fields: usize) -> (Vec<u8>, Option<FrameFieldTree>) {
     let bytes = match body {
         CapturedBody::Peer(_) | CapturedBody::Outline(_) => None,
         CapturedBody::Request(header, request) => {

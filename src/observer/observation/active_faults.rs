@@ -79,7 +79,7 @@ pub fn to_displayed_faults(found: Vec<FaultDescription>, mut since: impl FnMut(&
 }
 
 /// The faults of links, and the messages that will be dropped.
-pub fn link_faults(links: &LinkFaultTable) -> Vec<FaultDescription> {
+pub fn describe_link_faults(links: &LinkFaultTable) -> Vec<FaultDescription> {
     let mut found = Vec::new();
     let mut listed = BTreeSet::new();
     for ((from, to), faults) in links.faulty_links() {
@@ -106,7 +106,7 @@ pub fn link_faults(links: &LinkFaultTable) -> Vec<FaultDescription> {
             found.push(fault);
         }
     }
-    for drops in links.drop_rules() {
+    for drops in links.pending_drop_rules() {
         let half = if drops.drops_responses { "response" } else { "request" };
         let which = if drops.remaining == 1 { half.to_owned() } else { format!("{} {half}s", drops.remaining) };
         let at = drops.sender.map(|id| format!(" at {id}")).unwrap_or_default();

@@ -48,7 +48,7 @@ impl Observer {
     }
 
     /// A new id for an event of a broker that was derived from two responses.
-    pub fn next_event_id(&mut self, broker: BrokerId) -> EventId {
+    pub fn allocate_event_id(&mut self, broker: BrokerId) -> EventId {
         EventId { broker, ..self.events.allocate_host_event_id() }
     }
 
@@ -65,7 +65,7 @@ impl Observer {
     }
 
     /// Sets a broker's port for clients. A node that looked like a controller while it was down may be a broker too.
-    pub fn set_port(&mut self, id: BrokerId, port: u16) {
+    pub fn set_broker_port(&mut self, id: BrokerId, port: u16) {
         if let Some(broker) = self.brokers.get_mut(&id) {
             (broker.port, broker.is_controller_only) = (port, false);
         }
@@ -85,7 +85,7 @@ impl Observer {
     pub fn describe_topic_users(&self, topic: &str) -> Vec<String> {
         let groups = self
             .groups
-            .groups_using(topic, &self.group_data_source())
+            .groups_reading_topic(topic, &self.group_data_source())
             .into_iter()
             .map(|(name, count, behind)| format!("{name} reads it: {}, lag {behind}", format_member_count(count)));
         let written = self.partitions.iter().filter(|partition| *partition.name.topic == *topic);
@@ -145,7 +145,7 @@ impl Observer {
     pub fn group_lag(&self, group: &str) -> GroupLag {
         let is_unreported = |(topic, number): (&Arc<str>, &i32)| {
             let partition = self.partitions.by_name(topic, *number);
-            partition.is_some_and(|one| one.high_watermark.is_none() && one.leader(&self.liveness).is_some())
+            partition.is_some_and(|one| one.high_watermark.is_none() && one.reachable_leader(&self.liveness).is_some())
         };
         let committed = self.groups.committed_offsets(group).into_iter().flatten();
         let mut keys = committed.flat_map(|(topic, all)| all.keys().map(move |number| (topic, number)));
@@ -161,7 +161,7 @@ impl Observer {
     }
 
     /// ` (between 12:04:31 and :34)`; empty if the exact time is known.
-    pub(super) fn format_event_time(&self, event: &ClusterEvent) -> String {
+    pub(super) fn format_event_time_range(&self, event: &ClusterEvent) -> String {
         let Some(since_ms) = event.since_ms else { return String::new() };
         let second = |at_ms: u64| {
             let ago = i64::try_from(self.time.at_ms.saturating_sub(at_ms)).unwrap_or(0);

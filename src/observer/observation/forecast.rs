@@ -45,7 +45,7 @@ fn predicted_effect(severity: EffectSeverity, text: impl Into<String>) -> Option
     Some(PredictedEffect { severity, text: text.into() })
 }
 
-fn predict_rejection(reason: &str) -> Option<PredictedEffect> {
+fn rejection_effect(reason: &str) -> Option<PredictedEffect> {
     let mut text = reason.to_owned();
     if let Some(first) = text.get_mut(..1) {
         first.make_ascii_uppercase();
@@ -57,7 +57,7 @@ fn format_partition_count(count: usize) -> String {
     format!("{count} partition{}", if count == 1 { "" } else { "s" })
 }
 
-fn format_move_count(count: usize) -> String {
+fn format_moves_with_verb(count: usize) -> String {
     if count == 1 { "1 move is".to_owned() } else { format!("{count} moves are") }
 }
 
@@ -66,7 +66,7 @@ fn format_replica_count(count: usize) -> String {
 }
 
 /// `orders-0`, or `orders-0 and 3 more`.
-fn format_names(names: &[String]) -> String {
+fn summarize_names(names: &[String]) -> String {
     match names {
         [] => String::new(),
         [only] => only.clone(),
@@ -134,7 +134,7 @@ impl Observer {
                 0 => predicted_effect(EffectSeverity::Harmless, "No reassignment is in progress."),
                 moving => predicted_effect(
                     EffectSeverity::Harmless,
-                    format!("{} under way.", format_move_count(moving as usize)),
+                    format!("{} under way.", format_moves_with_verb(moving as usize)),
                 ),
             },
             moving if moving.reassign_options().is_some() => self.predict_moves(moving),
@@ -167,7 +167,7 @@ impl Observer {
                     EffectSeverity::Notice,
                     format!("New TLS connections to {} fail. Open ones continue.", join_ids(&ids)),
                 ),
-                Err(reason) => predict_rejection(&reason),
+                Err(reason) => rejection_effect(&reason),
             },
             Command::User(UserCommand::Lock { name } | UserCommand::Password { name }) => predicted_effect(
                 EffectSeverity::Notice,
@@ -253,7 +253,7 @@ impl Observer {
             if !state.replicas.iter().any(|broker| down.contains(broker)) {
                 continue;
             }
-            let Some(leader) = partition.leader(&self.liveness) else { continue };
+            let Some(leader) = partition.reachable_leader(&self.liveness) else { continue };
             let in_sync = state.isr.iter().filter(stays).count();
             if down.contains(&leader) {
                 match (partition.replica_report(leader), partition.high_watermark) {
@@ -281,7 +281,7 @@ impl Observer {
     }
 
     /// How many voters would be up and reach one another, how many there are, and how many are needed.
-    pub(super) fn count_voters_without(&self, down: &[BrokerId]) -> (usize, usize, usize) {
+    pub(super) fn voter_counts_without(&self, down: &[BrokerId]) -> (usize, usize, usize) {
         let voters = self.voters();
         let up: Vec<BrokerId> =
             voters.iter().copied().filter(|voter| !down.contains(voter) && self.is_up(*voter)).collect();
@@ -293,7 +293,7 @@ impl Observer {
     fn predict_outage(&self, selector: &BrokerSelector, already: &str) -> Option<PredictedEffect> {
         let down = match self.resolve_brokers(selector) {
             Ok(down) => down,
-            Err(reason) => return predict_rejection(&reason),
+            Err(reason) => return rejection_effect(&reason),
         };
         if let Some(broker) = down
             .iter()
@@ -304,8 +304,8 @@ impl Observer {
             return predicted_effect(EffectSeverity::Refused, format!("Broker {} is {already} already.", broker.id));
         }
         let impact = self.outage_impact(&down);
-        let (up, voters, needed) = self.count_voters_without(&down);
-        let had_quorum = self.count_voters_without(&[]).0 >= needed;
+        let (up, voters, needed) = self.voter_counts_without(&down);
+        let had_quorum = self.voter_counts_without(&[]).0 >= needed;
         let mut sentences = Vec::new();
         let mut severity = EffectSeverity::Notice;
         if had_quorum && up < needed && voters > 0 {
@@ -316,12 +316,13 @@ impl Observer {
         if !impact.leaderless.is_empty() {
             severity = EffectSeverity::Severe;
             let have = if impact.leaderless.len() == 1 { "has" } else { "have" };
-            sentences.push(format!("{} then {have} no leader.", format_names(&impact.leaderless)));
+            sentences.push(format!("{} then {have} no leader.", summarize_names(&impact.leaderless)));
         }
         if !impact.below_min_isr.is_empty() {
             severity = EffectSeverity::Severe;
             let refuse = if impact.below_min_isr.len() == 1 { "refuses" } else { "refuse" };
-            sentences.push(format!("{} then {refuse} acks=all: below min ISR.", format_names(&impact.below_min_isr)));
+            sentences
+                .push(format!("{} then {refuse} acks=all: below min ISR.", summarize_names(&impact.below_min_isr)));
         }
         if impact.moved > 0 {
             let get = if impact.moved == 1 { "gets a new leader" } else { "get new leaders" };
@@ -348,7 +349,7 @@ impl Observer {
     fn predict_restart(&self, selector: &BrokerSelector) -> Option<PredictedEffect> {
         let brokers = match self.resolve_brokers(selector) {
             Ok(brokers) => brokers,
-            Err(reason) => return predict_rejection(&reason),
+            Err(reason) => return rejection_effect(&reason),
         };
         let up: Vec<BrokerId> = brokers.iter().copied().filter(|broker| self.is_up(*broker)).collect();
         let worst = up.iter().map(|broker| self.outage_impact(&[*broker]));
@@ -358,7 +359,7 @@ impl Observer {
             let stuck: Vec<String> = stuck.into_iter().collect();
             return predicted_effect(
                 EffectSeverity::Severe,
-                format!("{} cannot be written until it is back.", format_names(&stuck)),
+                format!("{} cannot be written until it is back.", summarize_names(&stuck)),
             );
         }
         match up.len() {
@@ -375,12 +376,12 @@ impl Observer {
     fn predict_wipe(&self, selector: &BrokerSelector) -> Option<PredictedEffect> {
         let down = match self.resolve_brokers(selector) {
             Ok(down) => down,
-            Err(reason) => return predict_rejection(&reason),
+            Err(reason) => return rejection_effect(&reason),
         };
-        let (intact, voters, needed) = self.count_voters_without(&down);
+        let (intact, voters, needed) = self.voter_counts_without(&down);
         if intact < needed && self.voters().iter().any(|voter| down.contains(voter)) {
             let reason = format!("{intact} of {voters} voters would be intact and {needed} are needed");
-            return predict_rejection(&reason);
+            return rejection_effect(&reason);
         }
         let only = self.sole_replica_partitions(&down);
         match only.as_slice() {
@@ -390,7 +391,7 @@ impl Observer {
             ),
             only => predicted_effect(
                 EffectSeverity::Severe,
-                format!("It has the last complete replica of {}: records are lost.", format_names(only)),
+                format!("It has the last complete replica of {}: records are lost.", summarize_names(only)),
             ),
         }
     }
@@ -411,10 +412,10 @@ impl Observer {
     fn predict_start(&self, selector: &BrokerSelector) -> Option<PredictedEffect> {
         let brokers = match self.resolve_brokers(selector) {
             Ok(brokers) => brokers,
-            Err(reason) => return predict_rejection(&reason),
+            Err(reason) => return rejection_effect(&reason),
         };
         if brokers.is_empty() {
-            return predict_rejection("no broker is down");
+            return rejection_effect("no broker is down");
         }
         if let Some(up) = brokers.iter().find(|id| self.brokers.get(id).is_some_and(|b| !b.host_state.is_dead())) {
             return predicted_effect(EffectSeverity::Refused, format!("Broker {up} is up already."));
@@ -422,7 +423,7 @@ impl Observer {
         if let Some(failure) = self.predict_failed_start(&brokers) {
             return Some(failure);
         }
-        let shares = brokers.iter().map(|broker| self.partitions.broker_load(*broker));
+        let shares = brokers.iter().map(|broker| self.partitions.broker_partition_counts(*broker));
         let (copies, records) = shares.fold((0, 0), |(copies, records), share| {
             (copies + share.lagging as usize, records + share.lagging_records)
         });
@@ -454,7 +455,7 @@ impl Observer {
     fn predict_resume(&self, selector: &BrokerSelector) -> Option<PredictedEffect> {
         let brokers = match self.resolve_brokers(selector) {
             Ok(brokers) => brokers,
-            Err(reason) => return predict_rejection(&reason),
+            Err(reason) => return rejection_effect(&reason),
         };
         let is_running = |id: &&BrokerId| self.brokers.get(id).is_some_and(|b| b.host_state != BrokerState::Suspended);
         match brokers.iter().find(is_running) {
@@ -466,12 +467,12 @@ impl Observer {
     fn predict_removal(&self, selector: &BrokerSelector) -> Option<PredictedEffect> {
         let down = match self.resolve_brokers(selector) {
             Ok(down) => down,
-            Err(reason) => return predict_rejection(&reason),
+            Err(reason) => return rejection_effect(&reason),
         };
         if let Some(voter) = self.voters().into_iter().find(|voter| down.contains(voter)) {
             return predicted_effect(EffectSeverity::Refused, format!("Broker {voter} votes in the metadata quorum."));
         }
-        match down.iter().map(|broker| self.partitions.broker_load(*broker).replicas as usize).sum() {
+        match down.iter().map(|broker| self.partitions.broker_partition_counts(*broker).replicas as usize).sum() {
             0 => predicted_effect(EffectSeverity::Notice, "It holds nothing; its id is free again."),
             copies => predicted_effect(
                 EffectSeverity::Refused,
@@ -487,7 +488,7 @@ impl Observer {
             let is_separated = is_cut(controller, **voter) || self.is_cut_between(controller, **voter);
             **voter == controller || (self.is_up(**voter) && !is_separated)
         };
-        let (others, _, needed) = self.count_voters_without(&[controller]);
+        let (others, _, needed) = self.voter_counts_without(&[controller]);
         if others < needed || self.voters().iter().filter(is_left).count() >= needed {
             return None;
         }
@@ -511,7 +512,7 @@ impl Observer {
         }
         let mut impact = OutageImpact::default();
         for partition in self.partitions.iter() {
-            let Some(leader) = partition.leader(&self.liveness) else { continue };
+            let Some(leader) = partition.reachable_leader(&self.liveness) else { continue };
             let lost = partition.state.isr.iter().filter(|broker| is_cut(leader, **broker)).count();
             impact.fewer_in_sync += usize::from(lost > 0);
             let left = partition.state.isr.len() - lost;
@@ -531,7 +532,8 @@ impl Observer {
         impact.below_min_isr.sort();
         if !impact.below_min_isr.is_empty() {
             let refuse = if impact.below_min_isr.len() == 1 { "refuses" } else { "refuse" };
-            sentences.push(format!("{} then {refuse} acks=all: below min ISR.", format_names(&impact.below_min_isr)));
+            sentences
+                .push(format!("{} then {refuse} acks=all: below min ISR.", summarize_names(&impact.below_min_isr)));
         } else if impact.fewer_in_sync > 0 {
             let after = format_milliseconds(cluster.replica_lag_time_max_ms);
             let over = format_partition_count(impact.fewer_in_sync);
@@ -545,7 +547,8 @@ impl Observer {
                 _ => None,
             })
             .collect();
-        let led: usize = unreachable.iter().map(|broker| self.partitions.broker_load(*broker).leaders as usize).sum();
+        let led: usize =
+            unreachable.iter().map(|broker| self.partitions.broker_partition_counts(*broker).leaders as usize).sum();
         if !unreachable.is_empty() && sentences.len() < 2 {
             let over = if led == 0 {
                 "no partition is led there".to_owned()
@@ -564,7 +567,7 @@ impl Observer {
     fn predict_slow_disk(&self, selector: &BrokerSelector, by: Duration) -> Option<PredictedEffect> {
         let slow = match self.resolve_brokers(selector) {
             Ok(slow) => slow,
-            Err(reason) => return predict_rejection(&reason),
+            Err(reason) => return rejection_effect(&reason),
         };
         let waits = |partition: &&ObservedPartition| partition.state.isr.iter().any(|broker| slow.contains(broker));
         match self.partitions.iter().filter(waits).count() {
@@ -626,7 +629,7 @@ impl Observer {
                 let Some(known) = self.find_partition(partition) else {
                     return predicted_effect(EffectSeverity::Refused, format!("There is no partition {partition}."));
                 };
-                let replica = known.replica_report(known.leader(&self.liveness)?)?;
+                let replica = known.replica_report(known.reachable_leader(&self.liveness)?)?;
                 let until = before.or(known.high_watermark)?;
                 let down = until.min(replica.log_end) - replica.log_start;
                 (down > 0).then(|| {
@@ -643,7 +646,7 @@ impl Observer {
             let Some(partition) = self.find_partition(name) else {
                 return predicted_effect(EffectSeverity::Refused, format!("There is no partition {name}."));
             };
-            if partition.leader(&self.liveness).is_some() {
+            if partition.reachable_leader(&self.liveness).is_some() {
                 continue;
             }
             // The replica that the controller elects, which may not have the most records: the last leader, else the first replica that is up.
@@ -703,11 +706,11 @@ impl Observer {
     }
 
     /// The partitions to move, and the brokers that can take them.
-    fn cluster_layout(&self) -> ClusterPlacement {
+    fn cluster_placement(&self) -> ClusterPlacement {
         let placed = |partition: &ObservedPartition| {
             let state = &partition.state;
             let stays = |broker: &&BrokerId| !state.removing.contains(broker);
-            let leader = partition.leader(&self.liveness);
+            let leader = partition.reachable_leader(&self.liveness);
             let size = leader.and_then(|leader| partition.replica_report(leader));
             PartitionPlacement {
                 partition: PartitionArg {
@@ -736,13 +739,13 @@ impl Observer {
         }
         let command = match resolve_selector(command.clone(), |selector| self.resolve_brokers(selector)) {
             Ok(command) => command,
-            Err(reason) => return predict_rejection(&reason),
+            Err(reason) => return rejection_effect(&reason),
         };
         let (request, moving) = ReassignmentGoal::from_command(&command)?;
-        let placement = self.cluster_layout();
+        let placement = self.cluster_placement();
         let plan = match placement.plan_moves(&request) {
-            Ok(moves) => ReassignmentPlan::new(moves, moving).with_obstacles(&placement),
-            Err(reason) => return predict_rejection(&reason),
+            Ok(moves) => ReassignmentPlan::new(moves, moving).detect_obstacles(&placement),
+            Err(reason) => return rejection_effect(&reason),
         };
         let severity = if plan.new_replica_count() == 0 { EffectSeverity::Harmless } else { EffectSeverity::Notice };
         predicted_effect(severity, plan.summary().join(" "))

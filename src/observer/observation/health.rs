@@ -25,7 +25,7 @@ impl Observer {
         });
         let back = self.brokers.values().filter(|broker| broker.is_back && broker.state == BrokerState::Running);
         let catching_up = back.filter_map(|broker| {
-            let share = self.partitions.broker_load(broker.id);
+            let share = self.partitions.broker_partition_counts(broker.id);
             let (replicas, records) = (share.lagging, share.lagging_records);
             (replicas > 0).then_some(BrokerCatchUp {
                 broker: broker.id,
@@ -38,7 +38,7 @@ impl Observer {
             last_outage: latest
                 .and_then(|broker| broker.outage_summary(session_timeout_ms, self.can_predict_fencing())),
             catching_up: catching_up.collect(),
-            worst: self.partitions.worst(&self.liveness),
+            worst: self.partitions.worst_per_severity(&self.liveness),
             no_controller_since_ms: self.no_controller_since_ms,
             election: self.election_status(),
             stuck: self.groups.longest_stuck(now_ms, &self.group_data_source()),

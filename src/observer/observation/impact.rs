@@ -103,7 +103,7 @@ impl Observer {
             }
             _ => None,
         };
-        let down = kind.and_then(|(selector, kind)| Some((self.resolve_if_up(selector)?, kind)));
+        let down = kind.and_then(|(selector, kind)| Some((self.resolve_live_brokers(selector)?, kind)));
         match (down, effect) {
             (Some((down, kind)), _) if !is_refused => self.outage_impact_items(&down, kind),
             (_, Some(effect)) => vec![impact_item(ImpactKind::Other(effect.severity), None, effect.text)],
@@ -112,7 +112,7 @@ impl Observer {
     }
 
     /// The brokers that an argument means, if all of them are up.
-    fn resolve_if_up(&self, selector: &BrokerSelector) -> Option<Vec<BrokerId>> {
+    fn resolve_live_brokers(&self, selector: &BrokerSelector) -> Option<Vec<BrokerId>> {
         let brokers = self.resolve_brokers(selector).ok()?;
         let is_down = |id: &BrokerId| self.brokers.get(id).is_none_or(|broker| broker.state.is_dead());
         (!brokers.iter().any(is_down)).then_some(brokers)
@@ -137,7 +137,7 @@ impl Observer {
             }
             OutageKind::Killed | OutageKind::ControlledShutdown => {}
         }
-        points.extend(self.unknown_impact_items(down, &impact));
+        points.extend(self.missing_data_items(down, &impact));
         if points.is_empty() {
             points.push(impact_item(ImpactKind::Other(EffectSeverity::Harmless), None, "no partition needs it"));
         }
@@ -145,8 +145,8 @@ impl Observer {
     }
 
     fn quorum_impact_item(&self, down: &[BrokerId]) -> Option<ImpactItem> {
-        let (up, voters, needed) = self.count_voters_without(down);
-        let had_quorum = self.count_voters_without(&[]).0 >= needed;
+        let (up, voters, needed) = self.voter_counts_without(down);
+        let had_quorum = self.voter_counts_without(&[]).0 >= needed;
         if had_quorum && up < needed && voters > 0 {
             let text = format!("no controller: quorum keeps {up} of {voters}");
             return Some(impact_item(ImpactKind::NoQuorum, None, text));
@@ -156,7 +156,7 @@ impl Observer {
     }
 
     /// What is not known, and why.
-    fn unknown_impact_items(&self, down: &[BrokerId], impact: &OutageImpact) -> Vec<ImpactItem> {
+    fn missing_data_items(&self, down: &[BrokerId], impact: &OutageImpact) -> Vec<ImpactItem> {
         if self.image_from.is_none() {
             return vec![impact_item(ImpactKind::Unknown, None, "not known: no broker has reported yet")];
         }
@@ -187,7 +187,7 @@ impl Observer {
         let faults = report.map_or(LinkFaults::default(), |report| report.faults);
         let acting = self.faults.iter().filter(|fault| fault.active.links.contains(&(from, to)));
         let since_ms = acting.clone().map(|fault| fault.active.since_ms).min();
-        let (copies, reverse) = (self.replication_between(from, to), self.replication_between(to, from));
+        let (copies, reverse) = (self.link_replication_stats(from, to), self.link_replication_stats(to, from));
         // The plan of a simulation can cut links too: only the list of faults has those.
         let stops = |link: Link| {
             let of_link = self.faults.iter().filter(move |fault| fault.active.links.contains(&link));
@@ -232,7 +232,7 @@ impl Observer {
     }
 
     /// Partitions that one broker leads and another replicates.
-    fn replication_between(&self, leader: BrokerId, follower: BrokerId) -> LinkReplicationStats {
+    fn link_replication_stats(&self, leader: BrokerId, follower: BrokerId) -> LinkReplicationStats {
         let mut copies = LinkReplicationStats::default();
         if leader == CLIENTS || follower == CLIENTS {
             return copies;

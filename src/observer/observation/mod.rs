@@ -142,7 +142,7 @@ impl groups::GroupDataSource for ObserverGroupSource<'_> {
         if let Some(broker) = attached::pseudo_partition_broker(partition) {
             return matches!(self.liveness.get(&broker), Some(BrokerUpState::Up { .. })).then_some(broker);
         }
-        self.partitions.by_name(GROUPS_TOPIC, partition)?.leader(self.liveness)
+        self.partitions.by_name(GROUPS_TOPIC, partition)?.reachable_leader(self.liveness)
     }
 
     fn offsets_reported_ms(&self, group: &str) -> Option<u64> {
@@ -286,10 +286,10 @@ impl Observer {
         let bytes_in = self.brokers.values().map(|broker| broker.byte_rates().0).sum();
         self.bytes_in.push(at_ms, if self.is_attached { totals.records_in_per_s } else { bytes_in });
         for broker in self.brokers.values_mut() {
-            let records = self.is_attached.then(|| self.partitions.broker_load(broker.id).records_per_s);
+            let records = self.is_attached.then(|| self.partitions.broker_partition_counts(broker.id).records_per_s);
             broker.sample_rates(at_ms, records);
         }
-        self.partitions.topics_mut().sample(at_ms);
+        self.partitions.topics_mut().sample_rates(at_ms);
     }
 
     /// The time that was set last.
@@ -441,7 +441,7 @@ impl Observer {
     /// What the next snapshot of a broker should contain: everything if that is little; else the partitions in view, those that need
     /// attention, and some of the others in turn.
     pub fn next_snapshot_scope(&mut self, broker: BrokerId) -> BrokerSnapshotScope {
-        let log_range = self.sync_selected_range();
+        let log_range = self.refresh_detail_range();
         let groups = self.next_snapshot_groups(broker);
         if self.is_small_cluster() {
             return BrokerSnapshotScope { partitions: None, log_range, groups };
@@ -469,7 +469,7 @@ impl Observer {
 
     /// All groups if they are few. Otherwise those in view, and from time to time all: the more there are, the less often, so that the cost stays the same.
     fn next_snapshot_groups(&mut self, broker: BrokerId) -> Option<Vec<Arc<str>>> {
-        let every = (self.groups.len() + self.coordinated.transaction_count()).div_ceil(FULL_SNAPSHOT_MAX).max(1);
+        let every = (self.groups.len() + self.coordinated.transactional_id_count()).div_ceil(FULL_SNAPSHOT_MAX).max(1);
         let round = self.rounds.entry(broker).or_default();
         *round = (*round + 1) % every;
         if *round == 0 {
@@ -554,7 +554,7 @@ impl Observer {
             }
             if broker.is_back
                 && broker.state == BrokerState::Running
-                && self.partitions.broker_load(broker.id).lagging == 0
+                && self.partitions.broker_partition_counts(broker.id).lagging == 0
                 && broker.snapshot_at_ms > broker.since_ms
             {
                 broker.is_back = false;
@@ -566,11 +566,11 @@ impl Observer {
             self.refresh_liveness();
         }
         self.update_controller();
-        self.revert_uncommitted();
+        self.revert_uncommitted_elections();
     }
 
     /// Takes back elections that were reported and never committed.
-    fn revert_uncommitted(&mut self) {
+    fn revert_uncommitted_elections(&mut self) {
         let at_ms = self.time.at_ms;
         for (id, since_ms) in self.ahead.clone() {
             let committed = self.image.topics.get(&id.topic).and_then(|topic| topic.partitions.get(&id.partition));
@@ -639,9 +639,13 @@ impl Observer {
         let expects_fence = self.can_predict_fencing();
         let cards = self.brokers.values().filter(|broker| !broker.is_controller_only).map(|broker| {
             let fence_at_ms = broker.fence_at_ms(session_timeout_ms, expects_fence);
-            let card =
-                broker.to_card(self.partitions.broker_load(broker.id), self.quorum_role(broker), fence_at_ms, samples);
-            let card = if self.is_attached { broker.mask_for_attached(card) } else { card };
+            let card = broker.to_card(
+                self.partitions.broker_partition_counts(broker.id),
+                self.quorum_role(broker),
+                fence_at_ms,
+                samples,
+            );
+            let card = if self.is_attached { broker.mask_attached_card(card) } else { card };
             let heartbeat_at_ms = fence_at_ms.map(|at_ms| at_ms.saturating_sub(session_timeout_ms));
             let rack = self.image.brokers.get(&broker.id).and_then(|registered| registered.rack.clone());
             BrokerCard { last_heartbeat_ms: heartbeat_at_ms, rack, ..card }

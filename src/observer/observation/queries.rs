@@ -32,7 +32,7 @@ impl Observer {
     /// A partition with its replicas, and the groups that read it.
     pub(super) fn partition_view(&self, name: &PartitionName) -> Option<PartitionView> {
         let row = self.partitions.by_name(&name.topic, name.partition)?.row(&self.liveness);
-        Some(PartitionView { row, groups: self.groups.partition_readers(name, READERS_MAX) })
+        Some(PartitionView { row, groups: self.groups.committed_offsets_in(name, READERS_MAX) })
     }
 
     pub fn partition_id(&self, named: &PartitionArg) -> Option<PartitionId> {
@@ -50,7 +50,7 @@ impl Observer {
                 let known =
                     self.find_partition(partition).ok_or_else(|| format!("there is no partition {partition}"))?;
                 known
-                    .leader(&self.liveness)
+                    .reachable_leader(&self.liveness)
                     .map(|leader| vec![leader])
                     .ok_or_else(|| format!("{partition} has no leader"))
             }
@@ -58,8 +58,8 @@ impl Observer {
                 self.controller.map(|broker| vec![broker]).ok_or_else(|| "there is no controller now".to_owned())
             }
             BrokerSelector::CoordinatorOf(group) => {
-                let led_by =
-                    partition_of(&self.image, group).and_then(|id| self.partitions.get(id)?.leader(&self.liveness));
+                let led_by = partition_of(&self.image, group)
+                    .and_then(|id| self.partitions.get(id)?.reachable_leader(&self.liveness));
                 led_by.map(|broker| vec![broker]).ok_or_else(|| format!("{group} has no coordinator now"))
             }
             BrokerSelector::Killed => {
@@ -114,7 +114,7 @@ impl Observer {
 
 impl ClusterStateSource for Observer {
     fn leader(&self, partition: &PartitionArg) -> Option<Option<BrokerId>> {
-        Some(self.find_partition(partition)?.leader(&self.liveness))
+        Some(self.find_partition(partition)?.reachable_leader(&self.liveness))
     }
 
     fn controller(&self) -> Option<Option<BrokerId>> {
@@ -136,7 +136,7 @@ impl ClusterStateSource for Observer {
         on: Option<BrokerId>,
     ) -> Option<i64> {
         let known = self.find_partition(partition)?;
-        let replica = || known.replica_report(on.or_else(|| known.leader(&self.liveness))?);
+        let replica = || known.replica_report(on.or_else(|| known.reachable_leader(&self.liveness))?);
         match (measure, on) {
             (PartitionMetric::LeaderEpoch, None) => Some(i64::from(known.state.leader_epoch)),
             (PartitionMetric::LeaderEpoch, Some(_)) => Some(i64::from(replica()?.leader_epoch)),
@@ -169,14 +169,14 @@ impl ClusterStateSource for Observer {
 
     fn topic_applications(&self, access: TopicAccessKind, topic: &str) -> Option<Vec<String>> {
         self.image.topic_by_name(topic)?;
-        Some(self.pipeline_graph(0).applications_of(access, topic))
+        Some(self.pipeline_graph(0).applications_accessing(access, topic))
     }
 
     fn group_metrics(&self, group: &str) -> Option<GroupMetrics> {
         // Clients learn the end of a partition from its leader.
         let end = |topic: &str, partition| {
             let known = self.partitions.by_name(topic, partition)?;
-            known.leader(&self.liveness).and(known.high_watermark)
+            known.reachable_leader(&self.liveness).and(known.high_watermark)
         };
         let stats = self.groups.stats(group, &self.group_data_source(), end)?;
         let is_awaited = self.is_attached && self.group_lag(group) == GroupLag::Pending;
@@ -186,9 +186,9 @@ impl ClusterStateSource for Observer {
 }
 
 impl CompletionSource for Observer {
-    fn brokers(&self) -> Vec<CompletionCandidate> {
+    fn broker_candidates(&self) -> Vec<CompletionCandidate> {
         let value = |broker: &super::ObservedBroker| {
-            let leaders = self.partitions.broker_load(broker.id).leaders;
+            let leaders = self.partitions.broker_partition_counts(broker.id).leaders;
             let note = match &broker.state {
                 BrokerState::Running if self.controller == Some(broker.id) => format!("controller, leads {leaders}"),
                 BrokerState::Running => format!("leads {leaders}"),
@@ -207,7 +207,7 @@ impl CompletionSource for Observer {
         self.brokers.values().filter(|broker| !broker.is_controller_only).map(value).collect()
     }
 
-    fn topics(&self, start: &str) -> Vec<CompletionCandidate> {
+    fn topic_candidates(&self, start: &str) -> Vec<CompletionCandidate> {
         let names = self.image.topic_ids.range(start.to_owned()..).map(|(name, _)| name);
         let value = |name: &String| {
             let partitions = self.image.topic_by_name(name).map_or(0, |topic| topic.partitions.len());
@@ -217,11 +217,11 @@ impl CompletionSource for Observer {
         names.take_while(|name| name.starts_with(start)).take(VALUES_MAX).map(value).collect()
     }
 
-    fn partitions(&self, start: &str) -> Vec<CompletionCandidate> {
-        let names = self.partitions.with_prefix(start).take(VALUES_MAX);
+    fn partition_candidates(&self, start: &str) -> Vec<CompletionCandidate> {
+        let names = self.partitions.names_with_prefix(start).take(VALUES_MAX);
         let value = |name: &crate::view::PartitionName| {
             let known = self.partitions.by_name(&name.topic, name.partition);
-            let leader = known.and_then(|known| known.leader(&self.liveness));
+            let leader = known.and_then(|known| known.reachable_leader(&self.liveness));
             let is_stalled = known.is_some_and(|known| known.counted.severity == PartitionSeverity::Stalled);
             let note = match leader {
                 Some(leader) if is_stalled => format!("led by {leader}, stalled"),
@@ -233,7 +233,7 @@ impl CompletionSource for Observer {
         names.map(value).filter(|value| value.text.starts_with(start)).collect()
     }
 
-    fn groups(&self, start: &str) -> Vec<CompletionCandidate> {
+    fn group_candidates(&self, start: &str) -> Vec<CompletionCandidate> {
         let word = |state: GroupState| match state {
             GroupState::Empty => "empty",
             GroupState::Stable => "stable",
@@ -250,11 +250,11 @@ impl CompletionSource for Observer {
         self.groups.with_prefix(start).take(VALUES_MAX).map(value).collect()
     }
 
-    fn transactional_ids(&self, start: &str) -> Vec<CompletionCandidate> {
+    fn transactional_id_candidates(&self, start: &str) -> Vec<CompletionCandidate> {
         self.coordinated.transactional_id_completions(&self.liveness, start, VALUES_MAX)
     }
 
-    fn settings(&self, start: &str) -> Vec<CompletionCandidate> {
+    fn setting_candidates(&self, start: &str) -> Vec<CompletionCandidate> {
         let defs = config_table::TOPIC_CONFIGS.iter().chain(config_table::BROKER_CONFIGS);
         let names: BTreeSet<&str> = defs.map(|def| def.name).filter(|name| name.starts_with(start)).collect();
         let value = |name: &str| CompletionCandidate { text: name.to_owned(), ..CompletionCandidate::default() };

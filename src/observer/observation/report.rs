@@ -24,8 +24,8 @@ impl Observer {
     /// The present state. For all partitions or groups it needs a pass over them: with a copy ([`Observer::clone_for_recording`]) no other reader waits.
     pub fn report(&self, scope: &ReportScope) -> ClusterReport {
         let names: Vec<&PartitionName> = match &scope.partitions {
-            NameFilter::All => self.partitions.with_prefix("").collect(),
-            NameFilter::One(topic) => self.partitions.of_topic(topic).collect(),
+            NameFilter::All => self.partitions.names_with_prefix("").collect(),
+            NameFilter::One(topic) => self.partitions.names_in_topic(topic).collect(),
             NameFilter::None => Vec::new(),
         };
         let partitions = names.iter().filter_map(|name| self.partitions.by_name(&name.topic, name.partition));
@@ -51,7 +51,7 @@ impl Observer {
     }
 
     /// The required content of a broker's snapshot. The lag of a group needs the ends of the partitions that it reads.
-    pub fn snapshot_scope(&self, scope: &ReportScope) -> BrokerSnapshotScope {
+    pub fn snapshot_scope_for_report(&self, scope: &ReportScope) -> BrokerSnapshotScope {
         let of_topic = |name: &String| {
             let topic = self.image.topic_by_name(name)?;
             Some(topic.partitions.keys().map(|number| PartitionId::new(topic.id, *number)).collect())
@@ -84,7 +84,7 @@ impl Observer {
     }
 
     fn broker_report(&self, broker: &ObservedBroker) -> BrokerReport {
-        let share = self.partitions.broker_load(broker.id);
+        let share = self.partitions.broker_partition_counts(broker.id);
         let is_up = matches!(broker.state, BrokerState::Running | BrokerState::Stopping);
         let (bytes_in, records_in, bytes_out) = broker.traffic_totals;
         let counts = BrokerCounters { bytes_in, records_in, bytes_out, ..BrokerCounters::default() };

@@ -95,7 +95,7 @@ impl<K: Ord + Clone, V: Clone> CowMap<K, V> {
     }
 
     /// The index of the chunk where a key is or would be.
-    fn chunk_of<Q: Ord + ?Sized>(&self, key: &Q) -> usize
+    fn chunk_index<Q: Ord + ?Sized>(&self, key: &Q) -> usize
     where
         K: Borrow<Q>,
     {
@@ -107,7 +107,7 @@ impl<K: Ord + Clone, V: Clone> CowMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        let at = self.chunk_of(key);
+        let at = self.chunk_index(key);
         let index = self.chunks.get(at)?.binary_search_by(|(known, _)| known.borrow().cmp(key)).ok()?;
         Some((at, index))
     }
@@ -143,7 +143,7 @@ impl<K: Ord + Clone, V: Clone> CowMap<K, V> {
             self.len = 1;
             return;
         }
-        let at = self.chunk_of(&key).min(self.chunks.len() - 1);
+        let at = self.chunk_index(&key).min(self.chunks.len() - 1);
         let chunk = Arc::make_mut(&mut self.chunks[at]);
         match chunk.binary_search_by(|(known, _)| known.cmp(&key)) {
             Ok(index) => chunk[index].1 = Arc::new(value),
@@ -183,7 +183,7 @@ impl<K: Ord + Clone, V: Clone> CowMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        let at = self.chunk_of(key);
+        let at = self.chunk_index(key);
         let skip = self.chunks.get(at).map_or(0, |chunk| chunk.partition_point(|(known, _)| known.borrow() < key));
         let entries = self.chunks[at.min(self.chunks.len())..].iter().flat_map(|chunk| chunk.iter());
         entries.skip(skip).map(|(key, value)| (key, &**value))

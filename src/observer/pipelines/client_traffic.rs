@@ -106,7 +106,7 @@ impl ClientTopicTraffic {
     /// Records a second over the last minute, the newest last.
     pub fn rate_history(&self, samples: usize) -> Vec<u64> {
         let mean = |samples: &[u64]| samples.iter().sum::<u64>() / (samples.len() as u64).max(1);
-        self.rate_history.downsample(SAMPLE_MS * SAMPLES as u64, samples.max(1), mean)
+        self.rate_history.downsample_latest(SAMPLE_MS * SAMPLES as u64, samples.max(1), mean)
     }
 
     /// When the last records passed.
@@ -133,7 +133,7 @@ impl ClientTopicTraffic {
             && self.rate_history.all_equal(0)
     }
 
-    fn sample(&mut self, at_ms: u64) {
+    fn sample_rates(&mut self, at_ms: u64) {
         self.records_rate.record(at_ms, self.records);
         self.bytes_rate.record(at_ms, self.bytes);
         self.rate_history.push(at_ms, self.records_rate.per_second());
@@ -152,7 +152,7 @@ impl ObservedClient {
     }
 
     /// The follower that it reads a partition from; `None`: the leader, as far as its present epoch has reported.
-    pub fn read_replica(&self, partition: PartitionId, leader_epoch: i32) -> Option<BrokerId> {
+    pub fn follower_for(&self, partition: PartitionId, leader_epoch: i32) -> Option<BrokerId> {
         self.followers.get(&partition).filter(|(epoch, _)| *epoch == leader_epoch).map(|(_, broker)| *broker)
     }
 
@@ -169,13 +169,13 @@ impl ObservedClient {
             let stream = self.streams.entry(*key).or_insert_with(|| {
                 // The records of the first report passed before it.
                 let mut new = ClientTopicTraffic::default();
-                new.sample(at_ms);
+                new.sample_rates(at_ms);
                 new
             });
             stream.add(flow);
         }
-        keep_longest(&mut self.pause, at_ms, counts.pause_ms);
-        keep_longest(&mut self.throttle, at_ms, counts.throttle_ms);
+        update_recent_max(&mut self.pause, at_ms, counts.pause_ms);
+        update_recent_max(&mut self.throttle, at_ms, counts.throttle_ms);
         self.measured = counts.measured.map(|newest| newest.with_previous_means(self.measured)).or(self.measured);
         for key in &counts.read_replicas {
             match key.follower {
@@ -189,7 +189,7 @@ impl ObservedClient {
 /// How long the longest pause of a client is kept, in milliseconds.
 const PAUSE_RETENTION_MS: u64 = 15_000;
 
-fn keep_longest(known: &mut Option<(u64, u64)>, at_ms: u64, new_ms: u64) {
+fn update_recent_max(known: &mut Option<(u64, u64)>, at_ms: u64, new_ms: u64) {
     if known.is_none_or(|(since_ms, longest_ms)| since_ms + PAUSE_RETENTION_MS < at_ms || new_ms >= longest_ms) {
         *known = Some((at_ms, new_ms));
     }
@@ -239,7 +239,7 @@ impl ObservedClients {
                     // The records of the gap would count as if they had passed now.
                     (stream.records_rate, stream.bytes_rate) = (RateMeter::default(), RateMeter::default());
                 }
-                stream.sample(at_ms);
+                stream.sample_rates(at_ms);
             }
         }
         if self.clients.len() > CLIENTS_MAX {

@@ -124,7 +124,7 @@ impl ClientApplication {
         ClientApplication { name: Arc::clone(name), kind: ApplicationFramework::Clients, guessed: None }
     }
 
-    fn from_detected(named: DetectedApplication) -> ClientApplication {
+    fn from_detected_application(named: DetectedApplication) -> ClientApplication {
         ClientApplication { name: Arc::from(named.name), kind: named.kind, guessed: None }
     }
 }
@@ -151,7 +151,7 @@ pub fn build_pipelines(input: &PipelineGraphInput) -> PipelineGraph {
         application_of_group: BTreeMap::new(),
         of_process: BTreeMap::new(),
         instances: BTreeMap::new(),
-        workers: connect_workers(input.flows),
+        workers: find_connect_workers(input.flows),
         connect_topics: BTreeSet::new(),
         applications: BTreeMap::new(),
     };
@@ -160,7 +160,7 @@ pub fn build_pipelines(input: &PipelineGraphInput) -> PipelineGraph {
         let Some(process) = &key.process else { continue };
         // Other clients can have the client id of a member.
         let mut groups = builder.client_groups(key, client);
-        groups.retain(|group| builder.reads_for_group(client, group) && !builder.has_named_producers(group));
+        groups.retain(|group| builder.is_group_reader(client, group) && !builder.is_streams_group(group));
         builder.of_process.entry(process.pid).or_default().append(&mut groups);
     }
     for (key, client) in input.flows.clients() {
@@ -171,7 +171,7 @@ pub fn build_pipelines(input: &PipelineGraphInput) -> PipelineGraph {
 }
 
 /// Workers of Kafka Connect: they have a client each for configurations, offsets and statuses.
-fn connect_workers(flows: &ObservedClients) -> BTreeSet<&str> {
+fn find_connect_workers(flows: &ObservedClients) -> BTreeSet<&str> {
     let mut internal: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for (worker, what) in flows.clients().filter_map(|(key, _)| names::parse_connect_client_id(&key.client_id)) {
         internal.entry(worker).or_default().insert(what);
@@ -182,7 +182,7 @@ fn connect_workers(flows: &ObservedClients) -> BTreeSet<&str> {
 }
 
 impl<'a> PipelineGraphBuilder<'a> {
-    fn topic_name(&self, id: TopicId) -> Option<Arc<str>> {
+    fn user_topic_name(&self, id: TopicId) -> Option<Arc<str>> {
         let topic = self.input.image.topics.get(&id)?;
         // Internal topics are not part of pipelines.
         (!topic.name.starts_with("__")).then(|| Arc::from(topic.name.as_str()))
@@ -234,19 +234,19 @@ impl<'a> PipelineGraphBuilder<'a> {
     }
 
     /// Whether the producers of a group's application have known names: then others in its process are not part of it.
-    fn has_named_producers(&self, group: &Arc<str>) -> bool {
+    fn is_streams_group(&self, group: &Arc<str>) -> bool {
         let draft = self.application_of_group.get(group).and_then(|name| self.applications.get(name));
         draft.is_some_and(|draft| draft.kind == ApplicationFramework::Streams)
     }
 
     /// Whether a client names a group in its requests, or reads one of the group's topics.
-    fn reads_for_group(&self, client: &ObservedClient, name: &Arc<str>) -> bool {
+    fn is_group_reader(&self, client: &ObservedClient, name: &Arc<str>) -> bool {
         let group = self.input.groups.iter().find(|group| group.name == *name);
         let reads = client
             .streams
             .keys()
             .filter(|(_, direction)| *direction == TrafficDirection::Reads)
-            .filter_map(|(id, _)| self.topic_name(*id));
+            .filter_map(|(id, _)| self.user_topic_name(*id));
         client.groups.contains(name)
             || reads.into_iter().any(|topic| group.is_some_and(|group| group.topics.contains(&topic)))
     }
@@ -266,7 +266,7 @@ impl<'a> PipelineGraphBuilder<'a> {
     fn add_client(&mut self, key: &'a ObservedClientKey, client: &'a ObservedClient) {
         let groups = self.client_groups(key, client);
         for ((id, direction), stream) in &client.streams {
-            let Some(topic) = self.topic_name(*id) else { continue };
+            let Some(topic) = self.user_topic_name(*id) else { continue };
             if self.connect_worker_of(key).is_some() {
                 self.connect_topics.insert(Arc::clone(&topic));
             }
@@ -307,7 +307,7 @@ impl<'a> PipelineGraphBuilder<'a> {
             self.builder_for(owner, key, client).add_read(topic, stream, share, samples);
         }
         if readers.is_empty() && !names::is_observer_client(&key.client_id) {
-            let owner = self.application_by_name(key, client);
+            let owner = self.application_from_client_id(key, client);
             self.builder_for(owner, key, client).add_read(topic, stream, 1, samples);
         }
     }
@@ -319,7 +319,7 @@ impl<'a> PipelineGraphBuilder<'a> {
     }
 
     /// The application of a client by a client id that its framework generated.
-    fn application_by_framework(&self, key: &'a ObservedClientKey) -> Option<ClientApplication> {
+    fn application_from_generated_id(&self, key: &'a ObservedClientKey) -> Option<ClientApplication> {
         if let Some(instance) = names::streams_instance(&key.client_id) {
             let name = self.instances.get(instance).cloned();
             if let Some(name) = name {
@@ -335,7 +335,7 @@ impl<'a> PipelineGraphBuilder<'a> {
                 ..ClientApplication::from_known_name(&Arc::from(worker))
             });
         }
-        names::application_of_client(&key.client_id).map(ClientApplication::from_detected)
+        names::application_of_client(&key.client_id).map(ClientApplication::from_detected_application)
     }
 
     /// The application of a client that writes.
@@ -345,8 +345,9 @@ impl<'a> PipelineGraphBuilder<'a> {
         client: &ObservedClient,
         groups: &BTreeSet<Arc<str>>,
     ) -> ClientApplication {
-        let named = self.application_by_framework(key).or_else(|| {
-            names::application_of_transactional_id(&key.transactional_id).map(ClientApplication::from_detected)
+        let named = self.application_from_generated_id(key).or_else(|| {
+            names::application_of_transactional_id(&key.transactional_id)
+                .map(ClientApplication::from_detected_application)
         });
         if let Some(owner) = named {
             return owner;
@@ -356,7 +357,7 @@ impl<'a> PipelineGraphBuilder<'a> {
             _ => None,
         };
         // A transactional producer that commits offsets of a group belongs to it. A shared client id alone may belong to another program.
-        let read_for = groups.iter().filter(|group| self.reads_for_group(client, group)).cloned().collect();
+        let read_for = groups.iter().filter(|group| self.is_group_reader(client, group)).cloned().collect();
         if let Some(name) =
             only(&read_for).filter(|_| !key.transactional_id.is_empty() || !names::is_shared_client_id(&key.client_id))
         {
@@ -369,16 +370,16 @@ impl<'a> PipelineGraphBuilder<'a> {
                 guessed: Some(format!("it reads and writes in one process, {} ({})", process.name, process.pid)),
                 ..ClientApplication::from_known_name(&name)
             },
-            None => self.application_by_name(key, client),
+            None => self.application_from_client_id(key, client),
         }
     }
 
     /// The application of a client that only its name identifies.
-    fn application_by_name(&self, key: &'a ObservedClientKey, client: &ObservedClient) -> ClientApplication {
-        if let Some(owner) = self.application_by_framework(key) {
+    fn application_from_client_id(&self, key: &'a ObservedClientKey, client: &ObservedClient) -> ClientApplication {
+        if let Some(owner) = self.application_from_generated_id(key) {
             return owner;
         }
-        let default = names::default_client_id(&key.client_id);
+        let default = names::match_default_client_id(&key.client_id);
         // A Java producer without a client id gets one from its transactional id.
         let is_unnamed = default.is_some() || key.client_id.strip_prefix("producer-") == Some(&*key.transactional_id);
         if is_unnamed && !key.transactional_id.is_empty() {
@@ -471,13 +472,13 @@ impl<'a> PipelineGraphBuilder<'a> {
 impl<'a> ApplicationBuilder<'a> {
     fn add_read(&mut self, topic: &Arc<str>, stream: &'a ClientTopicTraffic, share: u64, samples: usize) {
         add_to_edge(&mut self.reads, topic, stream, share);
-        add_history(&mut self.histories[0], stream, share, samples);
+        accumulate_rate_history(&mut self.histories[0], stream, share, samples);
         self.inputs.push((Arc::clone(topic), stream));
     }
 
     fn add_write(&mut self, topic: &Arc<str>, stream: &'a ClientTopicTraffic, samples: usize) {
         add_to_edge(&mut self.writes, topic, stream, 1);
-        add_history(&mut self.histories[1], stream, 1, samples);
+        accumulate_rate_history(&mut self.histories[1], stream, 1, samples);
         let written_ms = self.written_ms.entry(Arc::clone(topic)).or_default();
         *written_ms = (*written_ms).max(stream.last_transfer_ms().unwrap_or(0));
     }
@@ -491,7 +492,7 @@ impl<'a> ApplicationBuilder<'a> {
             let last = of_topic.filter_map(|(_, stream)| stream.transfer_before(u64::MAX)).max();
             PipelineEdge {
                 records_per_s: rate,
-                age_ms: last.and_then(|mark| record_age_ms(input.moment, mark.0, mark.1)),
+                age_ms: last.and_then(|mark| age_from_timestamp_ms(input.moment, mark.0, mark.1)),
                 ..edge
             }
         };
@@ -500,7 +501,7 @@ impl<'a> ApplicationBuilder<'a> {
             let at_ms = written_ms.get(&edge.topic).copied().unwrap_or(0);
             let last = inputs.iter().filter_map(|(_, stream)| stream.transfer_before(at_ms)).max();
             PipelineEdge {
-                age_ms: last.and_then(|(_, timestamp_ms)| record_age_ms(input.moment, at_ms, timestamp_ms)),
+                age_ms: last.and_then(|(_, timestamp_ms)| age_from_timestamp_ms(input.moment, at_ms, timestamp_ms)),
                 ..edge
             }
         };
@@ -536,7 +537,7 @@ fn add_to_edge(
     *edge.bytes_per_s.get_or_insert(0) += stream.bytes_per_s() / share;
 }
 
-fn add_history(history: &mut Vec<u64>, stream: &ClientTopicTraffic, share: u64, samples: usize) {
+fn accumulate_rate_history(history: &mut Vec<u64>, stream: &ClientTopicTraffic, share: u64, samples: usize) {
     if samples == 0 {
         return;
     }
@@ -547,7 +548,7 @@ fn add_history(history: &mut Vec<u64>, stream: &ClientTopicTraffic, share: u64, 
 }
 
 /// The age of a record at a moment, by its timestamp; `None` if the timestamp is not plausible.
-fn record_age_ms(now: ClusterTime, at_ms: u64, timestamp_ms: i64) -> Option<u64> {
+fn age_from_timestamp_ms(now: ClusterTime, at_ms: u64, timestamp_ms: i64) -> Option<u64> {
     let wall_ms = now.wall_ms - i64::try_from(now.at_ms.saturating_sub(at_ms)).ok()?;
     u64::try_from(wall_ms - timestamp_ms).ok().filter(|_| timestamp_ms > 0)
 }

@@ -15,7 +15,7 @@ pub struct DetectedApplication {
     pub kind: ApplicationFramework,
 }
 
-fn application_if_named(name: &str, kind: ApplicationFramework) -> Option<DetectedApplication> {
+fn application_if_nonempty(name: &str, kind: ApplicationFramework) -> Option<DetectedApplication> {
     (!name.is_empty()).then(|| DetectedApplication { name: name.to_owned(), kind })
 }
 
@@ -56,14 +56,14 @@ pub fn application_of_client(client_id: &str) -> Option<DetectedApplication> {
     if let Some((name, rest)) = split_at_uuid(client_id)
         && (streams_instance(client_id).is_some() || rest == "-admin")
     {
-        return application_if_named(name, ApplicationFramework::Streams);
+        return application_if_nonempty(name, ApplicationFramework::Streams);
     }
     if let Some(rest) = client_id.strip_prefix("connector-") {
         let roles = ["producer-", "consumer-", "dlq-producer-", "adminclient-"];
         let task = roles.iter().find_map(|role| rest.strip_prefix(role));
-        return task.and_then(|task| application_if_named(strip_number_suffix(task), ApplicationFramework::Connect));
+        return task.and_then(|task| application_if_nonempty(strip_number_suffix(task), ApplicationFramework::Connect));
     }
-    client_id.strip_prefix("kafkarium-").and_then(|name| application_if_named(name, ApplicationFramework::Load))
+    client_id.strip_prefix("kafkarium-").and_then(|name| application_if_nonempty(name, ApplicationFramework::Load))
 }
 
 /// The common prefix of the clients of one instance of Kafka Streams: its `client.id`, or `APP-UUID`.
@@ -88,7 +88,7 @@ pub fn parse_connect_client_id(client_id: &str) -> Option<(&str, &'static str)> 
 pub fn application_of_transactional_id(id: &str) -> Option<DetectedApplication> {
     let (name, rest) = split_at_uuid(id)?;
     let number = rest.strip_prefix('-')?;
-    is_number(number).then(|| application_if_named(name, ApplicationFramework::Streams)).flatten()
+    is_number(number).then(|| application_if_nonempty(name, ApplicationFramework::Streams)).flatten()
 }
 
 /// The application in a transactional id: `enrich-1` and `enrich-2` belong to `enrich`. Flink appends the numbers of the subtask and of the
@@ -131,7 +131,7 @@ pub fn is_streams_internal_topic(topic: &str, application: &str) -> bool {
 }
 
 /// The default client id of a client's software, if it has no other: it does not identify the client.
-pub fn default_client_id(client_id: &str) -> Option<&str> {
+pub fn match_default_client_id(client_id: &str) -> Option<&str> {
     const DEFAULTS: [&str; 7] = ["", "rdkafka", "sarama", "kgo", "kafkajs", "console-producer", "console-consumer"];
     const NUMBERED: [&str; 7] = [
         "producer",
@@ -152,7 +152,7 @@ pub fn default_client_id(client_id: &str) -> Option<&str> {
 
 /// Whether a client id is the default of the client's software, so that it does not identify the client.
 pub fn is_default_client_id(client_id: &str) -> bool {
-    default_client_id(client_id).is_some()
+    match_default_client_id(client_id).is_some()
 }
 
 /// Whether many programs share a client id: it is the default of a software, or that of every command of kafkarium.
@@ -266,7 +266,7 @@ mod tests {
     #[test]
     fn default_client_ids_identify_no_client() {
         assert_eq!(
-            (default_client_id("producer-8"), default_client_id("consumer-null-3")),
+            (match_default_client_id("producer-8"), match_default_client_id("consumer-null-3")),
             (Some("producer"), Some("consumer"))
         );
         for name in [

@@ -110,7 +110,7 @@ pub fn newest_pairs(mut pairs: Vec<InputOutputPair>, max: usize) -> Vec<InputOut
 }
 
 /// The features that two records can share: headers, and the value or, of a JSON object, its fields.
-fn record_features(record: &SampledRecord) -> BTreeSet<String> {
+fn matchable_fields(record: &SampledRecord) -> BTreeSet<String> {
     let headers = record.headers.iter().map(|header| format!("{}={}", header.key, header.value));
     let value = record.value.as_deref().unwrap_or_default();
     let fields = match serde_json::from_str(value) {
@@ -125,8 +125,9 @@ pub fn pair_records(mut read: Vec<SampledRecord>, written: &[SampledRecord], beh
     let keys: BTreeSet<&String> = written.iter().filter_map(|record| record.key.as_ref()).collect();
     read.retain(|record| record.key.is_some());
     read.sort_by(|one, other| (&one.key, one.timestamp).cmp(&(&other.key, other.timestamp)));
-    let describe =
-        |record: &SampledRecord| record.key.as_ref().filter(|key| keys.contains(*key)).map(|_| record_features(record));
+    let describe = |record: &SampledRecord| {
+        record.key.as_ref().filter(|key| keys.contains(*key)).map(|_| matchable_fields(record))
+    };
     let input_features: Vec<Option<BTreeSet<String>>> = read.iter().map(describe).collect();
     let mut used: BTreeSet<usize> = BTreeSet::new();
     let mut pairs = RecordPairing::default();
@@ -141,7 +142,7 @@ pub fn pair_records(mut read: Vec<SampledRecord>, written: &[SampledRecord], beh
         let nearest =
             read[first..end].partition_point(|record| record.timestamp <= after.timestamp - behind_ms) + first;
         let near = nearest.saturating_sub(COMPARE_WINDOW).max(first)..nearest.saturating_add(COMPARE_WINDOW).min(end);
-        let own = record_features(after);
+        let own = matchable_fields(after);
         let alike = |at: usize| input_features[at].as_ref().map_or(0, |features| own.intersection(features).count());
         let distance = |at: usize| (after.timestamp - behind_ms).abs_diff(read[at].timestamp);
         let found = near.map(|at| (alike(at), Reverse(distance(at)), at)).max();

@@ -136,8 +136,8 @@ fn writers_topics_and_groups_are_put_together() {
     assert_eq!(describe(&found), ["billing: orders 600 > ", "shop:  > orders 600"]);
     assert_eq!(
         (
-            found.applications_of(TopicAccessKind::Read, "orders"),
-            found.applications_of(TopicAccessKind::Write, "orders")
+            found.applications_accessing(TopicAccessKind::Read, "orders"),
+            found.applications_accessing(TopicAccessKind::Write, "orders")
         ),
         (vec!["billing".to_owned()], vec!["shop".to_owned()])
     );

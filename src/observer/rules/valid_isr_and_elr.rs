@@ -23,13 +23,13 @@ pub fn check(
 ) -> Result<(), RuleViolation> {
     let needed = || state.effective_min_isr(min_insync_replicas(image, cluster, topic));
     match describe_malformed(state, needed).or_else(|| describe_fenced_member(image, state)) {
-        Some(wrong) => Err(violation(topic, id, state, &wrong)),
+        Some(wrong) => Err(build_violation(topic, id, state, &wrong)),
         None => Ok(()),
     }
 }
 
 /// The violation of this rule by a partition.
-pub fn violation(topic: &str, id: PartitionId, state: &PartitionState, wrong: &str) -> RuleViolation {
+pub fn build_violation(topic: &str, id: PartitionId, state: &PartitionState, wrong: &str) -> RuleViolation {
     let (isr, elr) = (&state.isr, &state.elr);
     RuleViolation { rule: RULE, what: format!("{topic}-{}: {wrong}, ISR {isr:?}, ELR {elr:?}", id.partition) }
 }

@@ -50,7 +50,7 @@ pub trait ConsoleBackend {
     fn refresh(&mut self) {}
 
     /// The possible completions of `line`, live values included. The line may be empty.
-    fn complete(&self, line: &str) -> LineCompletion;
+    fn complete_line(&self, line: &str) -> LineCompletion;
 
     /// All commands, in the order of the manual.
     fn command_docs(&self) -> &[CommandDoc];
@@ -92,11 +92,11 @@ pub trait ConsoleBackend {
     fn close_tail(&mut self, tail: TailId);
 
     /// Runs a line of the command language that changes nothing (`pipelines enrich --records`, `acl list`), for a screen. The result arrives through
-    /// [`ConsoleBackend::poll_query`]. For hosts with a cluster.
-    fn send_query(&mut self, _line: &str) {}
+    /// [`ConsoleBackend::poll_read_only_reply`]. For hosts with a cluster.
+    fn submit_read_only(&mut self, _line: &str) {}
 
-    /// The result of a [`ConsoleBackend::send_query`], once, after its line. Cheap: called every few milliseconds.
-    fn poll_query(&mut self) -> Option<(String, Reply)> {
+    /// The result of a [`ConsoleBackend::submit_read_only`], once, after its line. Cheap: called every few milliseconds.
+    fn poll_read_only_reply(&mut self) -> Option<(String, Reply)> {
         None
     }
 

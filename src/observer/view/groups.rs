@@ -286,7 +286,7 @@ impl GroupDetail {
     }
 
     /// Whether more than its state is known.
-    pub fn has_details(&self) -> bool {
+    pub fn knows_more_than_state(&self) -> bool {
         self.other_kind.is_none() || self.assignor.is_some()
     }
 

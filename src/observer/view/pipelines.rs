@@ -230,7 +230,7 @@ impl PipelineGraph {
     }
 
     /// The applications that write or read a topic, by name.
-    pub fn applications_of(&self, access: TopicAccessKind, topic: &str) -> Vec<String> {
+    pub fn applications_accessing(&self, access: TopicAccessKind, topic: &str) -> Vec<String> {
         let is_match = |one: &&PipelineApplication| one.edges(access).iter().any(|edge| *edge.topic == *topic);
         self.applications.iter().filter(is_match).map(|one| one.name.to_string()).collect()
     }

@@ -109,7 +109,7 @@ impl WireField for bool {
 }
 
 fn take_varint(from: &mut Bytes) -> Result<u32, String> {
-    varint::take_with(from, varint::take_u32).map_err(|error| match error {
+    varint::take_from_bytes(from, varint::take_u32).map_err(|error| match error {
         VarintError::Truncated => truncated_error(error),
         VarintError::TooLong => "a number of more than five bytes".to_owned(),
     })

@@ -245,7 +245,8 @@ fn put_nullable(to: &mut BytesMut, bytes: Option<&[u8]>) {
 }
 
 fn take_varint(from: &mut Bytes) -> Result<i64, BatchBodyError> {
-    varint::take_with(from, |rest| varint::take_i64(rest, varint::MAX_BYTES_64)).map_err(|_| BatchBodyError::Malformed)
+    varint::take_from_bytes(from, |rest| varint::take_i64(rest, varint::MAX_BYTES_64))
+        .map_err(|_| BatchBodyError::Malformed)
 }
 
 /// A length; `None` for −1.

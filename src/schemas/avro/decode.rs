@@ -9,7 +9,7 @@ use super::super::SchemaMismatchError;
 use super::super::json::write_quoted;
 use super::logical_type::{AvroLogicalType, format_decimal};
 use super::{AvroNamedKind, AvroSchema, AvroType};
-use kafkarium_command::values::pluralize;
+use kafkarium_command::values::format_counted_noun;
 use kafkarium_protocol::varint::{self, VarintError};
 use std::fmt::Write;
 
@@ -46,7 +46,7 @@ struct AvroDecoder<'a> {
 type DecodeResult = Result<(), SchemaMismatchError>;
 
 /// Bytes as text, one character each, as in Avro's own JSON.
-fn quote_bytes(bytes: &[u8], text: &mut String) {
+fn write_quoted_bytes(bytes: &[u8], text: &mut String) {
     write_quoted(&bytes.iter().map(|byte| char::from(*byte)).collect::<String>(), text);
 }
 
@@ -55,7 +55,7 @@ impl<'a> AvroDecoder<'a> {
         let Some((taken, rest)) = self.rest.split_at_checked(length) else {
             return Err(SchemaMismatchError::new(format!(
                 "it needs {}, and {} are left",
-                pluralize(length, "byte"),
+                format_counted_noun(length, "byte"),
                 self.rest.len()
             )));
         };
@@ -117,14 +117,14 @@ impl<'a> AvroDecoder<'a> {
                 let value = f64::from_le_bytes(self.read_exact(8)?.try_into().expect("eight bytes"));
                 self.write_json_float(value, format!("{value:?}"));
             }
-            AvroType::Bytes => quote_bytes(self.read_bytes()?, &mut self.text),
+            AvroType::Bytes => write_quoted_bytes(self.read_bytes()?, &mut self.text),
             AvroType::String => write_quoted(self.read_string()?, &mut self.text),
             AvroType::Array(items) => self.decode_blocks(['[', ']'], |reader| reader.decode_value(items))?,
             AvroType::Map(values) => self.decode_blocks(['{', '}'], |reader| {
                 let key = reader.read_string()?;
                 write_quoted(key, &mut reader.text);
                 reader.text.push(':');
-                reader.decode_value(values).map_err(|error| error.in_field(key))
+                reader.decode_value(values).map_err(|error| error.with_parent_field(key))
             })?,
             AvroType::Union(branches) => self.decode_union(branches)?,
             AvroType::Named(index) => self.decode_named(*index)?,
@@ -157,7 +157,8 @@ impl<'a> AvroDecoder<'a> {
                 if index > 0 {
                     self.text.push(',');
                 }
-                item(self).map_err(|error| if open == '[' { error.in_field(&index.to_string()) } else { error })?;
+                item(self)
+                    .map_err(|error| if open == '[' { error.with_parent_field(&index.to_string()) } else { error })?;
                 index += 1;
             }
         }
@@ -191,7 +192,7 @@ impl<'a> AvroDecoder<'a> {
                     }
                     write_quoted(&field.name, &mut self.text);
                     self.text.push(':');
-                    self.decode_value(&field.kind).map_err(|error| error.in_field(&field.name))?;
+                    self.decode_value(&field.kind).map_err(|error| error.with_parent_field(&field.name))?;
                 }
                 self.text.push('}');
             }
@@ -206,7 +207,7 @@ impl<'a> AvroDecoder<'a> {
                 let bytes = self.read_exact(*size)?;
                 match logical_type.format(bytes) {
                     Some(text) => write_quoted(&text, &mut self.text),
-                    None => quote_bytes(bytes, &mut self.text),
+                    None => write_quoted_bytes(bytes, &mut self.text),
                 }
             }
         }
@@ -218,7 +219,7 @@ impl<'a> AvroDecoder<'a> {
             let bytes = self.read_bytes()?;
             match format_decimal(bytes, scale) {
                 Some(digits) => write_quoted(&digits, &mut self.text),
-                None => quote_bytes(bytes, &mut self.text),
+                None => write_quoted_bytes(bytes, &mut self.text),
             }
             return Ok(());
         }

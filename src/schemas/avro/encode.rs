@@ -155,7 +155,7 @@ impl AvroEncoder<'_> {
                     self.write_count(values.len());
                 }
                 for (index, value) in values.iter().enumerate() {
-                    self.encode_value(items, value).map_err(|error| error.in_field(&index.to_string()))?;
+                    self.encode_value(items, value).map_err(|error| error.with_parent_field(&index.to_string()))?;
                 }
                 self.write_long(0);
             }
@@ -166,7 +166,7 @@ impl AvroEncoder<'_> {
                 }
                 for (name, value) in fields {
                     self.write_bytes(name.as_bytes());
-                    self.encode_value(values, value).map_err(|error| error.in_field(name))?;
+                    self.encode_value(values, value).map_err(|error| error.with_parent_field(name))?;
                 }
                 self.write_long(0);
             }
@@ -223,7 +223,7 @@ impl AvroEncoder<'_> {
                             )));
                         }
                     };
-                    written.map_err(|error| error.in_field(&field.name))?;
+                    written.map_err(|error| error.with_parent_field(&field.name))?;
                 }
                 Ok(())
             }
@@ -241,7 +241,7 @@ impl AvroEncoder<'_> {
                     SchemaMismatchError::new(format!(
                         "{text} is no {}: it has {size} bytes, as {}",
                         named.name,
-                        logical_type.description()
+                        logical_type.expected_format()
                     ))
                 };
                 self.bytes.extend(logical.or_else(plain).ok_or_else(wrong)?);
@@ -284,7 +284,7 @@ impl AvroEncoder<'_> {
                 }
             },
             (_, Json::Text(text)) => {
-                let wrong = || SchemaMismatchError::new(format!("{text} is no {}", logical.description()));
+                let wrong = || SchemaMismatchError::new(format!("{text} is no {}", logical.expected_format()));
                 let value = logical.parse(text).ok_or_else(wrong)?;
                 self.write_long(value);
             }

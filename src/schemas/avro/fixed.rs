@@ -67,7 +67,7 @@ impl FixedLogicalType {
     }
 
     /// The expected value, for messages.
-    pub fn description(self) -> String {
+    pub fn expected_format(self) -> String {
         match self {
             FixedLogicalType::Bytes => "a character up to ÿ for each byte".to_owned(),
             FixedLogicalType::Decimal { scale } => format!("a decimal with {scale} digits behind the point"),

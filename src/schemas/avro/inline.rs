@@ -23,7 +23,7 @@ fn declared_name(json: &Json, enclosing: &str) -> Option<String> {
 }
 
 /// The fields of a type that contain types.
-fn is_type_attribute(name: &str) -> bool {
+fn may_contain_types(name: &str) -> bool {
     matches!(name, "type" | "fields" | "items" | "values")
 }
 
@@ -35,7 +35,7 @@ impl<'a> NamedTypeIndex<'a> {
         }
         let namespace = name.as_deref().map_or(enclosing, namespace_of).to_owned();
         json.items().iter().for_each(|inner| self.collect(inner, &namespace));
-        let places = json.fields().iter().filter(|(name, _)| is_type_attribute(name));
+        let places = json.fields().iter().filter(|(name, _)| may_contain_types(name));
         places.for_each(|(_, inner)| self.collect(inner, &namespace));
     }
 
@@ -93,7 +93,7 @@ impl<'a> NamedTypeIndex<'a> {
                 ("fields", Json::List(each)) => Json::List(
                     each.iter().map(|one| Json::Object(self.inline_attributes(one.fields(), namespace))).collect(),
                 ),
-                (name, value) if is_type_attribute(name) => self.inline(value, namespace),
+                (name, value) if may_contain_types(name) => self.inline(value, namespace),
                 (_, value) => value.clone(),
             };
             (name.clone(), value)

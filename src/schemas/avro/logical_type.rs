@@ -41,7 +41,7 @@ pub(super) fn decimal_scale(json: &Json) -> Option<u32> {
 
 impl AvroLogicalType {
     /// A type with the logical type of its schema. An unknown or invalid one is ignored, as the specification says.
-    pub(super) fn apply_to_type(kind: AvroType, json: &Json) -> AvroType {
+    pub(super) fn wrap_if_declared(kind: AvroType, json: &Json) -> AvroType {
         let timestamp = |per_second, is_local| Some(AvroLogicalType::Timestamp { per_second, is_local });
         let logical = match (&kind, json.get_str("logicalType").unwrap_or_default()) {
             (AvroType::Int, "date") => Some(AvroLogicalType::Date),
@@ -69,7 +69,7 @@ impl AvroLogicalType {
     }
 
     /// Its name and form, for messages.
-    pub(super) fn description(self) -> &'static str {
+    pub(super) fn expected_format(self) -> &'static str {
         match self {
             AvroLogicalType::Date => "date, as 2026-01-31",
             AvroLogicalType::TimeMillis | AvroLogicalType::TimeMicros => "time, as 12:00:00",

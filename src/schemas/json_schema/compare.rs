@@ -84,7 +84,7 @@ const VALIDATION_KEYWORDS: [&str; 36] = [
     "exclusiveMaximum",
 ];
 
-fn schema_form(schema: &Json) -> JsonSchemaForm {
+fn classify_schema(schema: &Json) -> JsonSchemaForm {
     const COMBINED: [&str; 4] = ["allOf", "anyOf", "oneOf", "not"];
     match schema {
         Json::Bool(true) => return JsonSchemaForm::Any,
@@ -120,7 +120,7 @@ fn schema_form(schema: &Json) -> JsonSchemaForm {
             let mut all = parts("allOf");
             for name in combined.into_iter().filter(|name| *name != "allOf") {
                 let part = schema.get(name).cloned().expect("there is one");
-                all.push(Json::object([(name, part)]));
+                all.push(Json::from_fields([(name, part)]));
             }
             all.extend((!rest.fields().is_empty()).then_some(rest));
             JsonSchemaForm::Product(all)
@@ -223,14 +223,14 @@ impl JsonCompatChecker<'_> {
         if self.depth > DEPTH_MAX || self.steps > STEPS_MAX {
             self.add_incompatibility("TYPE_CHANGED", at, "the schemas are too large to compare".to_owned());
         } else {
-            self.compare_forms(old, new, documents, at);
+            self.compare_by_form(old, new, documents, at);
         }
         self.depth -= 1;
     }
 
-    fn compare_forms(&mut self, old: &Json, new: &Json, documents: DocumentIndexes, at: &str) {
+    fn compare_by_form(&mut self, old: &Json, new: &Json, documents: DocumentIndexes, at: &str) {
         let CompatibilityOptions { reader, writer, .. } = self.context;
-        match (schema_form(old), schema_form(new)) {
+        match (classify_schema(old), classify_schema(new)) {
             (_, JsonSchemaForm::Any) | (JsonSchemaForm::Never, _) => {}
             (JsonSchemaForm::Sum(one, _) | JsonSchemaForm::Product(one), _) if one.len() == 1 => {
                 self.compare_subschemas(&one[0], new, documents, at)
@@ -251,7 +251,7 @@ impl JsonCompatChecker<'_> {
                         at,
                         format!("{writer} has more schemas to choose from than {reader}"),
                     );
-                } else if !self.can_match_all(&before, &after, |(old, new)| (old, new), documents) {
+                } else if !self.has_distinct_matches(&before, &after, |(old, new)| (old, new), documents) {
                     self.add_incompatibility(
                         "COMBINED_TYPE_SUBSCHEMAS_CHANGED",
                         at,
@@ -266,7 +266,7 @@ impl JsonCompatChecker<'_> {
                         at,
                         format!("{reader} wants more schemas to fit than {writer}"),
                     );
-                } else if !self.can_match_all(&after, &before, |(new, old)| (old, new), documents) {
+                } else if !self.has_distinct_matches(&after, &before, |(new, old)| (old, new), documents) {
                     self.add_incompatibility(
                         "COMBINED_TYPE_SUBSCHEMAS_CHANGED",
                         at,
@@ -300,7 +300,7 @@ impl JsonCompatChecker<'_> {
     }
 
     /// Whether each schema in `few` has its own match in `many`. `order` returns the writer's schema of a pair first.
-    fn can_match_all(
+    fn has_distinct_matches(
         &mut self,
         few: &[Json],
         many: &[Json],
@@ -444,8 +444,8 @@ impl JsonCompatChecker<'_> {
                 self.compare_subschemas(before, after, documents, &at);
                 continue;
             }
-            match additional_properties(old, name) {
-                AdditionalProperties::Any if schema_form(after) == JsonSchemaForm::Any => {}
+            match undeclared_property_rule(old, name) {
+                AdditionalProperties::Any if classify_schema(after) == JsonSchemaForm::Any => {}
                 AdditionalProperties::Any => {
                     let reason =
                         format!("{writer} may have a field {name} of any kind, because it lets in others than its own");
@@ -466,10 +466,10 @@ impl JsonCompatChecker<'_> {
             fields(old).iter().filter(|(name, _)| new.get("properties").is_none_or(|after| after.get(name).is_none()))
         {
             let at = format!("{at}/properties/{name}");
-            match additional_properties(new, name) {
+            match undeclared_property_rule(new, name) {
                 AdditionalProperties::Any => {}
                 AdditionalProperties::Some(after) => self.compare_subschemas(before, &after, documents, &at),
-                AdditionalProperties::None if schema_form(before) == JsonSchemaForm::Never => {}
+                AdditionalProperties::None if classify_schema(before) == JsonSchemaForm::Never => {}
                 AdditionalProperties::None => {
                     let reason = format!("{writer} has the field {name}, and {reader} lets in no others than its own");
                     self.add_incompatibility("PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL", &at, reason);
@@ -478,7 +478,7 @@ impl JsonCompatChecker<'_> {
         }
         let others = |schema: &Json| schema.get("additionalProperties").cloned().unwrap_or(Json::Bool(true));
         let (before, after) = (others(old), others(new));
-        if schema_form(&after) == JsonSchemaForm::Never && schema_form(&before) != JsonSchemaForm::Never {
+        if classify_schema(&after) == JsonSchemaForm::Never && classify_schema(&before) != JsonSchemaForm::Never {
             let reason = format!("{writer} lets in other fields than its own, and {reader} does not");
             self.add_incompatibility("ADDITIONAL_PROPERTIES_REMOVED", at, reason);
         } else {
@@ -494,7 +494,7 @@ enum AdditionalProperties {
     None,
 }
 
-fn additional_properties(schema: &Json, name: &str) -> AdditionalProperties {
+fn undeclared_property_rule(schema: &Json, name: &str) -> AdditionalProperties {
     let patterns = schema.get("patternProperties").map_or(&[][..], Json::fields);
     let matching =
         patterns.iter().find(|(pattern, _)| regex_lite::Regex::new(pattern).is_ok_and(|regex| regex.is_match(name)));

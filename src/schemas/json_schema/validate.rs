@@ -170,7 +170,7 @@ impl<'a> JsonValidator<'a> {
         for (number, item) in items.iter().enumerate() {
             if let Some(expected) = first.get(number).or(rest) {
                 self.validate_value(located.subschema(expected), item)
-                    .map_err(|error| error.in_field(&number.to_string()))?;
+                    .map_err(|error| error.with_parent_field(&number.to_string()))?;
             }
         }
         if let Some(expected) = schema.get("contains") {
@@ -211,18 +211,20 @@ impl<'a> JsonValidator<'a> {
             let expected = own.and_then(|own| own.get(name)).into_iter().chain(matching.map(|(_, expected)| expected));
             for expected in expected.collect::<Vec<_>>() {
                 is_known = true;
-                self.validate_value(located.subschema(expected), field).map_err(|error| error.in_field(name))?;
+                self.validate_value(located.subschema(expected), field)
+                    .map_err(|error| error.with_parent_field(name))?;
             }
             match schema.get("additionalProperties") {
                 Some(Json::Bool(false)) if !is_known => return validation_error(format!("there is no field {name}")),
                 Some(rest) if !is_known => {
-                    self.validate_value(located.subschema(rest), field).map_err(|error| error.in_field(name))?;
+                    self.validate_value(located.subschema(rest), field)
+                        .map_err(|error| error.with_parent_field(name))?;
                 }
                 _ => {}
             }
             if let Some(names) = schema.get("propertyNames") {
                 self.validate_value(located.subschema(names), &Json::from(name.as_str()))
-                    .map_err(|error| error.in_field(name))?;
+                    .map_err(|error| error.with_parent_field(name))?;
             }
         }
         for (name, expected) in ["dependencies", "dependentRequired", "dependentSchemas"]

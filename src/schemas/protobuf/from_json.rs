@@ -16,7 +16,7 @@ use std::collections::{HashMap, HashSet};
 
 type ParseResult<T> = Result<T, SchemaMismatchError>;
 
-fn invalid<T>(reason: String) -> ParseResult<T> {
+fn mismatch_error<T>(reason: String) -> ParseResult<T> {
     Err(SchemaMismatchError::new(reason))
 }
 
@@ -66,7 +66,7 @@ pub(super) fn parse_message(descriptor: &MessageDescriptor, json: &Json) -> Pars
             message.set_field(&chosen, parse_field(&chosen, json)?);
         }
         (_, Json::Object(members)) => parse_fields(&mut message, members)?,
-        (_, other) => return invalid(format!("{} is no {}", other.type_name(), descriptor.full_name())),
+        (_, other) => return mismatch_error(format!("{} is no {}", other.type_name(), descriptor.full_name())),
     }
     Ok(message)
 }
@@ -79,14 +79,14 @@ fn parse_fields(message: &mut DynamicMessage, members: &[(String, Json)]) -> Par
         let found = descriptor.get_field_by_name(name).or_else(|| descriptor.get_field_by_json_name(name));
         let Some(found) = found else {
             let Some(extension) = descriptor.get_extension_by_json_name(name) else {
-                return invalid(format!("{} has no field {name}", descriptor.full_name()));
+                return mismatch_error(format!("{} has no field {name}", descriptor.full_name()));
             };
             let value = if extension.is_list() {
                 parse_list(&extension.kind(), json)
             } else {
                 parse_singular_value(&extension.kind(), json)
             };
-            message.set_extension(&extension, value.map_err(|error| error.in_field(name))?);
+            message.set_extension(&extension, value.map_err(|error| error.with_parent_field(name))?);
             continue;
         };
         let is_value = |kind: Kind| match kind {
@@ -98,13 +98,13 @@ fn parse_fields(message: &mut DynamicMessage, members: &[(String, Json)]) -> Par
             continue;
         }
         if !seen.insert(found.number()) {
-            return invalid(format!("the field {name} is there twice"));
+            return mismatch_error(format!("the field {name} is there twice"));
         }
         let choice = found.containing_oneof().filter(|choice| !choice.is_synthetic());
         if let Some(choice) = choice.filter(|choice| choice.fields().any(|other| message.has_field(&other))) {
-            return invalid(format!("of {} one field alone may be there", choice.name()));
+            return mismatch_error(format!("of {} one field alone may be there", choice.name()));
         }
-        let value = parse_field(&found, json).map_err(|error| error.in_field(name))?;
+        let value = parse_field(&found, json).map_err(|error| error.with_parent_field(name))?;
         message.set_field(&found, value);
     }
     Ok(())
@@ -113,7 +113,7 @@ fn parse_fields(message: &mut DynamicMessage, members: &[(String, Json)]) -> Par
 fn parse_any(message: &mut DynamicMessage, members: &[(String, Json)]) -> ParseResult<()> {
     use prost_reflect::ReflectMessage;
     let Some(url) = members.iter().find_map(|(name, value)| value.as_str().filter(|_| name == "@type")) else {
-        return if members.is_empty() { Ok(()) } else { invalid("an Any names its type in `@type`".to_owned()) };
+        return if members.is_empty() { Ok(()) } else { mismatch_error("an Any names its type in `@type`".to_owned()) };
     };
     let rest: Vec<(String, Json)> = members.iter().filter(|(name, _)| name != "@type").cloned().collect();
     let only = match rest.as_slice() {
@@ -132,7 +132,7 @@ fn parse_any(message: &mut DynamicMessage, members: &[(String, Json)]) -> ParseR
             inner.encode_to_vec().into()
         }
         (None, Some(Json::Text(text))) => decode_base64(text)?,
-        (None, _) => return invalid(format!("its schema does not know {url}")),
+        (None, _) => return mismatch_error(format!("its schema does not know {url}")),
     };
     message.set_field_by_name("type_url", Value::String(url.to_owned()));
     message.set_field_by_name("value", Value::Bytes(bytes));
@@ -158,9 +158,9 @@ fn decode_base64(text: &str) -> ParseResult<Bytes> {
 }
 
 fn parse_list(kind: &Kind, json: &Json) -> ParseResult<Value> {
-    let Json::List(items) = json else { return invalid(format!("{} is no list", json.type_name())) };
+    let Json::List(items) = json else { return mismatch_error(format!("{} is no list", json.type_name())) };
     let item = |(index, json): (usize, &Json)| {
-        parse_singular_value(kind, json).map_err(|error| error.in_field(&index.to_string()))
+        parse_singular_value(kind, json).map_err(|error| error.with_parent_field(&index.to_string()))
     };
     items.iter().enumerate().map(item).collect::<ParseResult<Vec<Value>>>().map(Value::List)
 }
@@ -172,13 +172,13 @@ fn parse_field(field: &FieldDescriptor, json: &Json) -> ParseResult<Value> {
     if !field.is_map() {
         return parse_singular_value(&field.kind(), json);
     }
-    let Json::Object(members) = json else { return invalid(format!("{} is no map", json.type_name())) };
+    let Json::Object(members) = json else { return mismatch_error(format!("{} is no map", json.type_name())) };
     let kind = field.kind();
     let entry = kind.as_message().expect("a map's entries are messages");
     let (keys, values) = (entry.map_entry_key_field().kind(), entry.map_entry_value_field().kind());
     let mut entries = HashMap::with_capacity(members.len());
     for (name, json) in members {
-        let inside = |error: SchemaMismatchError| error.in_field(name);
+        let inside = |error: SchemaMismatchError| error.with_parent_field(name);
         let key = match (&keys, name.as_str()) {
             (Kind::Bool, "true" | "false") => MapKey::Bool(name == "true"),
             (_, name) => {
@@ -186,7 +186,7 @@ fn parse_field(field: &FieldDescriptor, json: &Json) -> ParseResult<Value> {
             }
         };
         if entries.insert(key, parse_singular_value(&values, json).map_err(inside)?).is_some() {
-            return invalid(format!("the key {name} is there twice"));
+            return mismatch_error(format!("the key {name} is there twice"));
         }
     }
     Ok(Value::Map(entries))
@@ -233,7 +233,7 @@ fn parse_singular_value(kind: &Kind, json: &Json) -> ParseResult<Value> {
             let named = json.as_str().and_then(|name| known.get_value_by_name(name)).map(|value| value.number());
             let Some(number) = named.or_else(|| parse_integer(json)) else {
                 let names: Vec<String> = known.values().map(|value| value.name().to_owned()).collect();
-                return invalid(format!("{json} is none of {}", names.join(", ")));
+                return mismatch_error(format!("{json} is none of {}", names.join(", ")));
             };
             Some(Value::EnumNumber(number))
         }

@@ -66,7 +66,7 @@ fn is_valid_duration(duration: &Duration) -> bool {
 }
 
 /// A descriptor's bytes, if the text is one: no source is a single word.
-fn decode_descriptor(text: &str) -> Option<Vec<u8>> {
+fn decode_base64_descriptor(text: &str) -> Option<Vec<u8>> {
     (!text.contains([' ', '\n', ';'])).then(|| BASE64_STANDARD.decode(text.trim()).ok()).flatten()
 }
 
@@ -90,7 +90,7 @@ fn rename_descriptor(bytes: &[u8], name: &str) -> Result<Vec<u8>, String> {
 
 /// Adds a file to the pool, with its imports that need no reference.
 fn add_file(pool: &mut DescriptorPool, name: &str, text: &str) -> Result<(), String> {
-    let bytes = decode_descriptor(text).map(|bytes| rename_descriptor(&bytes, name)).transpose()?;
+    let bytes = decode_base64_descriptor(text).map(|bytes| rename_descriptor(&bytes, name)).transpose()?;
     let file = match &bytes {
         Some(bytes) => FileDescriptorProto::decode(bytes.as_slice()).map_err(|error| format_error_chain(&error))?,
         None => parser::parse(name, text)?,
@@ -128,13 +128,13 @@ impl ProtobufSchema {
         if declared + file.public_dependencies().len() == 0 {
             return Err("there is no message in it".to_owned());
         }
-        let source = decode_descriptor(text).and_then(|_| verified_source(&file, before));
+        let source = decode_base64_descriptor(text).and_then(|_| round_trip_source(&file, before));
         Ok((ProtobufSchema { file }, source.unwrap_or_else(|| text.to_owned())))
     }
 
     /// The tokens of a text, without comments and white space.
     pub fn normalize(text: &str) -> String {
-        parser::normalize(text).unwrap_or_else(|_| text.to_owned())
+        parser::normalize_source(text).unwrap_or_else(|_| text.to_owned())
     }
 
     /// The file's descriptor in Base64, for clients without a parser.
@@ -143,7 +143,7 @@ impl ProtobufSchema {
     }
 
     /// The file with the messages: the imported one if this one only has a public import.
-    fn file_with_messages(&self) -> FileDescriptor {
+    fn message_defining_file(&self) -> FileDescriptor {
         let mut imported = self.file.public_dependencies();
         match (self.file.messages().len(), imported.next(), imported.next()) {
             (0, Some(only), None) => only,
@@ -165,7 +165,7 @@ impl ProtobufSchema {
         for index in &indexes {
             let index = usize::try_from(*index).unwrap_or(usize::MAX);
             let next = match &found {
-                None => self.file_with_messages().messages().nth(index),
+                None => self.message_defining_file().messages().nth(index),
                 // Java's clients do not count map entries, which are never records themselves.
                 Some(outer) => outer
                     .child_messages()
@@ -197,7 +197,7 @@ impl ProtobufSchema {
     /// # Errors
     /// Why it does not fit.
     pub fn encode(&self, value: &Json) -> Result<Vec<u8>, SchemaMismatchError> {
-        let message = self.file_with_messages().messages().next();
+        let message = self.message_defining_file().messages().next();
         let message = message.ok_or_else(|| SchemaMismatchError::new("its schema has no message".to_owned()))?;
         let message = from_json::parse_message(&message, value)?;
         // The first message is so common that its path is a single byte.
@@ -206,8 +206,8 @@ impl ProtobufSchema {
 }
 
 /// The source of a file, if it gives the same file when parsed.
-fn verified_source(file: &FileDescriptor, mut pool: DescriptorPool) -> Option<String> {
-    let text = print::print_file(file);
+fn round_trip_source(file: &FileDescriptor, mut pool: DescriptorPool) -> Option<String> {
+    let text = print::format_file(file);
     add_file(&mut pool, MAIN_FILE_NAME, &text).ok()?;
     (pool.get_file_by_name(MAIN_FILE_NAME)?.encode_to_vec() == file.encode_to_vec()).then_some(text)
 }

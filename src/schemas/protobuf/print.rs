@@ -35,7 +35,7 @@ impl ProtoSourceWriter {
     }
 }
 
-pub(super) fn print_file(descriptor: &FileDescriptor) -> String {
+pub(super) fn format_file(descriptor: &FileDescriptor) -> String {
     let file = descriptor.file_descriptor_proto();
     let is_proto3 = file.syntax() == "proto3";
     let mut out = ProtoSourceWriter { text: String::new(), depth: 0, is_proto3 };
@@ -55,10 +55,10 @@ pub(super) fn print_file(descriptor: &FileDescriptor) -> String {
         out.write_line(&format!("import {modifier}{};", quote_string(name.as_bytes())));
     }
     out.write_options(&descriptor.options());
-    descriptor.messages().for_each(|inner| print_message(&inner, &mut out));
-    descriptor.enums().for_each(|inner| print_enum(&inner, &mut out));
-    descriptor.services().for_each(|inner| print_service(&inner, &mut out));
-    print_extensions(
+    descriptor.messages().for_each(|inner| write_message(&inner, &mut out));
+    descriptor.enums().for_each(|inner| write_enum(&inner, &mut out));
+    descriptor.services().for_each(|inner| write_service(&inner, &mut out));
+    write_extensions(
         descriptor.extensions().map(|one| (one.field_descriptor_proto().clone(), one.options())),
         &mut out,
     );
@@ -118,7 +118,7 @@ fn is_map_entry(message: &DescriptorProto) -> bool {
     message.options.as_ref().is_some_and(|options| options.map_entry())
 }
 
-fn print_message(descriptor: &MessageDescriptor, out: &mut ProtoSourceWriter) {
+fn write_message(descriptor: &MessageDescriptor, out: &mut ProtoSourceWriter) {
     let message = descriptor.descriptor_proto();
     out.write_block(&format!("message {}", message.name()), |out| {
         out.write_options(&descriptor.options());
@@ -135,8 +135,8 @@ fn print_message(descriptor: &MessageDescriptor, out: &mut ProtoSourceWriter) {
         descriptor
             .child_messages()
             .filter(|inner| !inner.is_map_entry())
-            .for_each(|inner| self::print_message(&inner, out));
-        descriptor.child_enums().for_each(|inner| print_enum(&inner, out));
+            .for_each(|inner| self::write_message(&inner, out));
+        descriptor.child_enums().for_each(|inner| write_enum(&inner, out));
         let written = |one: &FieldDescriptorProto, outside_oneof: bool, out: &ProtoSourceWriter| {
             let known = u32::try_from(one.number()).ok().and_then(|number| descriptor.get_field(number));
             let options = known.map_or_else(Vec::new, |known| format_options(&known.options()));
@@ -156,14 +156,14 @@ fn print_message(descriptor: &MessageDescriptor, out: &mut ProtoSourceWriter) {
                 }
             }
         }
-        print_extensions(
+        write_extensions(
             descriptor.child_extensions().map(|one| (one.field_descriptor_proto().clone(), one.options())),
             out,
         );
     });
 }
 
-fn print_extensions(all: impl Iterator<Item = (FieldDescriptorProto, DynamicMessage)>, out: &mut ProtoSourceWriter) {
+fn write_extensions(all: impl Iterator<Item = (FieldDescriptorProto, DynamicMessage)>, out: &mut ProtoSourceWriter) {
     for (one, of) in all {
         let line = format_field(&one, &DescriptorProto::default(), out.is_proto3, format_options(&of));
         out.write_block(&format!("extend {}", one.extendee()), |out| out.write_line(&line));
@@ -224,7 +224,7 @@ fn format_field(
     format!("{label}{} {name} = {number}{options};", field_type_name(field))
 }
 
-fn print_enum(descriptor: &EnumDescriptor, out: &mut ProtoSourceWriter) {
+fn write_enum(descriptor: &EnumDescriptor, out: &mut ProtoSourceWriter) {
     let found: &EnumDescriptorProto = descriptor.enum_descriptor_proto();
     out.write_block(&format!("enum {}", found.name()), |out| {
         out.write_options(&descriptor.options());
@@ -244,7 +244,7 @@ fn print_enum(descriptor: &EnumDescriptor, out: &mut ProtoSourceWriter) {
     });
 }
 
-fn print_service(descriptor: &ServiceDescriptor, out: &mut ProtoSourceWriter) {
+fn write_service(descriptor: &ServiceDescriptor, out: &mut ProtoSourceWriter) {
     out.write_block(&format!("service {}", descriptor.name()), |out| {
         out.write_options(&descriptor.options());
         for method in descriptor.methods() {

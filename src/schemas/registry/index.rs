@@ -129,8 +129,7 @@ impl SchemaIndex {
         keys.filter_map(|key| self.version(key)).filter(move |it| deleted || !it.is_deleted).map(|it| it.id)
     }
 
-    /// All subjects with a prefix.
-    pub fn subjects(&self, prefix: &str) -> impl Iterator<Item = (&str, &BTreeMap<i32, SchemaVersion>)> {
+    pub fn subjects_with_prefix(&self, prefix: &str) -> impl Iterator<Item = (&str, &BTreeMap<i32, SchemaVersion>)> {
         let prefix = prefix.to_owned();
         let from = (Bound::Included(prefix.clone()), Bound::Unbounded);
         let begins = move |(subject, _): &(&String, _)| subject.starts_with(&prefix);

@@ -28,7 +28,7 @@ pub struct SchemasTopicRecord {
 }
 
 /// A field of an object.
-pub(super) fn json_field(name: &str, value: impl Into<Json>) -> (String, Json) {
+pub(super) fn new_json_field(name: &str, value: impl Into<Json>) -> (String, Json) {
     (name.to_owned(), value.into())
 }
 
@@ -56,10 +56,10 @@ impl SchemasTopicKey {
             SchemasTopicKey::DeleteSubject(subject) => ("DELETE_SUBJECT", subject.as_str(), None, 0),
             SchemasTopicKey::Noop => ("NOOP", "", None, 0),
         };
-        let mut fields = vec![json_field("keytype", kind)];
-        fields.extend((!subject.is_empty()).then(|| json_field("subject", subject)));
-        fields.extend(version.map(|version| json_field("version", version)));
-        fields.push(json_field("magic", magic));
+        let mut fields = vec![new_json_field("keytype", kind)];
+        fields.extend((!subject.is_empty()).then(|| new_json_field("subject", subject)));
+        fields.extend(version.map(|version| new_json_field("version", version)));
+        fields.push(new_json_field("magic", magic));
         Json::Object(fields).to_string()
     }
 }
@@ -105,21 +105,21 @@ impl RawSchema {
     pub fn json_fields(&self) -> Vec<(String, Json)> {
         let mut fields = Vec::new();
         if self.kind != SchemaType::Avro {
-            fields.push(json_field("schemaType", self.kind.name()));
+            fields.push(new_json_field("schemaType", self.kind.name()));
         }
         if !self.references.is_empty() {
             let write = |reference: &SchemaReference| {
-                Json::object([
+                Json::from_fields([
                     ("name", reference.name.as_str().into()),
                     ("subject", reference.subject.as_str().into()),
                     ("version", reference.version.into()),
                 ])
             };
-            fields.push(json_field("references", Json::List(self.references.iter().map(write).collect())));
+            fields.push(new_json_field("references", Json::List(self.references.iter().map(write).collect())));
         }
-        fields.extend(self.metadata.clone().map(|metadata| json_field("metadata", metadata)));
-        fields.extend(self.rule_set.clone().map(|rules| json_field("ruleSet", rules)));
-        fields.push(json_field("schema", self.schema.as_str()));
+        fields.extend(self.metadata.clone().map(|metadata| new_json_field("metadata", metadata)));
+        fields.extend(self.rule_set.clone().map(|rules| new_json_field("ruleSet", rules)));
+        fields.push(new_json_field("schema", self.schema.as_str()));
         fields
     }
 }
@@ -144,10 +144,10 @@ impl SchemaVersion {
 
     /// The record of a subject's version.
     pub(super) fn to_record(&self, subject: &str, version: i32) -> SchemasTopicRecord {
-        let mut fields = vec![json_field("subject", subject), json_field("version", version)];
-        fields.push(json_field("id", self.id));
+        let mut fields = vec![new_json_field("subject", subject), new_json_field("version", version)];
+        fields.push(new_json_field("id", self.id));
         fields.extend(self.source.json_fields());
-        fields.push(json_field("deleted", self.is_deleted));
+        fields.push(new_json_field("deleted", self.is_deleted));
         SchemasTopicRecord {
             key: SchemasTopicKey::Schema(subject.to_owned(), version),
             value: Some(Json::Object(fields)),

@@ -8,7 +8,7 @@ use super::super::{
 };
 use super::error::{RegistryError, registry_error};
 use super::index::SchemaIndex;
-use super::records::{SchemaVersion, SchemasTopicKey, SchemasTopicRecord, json_field};
+use super::records::{SchemaVersion, SchemasTopicKey, SchemasTopicRecord, new_json_field};
 use super::request::{RegisterSchemaRequest, SoftDeleteFilter};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -133,13 +133,16 @@ impl RegistryState {
     }
 
     /// The subjects with a prefix that have an included version.
-    pub fn subjects(&self, prefix: &str, deleted: SoftDeleteFilter) -> impl Iterator<Item = &str> {
+    pub fn subjects_with_prefix(&self, prefix: &str, deleted: SoftDeleteFilter) -> impl Iterator<Item = &str> {
         let is_included = move |versions: &BTreeMap<i32, SchemaVersion>| match deleted {
             SoftDeleteFilter::Exclude => versions.values().any(|version| !version.is_deleted),
             SoftDeleteFilter::Include => true,
             SoftDeleteFilter::Only => versions.values().all(|version| version.is_deleted),
         };
-        self.index.subjects(prefix).filter(move |(_, versions)| is_included(versions)).map(|(subject, _)| subject)
+        self.index
+            .subjects_with_prefix(prefix)
+            .filter(move |(_, versions)| is_included(versions))
+            .map(|(subject, _)| subject)
     }
 
     /// A subject's versions.
@@ -229,7 +232,11 @@ impl RegistryState {
     }
 
     /// Parses a schema, and replaces its text by the canonical form.
-    pub fn parse_schema(&self, schema: &mut RawSchema, normalize: bool) -> Result<ParsedSchema, RegistryError> {
+    pub fn parse_and_canonicalize(
+        &self,
+        schema: &mut RawSchema,
+        normalize: bool,
+    ) -> Result<ParsedSchema, RegistryError> {
         let others = self.resolve_references(schema)?;
         ParsedSchema::parse(schema, &others, normalize)
             .map_err(|reason| registry_error(42201, format!("this is no {} schema: {reason}", schema.kind.name())))
@@ -254,12 +261,12 @@ impl RegistryState {
             return Ok(Arc::clone(schema));
         }
         let mut text = RawSchema::clone(schema);
-        let parsed = self.parse_schema(&mut text, false)?;
+        let parsed = self.parse_and_canonicalize(&mut text, false)?;
         Ok(Arc::new(RawSchema { schema: parsed.descriptor_base64().unwrap_or(text.schema), ..text }))
     }
 
     /// The incompatibilities of a schema with a subject's versions, or with `only` one.
-    pub fn check_compatibility(
+    pub fn find_incompatibilities(
         &self,
         subject: &str,
         new: &ParsedSchema,
@@ -275,7 +282,7 @@ impl RegistryState {
         }
         let mut found = Vec::new();
         for (version, old) in versions.into_iter().rev() {
-            let old = self.parse_schema(&mut RawSchema::clone(&old.source), false)?;
+            let old = self.parse_and_canonicalize(&mut RawSchema::clone(&old.source), false)?;
             let differences = level.check(new, &old, &format!("version {version}"), is_lenient);
             found.extend(differences.iter().map(ToString::to_string));
         }
@@ -285,10 +292,15 @@ impl RegistryState {
         Ok(found)
     }
 
-    /// The version of a subject with this schema, in the form of [`parse`](RegistryState::parse_schema). It also finds
+    /// The version of a subject with this schema, in the form of [`parse`](RegistryState::parse_and_canonicalize). It also finds
     /// one with references if this schema contains
     /// their targets.
-    pub fn find_version(&self, subject: &str, schema: &RawSchema, deleted: bool) -> Option<(i32, &SchemaVersion)> {
+    pub fn version_with_schema(
+        &self,
+        subject: &str,
+        schema: &RawSchema,
+        deleted: bool,
+    ) -> Option<(i32, &SchemaVersion)> {
         let candidates = || self.index.versions(subject).rev().filter(|(_, it)| deleted || !it.is_deleted);
         let fingerprint = schema.fingerprint();
         let same = candidates().find(|(_, it)| self.index.fingerprint(it.id) == Some(&fingerprint));
@@ -342,10 +354,10 @@ impl RegistryState {
         }
         let last = self.index.latest_undeleted(subject).map(|(_, it)| &*it.source);
         let RegisterSchemaRequest { mut source, id, version, normalize } = requested.inherit_from(last)?;
-        let schema = self.parse_schema(&mut source, normalize || self.effective_config(subject).normalize)?;
+        let schema = self.parse_and_canonicalize(&mut source, normalize || self.effective_config(subject).normalize)?;
         if version.is_none()
             && let Some((version, known)) =
-                self.find_version(subject, &source, false).filter(|(_, it)| id.is_none_or(|id| id == it.id))
+                self.version_with_schema(subject, &source, false).filter(|(_, it)| id.is_none_or(|id| id == it.id))
         {
             return Ok(RegistryUpdate { records: Vec::new(), response: (version, known.clone()) });
         }
@@ -353,7 +365,7 @@ impl RegistryState {
             return Err(registry_error(42201, format!("this is no {} schema: {error}", source.kind.name())));
         }
         if mode != RegistryMode::Import {
-            let conflicts = self.check_compatibility(subject, &schema, None)?;
+            let conflicts = self.find_incompatibilities(subject, &schema, None)?;
             if !conflicts.is_empty() {
                 let reason = format!("the schema is incompatible with {subject}: {}", conflicts.join("; "));
                 return Err(registry_error(40901, reason));
@@ -467,8 +479,8 @@ impl RegistryState {
             let removed = versions.iter().rev().map(|version| SchemasTopicRecord { key: key(version), value: None });
             removed.chain(self.config_tombstones(subject)).collect()
         } else {
-            let until = json_field("version", *versions.last().expect("some are live"));
-            let value = Some(Json::Object(vec![json_field("subject", subject), until]));
+            let until = new_json_field("version", *versions.last().expect("some are live"));
+            let value = Some(Json::Object(vec![new_json_field("subject", subject), until]));
             vec![SchemasTopicRecord { key: SchemasTopicKey::DeleteSubject(subject.to_owned()), value }]
         };
         Ok(RegistryUpdate { records, response: versions })
@@ -483,13 +495,13 @@ impl RegistryState {
             normalize: requested.normalize.or(old.normalize),
         };
         let mut fields = Vec::new();
-        fields.extend((!subject.is_empty()).then(|| json_field("subject", subject)));
-        fields.extend(config.normalize.map(|normalize| json_field("normalize", normalize)));
-        fields.extend(config.compatibility.map(|level| json_field("compatibilityLevel", level.name())));
+        fields.extend((!subject.is_empty()).then(|| new_json_field("subject", subject)));
+        fields.extend(config.normalize.map(|normalize| new_json_field("normalize", normalize)));
+        fields.extend(config.compatibility.map(|level| new_json_field("compatibilityLevel", level.name())));
         fields.extend(
             config
                 .is_lenient
-                .map(|is_lenient| json_field("compatibilityPolicy", compatibility_policy_name(is_lenient))),
+                .map(|is_lenient| new_json_field("compatibilityPolicy", compatibility_policy_name(is_lenient))),
         );
         let entry =
             SchemasTopicRecord { key: SchemasTopicKey::Config(subject.to_owned()), value: Some(Json::Object(fields)) };
@@ -519,7 +531,7 @@ impl RegistryState {
         let mode = RegistryMode::from_name(name)
             .ok_or_else(|| registry_error(42204, format!("{name} is no mode: {names}")))?;
         let has_subjects = match subject {
-            "" => self.subjects("", SoftDeleteFilter::Exclude).next().is_some(),
+            "" => self.subjects_with_prefix("", SoftDeleteFilter::Exclude).next().is_some(),
             subject => self.versions(subject, SoftDeleteFilter::Exclude).is_ok(),
         };
         if mode == RegistryMode::Import && has_subjects && !is_forced {
@@ -528,8 +540,8 @@ impl RegistryState {
             return Err(registry_error(42205, reason));
         }
         let mut fields = Vec::new();
-        fields.extend((!subject.is_empty()).then(|| json_field("subject", subject)));
-        fields.push(json_field("mode", mode.name()));
+        fields.extend((!subject.is_empty()).then(|| new_json_field("subject", subject)));
+        fields.push(new_json_field("mode", mode.name()));
         let entry =
             SchemasTopicRecord { key: SchemasTopicKey::Mode(subject.to_owned()), value: Some(Json::Object(fields)) };
         Ok(RegistryUpdate { records: vec![entry], response: mode })

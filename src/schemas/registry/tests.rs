@@ -9,7 +9,7 @@ const NOTE_OR_NONE: &str = r#"{"name":"note","type":"string","default":""}"#;
 
 fn order(fields: &[&str]) -> Json {
     let schema = format!(r#"{{"type":"record","name":"Order","fields":[{}]}}"#, fields.join(","));
-    Json::object([("schema", schema.into())])
+    Json::from_fields([("schema", schema.into())])
 }
 
 /// Writes and reads back a change, as another registry on the same topic would.
@@ -70,9 +70,9 @@ fn each_compatibility_level_accepts_the_right_schemas() {
             // An identical schema is not a new version.
             let found = match next == &without {
                 true => state
-                    .check_compatibility(
+                    .find_incompatibilities(
                         "a",
-                        &state.parse_schema(&mut request(next).source, false).expect("parsed"),
+                        &state.parse_and_canonicalize(&mut request(next).source, false).expect("parsed"),
                         None,
                     )
                     .expect("told")
@@ -111,8 +111,8 @@ fn a_permanent_delete_follows_a_soft_delete() {
     assert_eq!(delete(state, true), Err(40405));
     assert_eq!(delete(state, false), Ok(vec![2]));
     assert_eq!(delete(state, false), Err(40404));
-    assert_eq!(state.subjects("", SoftDeleteFilter::Exclude).count(), 0);
-    assert_eq!(state.subjects("", SoftDeleteFilter::Only).collect::<Vec<_>>(), ["a"]);
+    assert_eq!(state.subjects_with_prefix("", SoftDeleteFilter::Exclude).count(), 0);
+    assert_eq!(state.subjects_with_prefix("", SoftDeleteFilter::Only).collect::<Vec<_>>(), ["a"]);
     // A schema that is registered again keeps its id, and gets a new version.
     assert_eq!(register(state, "a", &order(&[ID, NOTE_OR_NONE])), Ok((3, 2)));
     assert_eq!(state.versions("a", SoftDeleteFilter::Include).map(|versions| versions.len()), Ok(1));
@@ -125,13 +125,16 @@ fn a_permanent_delete_follows_a_soft_delete() {
 #[test]
 fn a_referenced_schema_cannot_be_deleted() {
     let state = &mut RegistryState::default();
-    let customer = Json::object([("schema", r#"{"type":"record","name":"Customer","fields":[]}"#.into())]);
+    let customer = Json::from_fields([("schema", r#"{"type":"record","name":"Customer","fields":[]}"#.into())]);
     register(state, "customer", &customer).expect("it stands alone");
     let reference = |version: i32| {
-        let reference =
-            Json::object([("name", "Customer".into()), ("subject", "customer".into()), ("version", version.into())]);
+        let reference = Json::from_fields([
+            ("name", "Customer".into()),
+            ("subject", "customer".into()),
+            ("version", version.into()),
+        ]);
         let schema = r#"{"type":"record","name":"Order","fields":[{"name":"by","type":"Customer"}]}"#;
-        Json::object([("schema", schema.into()), ("references", Json::List(vec![reference]))])
+        Json::from_fields([("schema", schema.into()), ("references", Json::List(vec![reference]))])
     };
     assert_eq!(register(state, "order", &reference(2)), Err(42201), "there is no such version");
     assert_eq!(register(state, "order", &reference(1)), Ok((1, 2)));
@@ -150,11 +153,11 @@ fn a_referenced_schema_cannot_be_deleted() {
 fn each_error_has_its_code() {
     let state = &mut RegistryState::default();
     register(state, "a", &order(&[ID])).expect("the first");
-    let text = |schema: &str| Json::object([("schema", schema.into())]);
+    let text = |schema: &str| Json::from_fields([("schema", schema.into())]);
     assert_eq!(register(state, "a", &text("{")), Err(42201));
     assert_eq!(register(state, "b", &text("")), Err(42201), "there is no last one");
     assert_eq!(
-        register(state, "a", &Json::object([("schema", "\"int\"".into()), ("schemaType", "XML".into())])),
+        register(state, "a", &Json::from_fields([("schema", "\"int\"".into()), ("schemaType", "XML".into())])),
         Err(42201)
     );
     assert_eq!(register(state, "a", &order(&[ID, NOTE])), Err(40901));
@@ -184,7 +187,7 @@ fn imported_schemas_keep_their_ids() {
 }
 
 fn typed_body(kind: &str, schema: &str) -> Json {
-    Json::object([("schemaType", kind.into()), ("schema", schema.into())])
+    Json::from_fields([("schemaType", kind.into()), ("schema", schema.into())])
 }
 
 fn with_fields(body: Json, more: &[(&str, Json)]) -> Json {
@@ -205,7 +208,7 @@ fn a_schema_keeps_its_text_and_comments_do_not_change_its_id() {
         string purpose = 50001; }";
     assert_eq!(register(state, "meta", &typed_body("PROTOBUF", options)), Ok((1, 2)));
     let reference = |version: i32| {
-        Json::list([Json::object([
+        Json::from_items([Json::from_fields([
             ("name", "meta.proto".into()),
             ("subject", "meta".into()),
             ("version", version.into()),
@@ -232,27 +235,31 @@ fn a_schema_is_found_with_its_references_inlined() {
             ),
         )
     };
-    let references =
-        Json::list([Json::object([("name", "shop.City".into()), ("subject", "city".into()), ("version", 1.into())])]);
+    let references = Json::from_items([Json::from_fields([
+        ("name", "shop.City".into()),
+        ("subject", "city".into()),
+        ("version", 1.into()),
+    ])]);
     assert_eq!(register(state, "order", &with_fields(order("\"City\""), &[("references", references)])), Ok((1, 2)));
     assert_eq!(register(state, "order", &order(city)), Ok((1, 2)));
     let mut text = RawSchema::from_json(&order(city)).expect("a schema");
-    state.parse_schema(&mut text, false).expect("parsed");
-    assert_eq!(state.find_version("order", &text, false).map(|(version, _)| version), Some(1));
+    state.parse_and_canonicalize(&mut text, false).expect("parsed");
+    assert_eq!(state.version_with_schema("order", &text, false).map(|(version, _)| version), Some(1));
 }
 
 #[test]
 fn metadata_and_rules_are_inherited_until_replaced() {
     let state = &mut RegistryState::default();
-    let metadata = |owner: &str| ("metadata", Json::object([("properties", Json::object([("owner", owner.into())]))]));
-    let rules = ("ruleSet", Json::object([("domainRules", Json::List(Vec::new()))]));
+    let metadata =
+        |owner: &str| ("metadata", Json::from_fields([("properties", Json::from_fields([("owner", owner.into())]))]));
+    let rules = ("ruleSet", Json::from_fields([("domainRules", Json::List(Vec::new()))]));
     register(state, "a", &with_fields(order(&[ID]), &[metadata("shop"), rules.clone()])).expect("the first");
     assert_eq!(register(state, "a", &order(&[ID])), Ok((1, 1)), "it has those of the first");
     assert_eq!(register(state, "a", &order(&[ID, NOTE_OR_NONE])), Ok((2, 2)));
     let text = &state.version("a", None, false).expect("the last").1.source;
     assert_eq!((text.metadata.as_ref(), text.rule_set.as_ref()), (Some(&metadata("shop").1), Some(&rules.1)));
     // The schema itself can be omitted, too.
-    assert_eq!(register(state, "a", &Json::object([metadata("billing")])), Ok((3, 3)));
+    assert_eq!(register(state, "a", &Json::from_fields([metadata("billing")])), Ok((3, 3)));
     let found = |owner| state.version_with_metadata("a", &[("owner", owner)], false).map(|(version, _)| version);
     assert_eq!((found("shop"), found("billing")), (Ok(2), Ok(3)));
     assert_eq!(found("nobody").map_err(|error| error.code), Err(40403));

@@ -56,7 +56,7 @@ impl SchemasTopicThread {
         let (servers, ending) = (servers.to_owned(), Arc::clone(&is_stopped));
         let thread = std::thread::Builder::new().name("schemas".to_owned()).spawn(move || {
             while !ending.load(Ordering::Acquire) {
-                match create_topic(&servers, replicas) {
+                match ensure_topic(&servers, replicas) {
                     Ok(()) => return runtime.block_on(run_topic_client(&servers, &shared, receiver)),
                     Err(reason) => shared.lock().error = Some(reason),
                 }
@@ -84,7 +84,7 @@ impl Drop for SchemasTopicThread {
 }
 
 /// Creates the topic if it does not exist.
-fn create_topic(servers: &str, replicas: i16) -> Result<(), String> {
+fn ensure_topic(servers: &str, replicas: i16) -> Result<(), String> {
     let mut transport = TcpTransport::new(servers, CLIENT_ID).map_err(|error| error.to_string())?;
     let compacts = CreatableTopicConfig::default()
         .with_name(StrBytes::from_static_str("cleanup.policy"))

@@ -36,13 +36,13 @@ impl Drop for CompactedTopicTable {
 }
 
 /// Reads new records, after the first ones.
-async fn read_updates(
+async fn run_update_reader(
     config: ConnectionConfig,
     ends: PartitionOffsetRanges,
     updates: mpsc::Sender<Result<Vec<ConsumerRecord>, String>>,
 ) {
     let options = ConsumerOptions { read_committed: true, ..ConsumerOptions::default() };
-    let mut driver = TcpDriver::open(Consumer::unassigned(options), config);
+    let mut driver = TcpDriver::from_config(Consumer::new_unassigned(options), config);
     for (partition, (_, end)) in ends {
         driver.client.assign(partition, StartOffset::Offset(end), -1);
     }
@@ -66,14 +66,14 @@ impl CompactedTopicTable {
     ///
     /// # Errors
     /// If the topic cannot be read.
-    pub fn open(db: &Connection, shared: &SqlContext, topic: &str) -> Result<CompactedTopicTable, String> {
+    pub fn create_and_load(db: &Connection, shared: &SqlContext, topic: &str) -> Result<CompactedTopicTable, String> {
         let columns = "partition integer, offset integer, timestamp integer, key text primary key, value text, headers text, topic text";
         let make = format!("create temp table {} ({columns})", quote_identifier(topic));
         db.execute_batch(&make).map_err(|error| sqlite_message(&error))?;
         let (sender, updates) = mpsc::channel(CHANNEL_CAPACITY);
         let task = shared
             .runtime
-            .spawn(read_updates(shared.config.clone(), shared.offset_bounds(topic), sender))
+            .spawn(run_update_reader(shared.config.clone(), shared.offset_bounds(topic), sender))
             .abort_handle();
         let lookup = CompactedTopicTable { topic: topic.to_owned(), updates, task };
         let mut feed = shared.open_reader(topic, &TopicScanRange::default());

@@ -86,7 +86,7 @@ impl SqlSession {
         loop {
             if self.shared.monitor.should_stop() {
                 let since = *leaving.get_or_insert_with(Instant::now);
-                if !processor.in_transaction() || since.elapsed() > DRAIN_TIMEOUT {
+                if !processor.has_open_transaction() || since.elapsed() > DRAIN_TIMEOUT {
                     return Ok(None);
                 }
             }
@@ -121,7 +121,7 @@ impl SqlSession {
         records: super::TopicRecordsOverride,
         statement: &mut Statement<'_>,
     ) -> Result<Vec<ProducerRecord>, String> {
-        self.shared.update_now();
+        self.shared.reset_query_start();
         {
             let mut state = lock(&self.shared.state);
             state.overrides.insert(stream.to_owned(), records);
@@ -139,14 +139,14 @@ impl SqlSession {
         let reject = |reason: String| Err(QueryError::Query(reason));
         let mut count = 0;
         let mut batch = Batch::new(&self.db, sql);
-        while super::prepare(&mut batch, &self.db, sql, &mut self.catalog)?.is_some() {
+        while super::prepare_next_statement(&mut batch, &self.db, sql, &mut self.catalog)?.is_some() {
             count += 1;
         }
         if count != 1 {
             return reject("--follow takes one statement".to_owned());
         }
         let named = checks::referenced_tables(&mut self.db, sql)?;
-        let is_topic = |name: &&String| self.catalog.tables().contains(*name);
+        let is_topic = |name: &&String| self.catalog.topic_tables().contains(*name);
         let Some(target) =
             named.written.iter().find(is_topic).filter(|_| named.written.len() == 1 && !named.modifies_rows)
         else {
@@ -182,7 +182,8 @@ impl SqlSession {
         let mut lookups = Vec::new();
         for name in topics.iter().filter(|name| *name != stream) {
             self.db.execute_batch(&format!("drop table temp.{}", quote_identifier(name)))?;
-            lookups.push(CompactedTopicTable::open(&self.db, &self.shared, name).map_err(QueryError::Query)?);
+            lookups
+                .push(CompactedTopicTable::create_and_load(&self.db, &self.shared, name).map_err(QueryError::Query)?);
         }
         checks::validate_stateless(&self.db, sql)?;
         Ok(StreamQueryPlan { stream: stream.clone(), lookups })

@@ -17,7 +17,7 @@ use kafkarium_net::config::ConnectionConfig;
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::records::BatchBuilder;
 use kafkarium_workload::any_consumer::LEAVE_TIMEOUT_MS;
-use kafkarium_workload::transfer::{TransferOutcome, abort_outcome};
+use kafkarium_workload::transfer::{TransferOutcome, outcome_after_abort};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
 
@@ -75,7 +75,7 @@ fn record_size(record: &ConsumerRecord) -> usize {
 }
 
 /// Whether an event takes a partition away.
-fn is_revoked(event: &MembershipEvent, partition: &TopicPartition) -> bool {
+fn revokes_partition(event: &MembershipEvent, partition: &TopicPartition) -> bool {
     matches!(event, MembershipEvent::Revoked(revoked) | MembershipEvent::Lost(revoked) if revoked.contains(partition))
 }
 
@@ -123,8 +123,8 @@ impl TransactionalProcessor {
         };
         TransactionalProcessor {
             group: group.to_owned(),
-            source: TcpDriver::open(GroupConsumer::new(member, consumer_options), config.clone()),
-            target: TcpDriver::open(
+            source: TcpDriver::from_config(GroupConsumer::new(member, consumer_options), config.clone()),
+            target: TcpDriver::from_config(
                 TransactionalProducer::new(producer_options).with_transactions_v1(),
                 config.clone(),
             ),
@@ -162,7 +162,7 @@ impl TransactionalProcessor {
         self.waiting_bytes += records.iter().map(record_size).sum::<usize>();
         self.waiting.extend(records);
         self.send_offsets();
-        self.handle_outcome()
+        self.handle_transaction_outcome()
     }
 
     /// Drops records of partitions that were given up. True if the member has come back in the generation of the open transaction, after it gave up partitions
@@ -170,11 +170,12 @@ impl TransactionalProcessor {
     fn handle_rebalance(&mut self, events: &[MembershipEvent]) -> bool {
         let mut must_restart = false;
         for event in events {
-            self.waiting.retain(|read| !is_revoked(event, &read.partition));
+            self.waiting.retain(|read| !revokes_partition(event, &read.partition));
             match self.attempt.as_ref().filter(|_| self.target.client.has_transaction()) {
                 None => self.has_lost_partitions = false,
                 Some(attempt) => {
-                    self.has_lost_partitions |= attempt.positions.keys().any(|partition| is_revoked(event, partition));
+                    self.has_lost_partitions |=
+                        attempt.positions.keys().any(|partition| revokes_partition(event, partition));
                     let is_back = match event {
                         MembershipEvent::Joined { generation, .. } => *generation == attempt.generation,
                         MembershipEvent::Assigned(assigned) => {
@@ -186,7 +187,7 @@ impl TransactionalProcessor {
                     must_restart |= is_back && self.has_lost_partitions;
                 }
             }
-            self.batch.retain(|read| !is_revoked(event, &read.partition));
+            self.batch.retain(|read| !revokes_partition(event, &read.partition));
         }
         if !events.is_empty() {
             self.waiting_bytes = self.waiting.iter().map(record_size).sum();
@@ -209,7 +210,7 @@ impl TransactionalProcessor {
         });
     }
 
-    fn handle_outcome(&mut self) -> Result<ProcessorPollResult, String> {
+    fn handle_transaction_outcome(&mut self) -> Result<ProcessorPollResult, String> {
         let Some(outcome) = self.target.client.take_outcome() else { return Ok(ProcessorPollResult::Continue) };
         let attempt = self.attempt.take().expect("a transaction was under way");
         match outcome {
@@ -220,7 +221,7 @@ impl TransactionalProcessor {
             }
             TransactionOutcome::Unknown(error) => Ok(ProcessorPollResult::Restart(error.to_string())),
             TransactionOutcome::Aborted => {
-                match abort_outcome(self.target.client.abort_reason(), attempt.started_at.elapsed()) {
+                match outcome_after_abort(self.target.client.last_abort_reason(), attempt.started_at.elapsed()) {
                     TransferOutcome::Failed(reason) => Err(reason),
                     // Records of partitions that it still owns are tried again.
                     _ => Ok(ProcessorPollResult::Continue),
@@ -268,7 +269,7 @@ impl TransactionalProcessor {
     }
 
     /// Whether a transaction is under way.
-    pub fn in_transaction(&self) -> bool {
+    pub fn has_open_transaction(&self) -> bool {
         self.target.client.has_transaction()
     }
 

@@ -67,7 +67,8 @@ impl ParsedSegment {
                     return Ok(None);
                 }
                 let head = start[PREFIX_BYTES + FIXED_BYTES..].first_chunk().expect("as long as a header");
-                let batch = Batch::without_body(head).ok().filter(|batch| batch.size() + FIXED_BYTES == size as usize);
+                let batch =
+                    Batch::from_header_only(head).ok().filter(|batch| batch.size() + FIXED_BYTES == size as usize);
                 match batch {
                     Some(batch) if needs_body(log, &batch.header) => {
                         op::parse_op(log, kind, read_exact_at(&file, payload_position, batch.size())?.into(), false)

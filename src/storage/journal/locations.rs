@@ -36,7 +36,7 @@ impl JournalIndex {
     }
 
     /// Removes a segment whose writes are all in the database, before its file is reused.
-    pub fn remove(&self, first_op: WriteSeq) {
+    pub fn remove_segment(&self, first_op: WriteSeq) {
         self.segments.write().unwrap_or_else(PoisonError::into_inner).remove(&first_op);
     }
 
@@ -45,16 +45,16 @@ impl JournalIndex {
     /// # Errors
     /// The disk's error.
     pub fn read_payload(&self, op: WriteSeq, length: usize) -> io::Result<Option<Bytes>> {
-        let Some((file, at)) = self.find(op) else { return Ok(None) };
+        let Some((file, at)) = self.locate_payload(op) else { return Ok(None) };
         let read = file.get_or_open().and_then(|file| read_exact_at(file.as_file(), at, length));
         // Its file may have been reused meanwhile.
-        if self.find(op).is_none() {
+        if self.locate_payload(op).is_none() {
             return Ok(None);
         }
         read.map(|bytes| Some(bytes.into()))
     }
 
-    fn find(&self, op: WriteSeq) -> Option<(Arc<SegmentFile>, u64)> {
+    fn locate_payload(&self, op: WriteSeq) -> Option<(Arc<SegmentFile>, u64)> {
         let segments = self.segments.read().unwrap_or_else(PoisonError::into_inner);
         let (first_op, segment) = segments.range(..=op).next_back()?;
         let at = segment.payload_positions.get(usize::try_from(op - first_op).ok()?)?;

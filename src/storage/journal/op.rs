@@ -26,7 +26,7 @@ pub(super) fn owning_log(op: &StorageOp) -> LogId {
         StorageOp::PutMeta { key, .. } | StorageOp::DeleteMeta { key } => meta_owner(key),
         _ => None,
     };
-    op.log().or_else(owner).unwrap_or(LogId::METADATA)
+    op.log_id().or_else(owner).unwrap_or(LogId::METADATA)
 }
 
 /// The number by which an operation's kind is known in the journal.

@@ -171,7 +171,7 @@ impl ParsedSegment {
             Some((format, seed, first_op)) => (format, seed, Some(first_op)),
             // The name has no salt: the file is new and has no header yet, or the first format has retired it by zeros.
             None if format == JournalFormat::V1 && head.iter().all(|byte| *byte == 0) => return Ok(None),
-            None => match unknown_format_version(head) {
+            None => match detect_unknown_version(head) {
                 Some(unknown) => return Err(SegmentReadError::UnknownFormat(unknown)),
                 None => (format, from_name, None),
             },
@@ -201,27 +201,27 @@ impl SegmentParser<'_> {
         let mut at = SEGMENT_HEADER.min(self.bytes.len());
         let (mut records, mut damage) = (Vec::new(), Vec::new());
         loop {
-            let frame = self.frame_at(at).or_else(|| self.torn_end_mark(at)).or_else(|| {
+            let frame = self.frame_at(at).or_else(|| self.parse_torn_end_mark(at)).or_else(|| {
                 let found = self.next_valid_frame(at)?;
-                damage.extend(self.gap_before(at, SegmentParser::op_number(&found.1)));
+                damage.extend(self.skip_to_op(at, SegmentParser::op_number(&found.1)));
                 at = found.0;
                 Some(found.1)
             });
             match frame {
                 Some(JournalFrame::Record(record, next)) => {
-                    damage.extend(self.gap_before(at, record.number));
+                    damage.extend(self.skip_to_op(at, record.number));
                     self.expected = Some(record.number + 1);
                     records.push(record);
                     at = next;
                 }
                 Some(JournalFrame::BadBody { number, log, next }) => {
-                    damage.extend(self.gap_before(at, number));
+                    damage.extend(self.skip_to_op(at, number));
                     damage.push(SegmentGap { at, missing: number..number + 1, log: Some(log) });
                     self.expected = Some(number + 1);
                     at = next;
                 }
                 Some(JournalFrame::End(next_op)) => {
-                    damage.extend(self.gap_before(at, next_op));
+                    damage.extend(self.skip_to_op(at, next_op));
                     break;
                 }
                 None => {
@@ -240,7 +240,7 @@ impl SegmentParser<'_> {
 
     /// An end mark that lies in two pages, of which a kill has left the first replaced by the length and the checksum of a
     /// record. That record was never acknowledged.
-    fn torn_end_mark(&self, at: usize) -> Option<JournalFrame> {
+    fn parse_torn_end_mark(&self, at: usize) -> Option<JournalFrame> {
         let replaced = usize::try_from(PAGE - at as u64 % PAGE).ok().filter(|replaced| *replaced < PREFIX_BYTES)?;
         let number = self.expected.filter(|_| self.format == JournalFormat::Current)?;
         let found = self.bytes.get(at..at + END_MARK)?;
@@ -256,7 +256,7 @@ impl SegmentParser<'_> {
     }
 
     /// What is missing before a write.
-    fn gap_before(&mut self, at: usize, number: WriteSeq) -> Option<SegmentGap> {
+    fn skip_to_op(&mut self, at: usize, number: WriteSeq) -> Option<SegmentGap> {
         let expected = self.expected.replace(number)?;
         (expected < number).then_some(SegmentGap { at, missing: expected..number, log: None })
     }
@@ -301,12 +301,12 @@ impl SegmentParser<'_> {
 
     fn frame_at(&self, at: usize) -> Option<JournalFrame> {
         match self.format {
-            JournalFormat::V1 => self.v1_frame(at),
-            JournalFormat::Current => self.v2_frame(at),
+            JournalFormat::V1 => self.parse_v1_frame(at),
+            JournalFormat::Current => self.parse_v2_frame(at),
         }
     }
 
-    fn v2_frame(&self, at: usize) -> Option<JournalFrame> {
+    fn parse_v2_frame(&self, at: usize) -> Option<JournalFrame> {
         let head = self.bytes.get(at..at.checked_add(END_MARK)?)?;
         let number = (&head[8..]).get_u64_le();
         let is_plausible = match self.expected {
@@ -340,7 +340,7 @@ impl SegmentParser<'_> {
         })
     }
 
-    fn v1_frame(&self, at: usize) -> Option<JournalFrame> {
+    fn parse_v1_frame(&self, at: usize) -> Option<JournalFrame> {
         let mut prefix = self.bytes.get(at..at.checked_add(PREFIX_BYTES)?)?;
         let (length, crc) = (prefix.get_u32_le(), prefix.get_u32_le());
         let (payload_position, next) = self.payload(at, length, V1_FIXED_BYTES)?;
@@ -404,7 +404,7 @@ pub(super) fn parse_header(head: &[u8]) -> Option<(JournalFormat, CrcSeed, Write
 }
 
 /// The format that a header claims, if it is none of ours.
-fn unknown_format_version(head: &[u8]) -> Option<String> {
+fn detect_unknown_version(head: &[u8]) -> Option<String> {
     let mark = head.get(..MAGIC.len()).filter(|mark| mark.starts_with(MAGIC_PREFIX))?;
     let digits = &mark[MAGIC_PREFIX.len()..];
     let is_known = mark == MAGIC || mark == V1_MAGIC;

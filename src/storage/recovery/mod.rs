@@ -11,7 +11,7 @@
 mod boot;
 mod repair;
 
-use crate::backlog::close_oldest_file;
+use crate::backlog::limit_open_files;
 use crate::flush::{FlushChanges, StoredLogInfo};
 use crate::full_segment::SealedSegment;
 use crate::journal::{JournalIndex, JournalSegment, ParsedSegment, SegmentHeader, SegmentReadError};
@@ -82,9 +82,9 @@ pub fn recover(directory: &Path, options: &StoreOptions) -> Result<RecoveredStor
     let (heads, mut obsolete) = find_segments(directory)?;
     let database = directory.join(DATABASE_FILE);
     let in_database = |error| StoreError::Database { path: database.clone(), error };
-    let OpenedDatabase { tables, contents, lost } = redb::open(&database, options.cache_bytes).map_err(in_database)?;
+    let OpenedDatabase { tables, contents, lost } =
+        redb::open_or_repair(&database, options.cache_bytes).map_err(in_database)?;
     let clean_mark = read_clean_marker(directory).map_err(io_error_at(directory))?;
-
     let generation = heads.last().map_or(0, |head| head.generation) + 1;
     // A clean stop has synced everything, so a reboot after it loses nothing.
     let older = match clean_mark.is_some() || boot::is_same_boot(directory) {
@@ -94,7 +94,7 @@ pub fn recover(directory: &Path, options: &StoreOptions) -> Result<RecoveredStor
     let DatabaseMetadata { mut rows, meta, flushed: mut flushed_op } = contents;
     let begin = |meta| {
         let logs = rows.iter().map(|(id, row)| (*id, CachedLog::new_uncached(row.partition, &row.topic, row.bounds)));
-        let mut repair = JournalRepair::new(StoreCache::with_eviction(logs.collect(), meta), flushed_op, lost.clone());
+        let mut repair = JournalRepair::new(StoreCache::new_evicting(logs.collect(), meta), flushed_op, lost.clone());
         repair.record_holes(&tables.first_holes());
         repair
     };
@@ -227,7 +227,7 @@ impl RecoveredSegments<'_> {
             self.locations.add(segment.first_op(), segment.file(), &payloads);
             let ops = std::mem::take(&mut repair.unflushed);
             self.waiting.push_back(SealedSegment::new(segment, &ops, repair.last_op, Instant::now()));
-            close_oldest_file(&self.waiting);
+            limit_open_files(&self.waiting);
             repair.cache.evict(self.options.hot_bytes, self.flushed, repair.last_op);
         } else {
             self.after_damage.push(path);

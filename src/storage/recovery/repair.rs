@@ -62,7 +62,7 @@ impl JournalRepair {
 
     /// Records ranges of the database that cannot be read, except those that were recorded before.
     pub fn record_holes(&mut self, holes: &[(LogId, Range<i64>)]) {
-        let recorded = self.cache.meta_keys(kafkarium_engine::io::LOSS_META_PREFIX);
+        let recorded = self.cache.meta_keys_with_prefix(kafkarium_engine::io::LOSS_META_PREFIX);
         for (log, hole) in holes {
             let Some(partition) = self.cache.log(*log).map(|log| log.partition) else { continue };
             let reason = "the database is damaged there".to_owned();
@@ -107,14 +107,14 @@ impl JournalRepair {
         for record in replay.records {
             record_damage(self, record.number);
             if record.number > self.flushed {
-                self.apply(record);
+                self.replay_record(record);
             }
         }
         record_damage(self, WriteSeq::MAX);
         self.gaps.len() == before
     }
 
-    fn apply(&mut self, record: JournalRecord) {
+    fn replay_record(&mut self, record: JournalRecord) {
         let JournalRecord { number, previous, log, op, .. } = record;
         let last = self.last_op_by_log.insert(log, number).unwrap_or(0);
         self.last_op = number;

@@ -90,7 +90,7 @@ fn parse_run(log: LogId, value: &[u8]) -> Result<Vec<Batch>> {
 }
 
 /// Damages the batch of a run that holds an offset. Returns its offset, and a position that no stream has.
-pub(super) fn corrupt_run(
+pub(super) fn corrupt_batch_in_run(
     table: &mut Table<'_, (u64, i64), &'static [u8]>,
     log: LogId,
     offset: i64,
@@ -102,7 +102,7 @@ pub(super) fn corrupt_run(
     let mut at = 0;
     while let Some(head) = value.get(at..).and_then(|rest| rest.first_chunk::<HEADER_SIZE>()) {
         let header = parse_checked_header(head)?;
-        at += header.size();
+        at += header.batch_size();
         if header.base_offset <= offset && offset <= header.last_offset() {
             let byte = value.get_mut(at - 1).ok_or_else(|| DatabaseError::Damaged("a run is cut short".to_owned()))?;
             *byte = byte.wrapping_add(1);
@@ -202,7 +202,7 @@ impl DbFlushWriter<'_> {
     }
 
     /// The last run that begins before an offset.
-    fn last_run(&self, log: LogId, before: i64) -> Result<Option<(i64, Vec<Batch>)>> {
+    fn last_run_before(&self, log: LogId, before: i64) -> Result<Option<(i64, Vec<Batch>)>> {
         match self.rewritten.range((log.0, i64::MIN)..(log.0, before))?.next_back().transpose()? {
             Some((key, value)) => Ok(Some((key.value().1, parse_run(log, value.value())?))),
             None => Ok(None),
@@ -211,7 +211,7 @@ impl DbFlushWriter<'_> {
 
     /// Removes the batches of runs that hold an offset at or above an end.
     pub(super) fn truncate_runs(&mut self, log: LogId, end_offset: i64) -> Result<()> {
-        let last = self.last_run(log, end_offset)?;
+        let last = self.last_run_before(log, end_offset)?;
         self.rewritten.retain_in((log.0, end_offset)..=(log.0, i64::MAX), |_, _| false)?;
         let Some((key, batches)) = last else { return Ok(()) };
         let retained = batches.partition_point(|batch| batch.header.last_offset() < end_offset);
@@ -224,7 +224,7 @@ impl DbFlushWriter<'_> {
 
     /// Removes the runs that end before the log's start.
     pub(super) fn trim_runs(&mut self, log: LogId, start_offset: i64) -> Result<()> {
-        let Some((key, batches)) = self.last_run(log, start_offset + 1)? else { return Ok(()) };
+        let Some((key, batches)) = self.last_run_before(log, start_offset + 1)? else { return Ok(()) };
         let is_needed = batches.last().is_some_and(|batch| batch.header.last_offset() >= start_offset);
         let end = if is_needed { key } else { key + 1 };
         self.rewritten.retain_in((log.0, i64::MIN)..(log.0, end), |_, _| false)?;

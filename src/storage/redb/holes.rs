@@ -68,7 +68,7 @@ impl DamagedOffsetRanges {
     }
 
     /// Removes the holes that a flush deletes or replaces.
-    pub(super) fn apply(&mut self, log: LogId, change: &LogFlushChange) {
+    pub(super) fn remove_overwritten(&mut self, log: LogId, change: &LogFlushChange) {
         if change.cleared {
             self.remove_log(log);
         }

@@ -23,7 +23,7 @@ mod writer;
 
 use crate::flush::{FlushChanges, StoredLogInfo};
 use redb::{Database, ReadOnlyTable, ReadableDatabase, ReadableTable, TableDefinition, TableError};
-pub use salvage::{OpenedDatabase, open};
+pub use salvage::{OpenedDatabase, open_or_repair};
 
 use crate::checksummed_file::{ChecksummedFile, checksums_path};
 use crate::{WriteSeq, files, lock_unpoisoned, panic_message};
@@ -225,10 +225,10 @@ impl LogDatabase {
     /// # Errors
     /// The disk's error, or another format.
     pub fn load_metadata(&self) -> Result<DatabaseMetadata> {
-        catch_redb_panic(|| self.try_load_metadata())
+        catch_redb_panic(|| self.load_metadata_unguarded())
     }
 
-    fn try_load_metadata(&self) -> Result<DatabaseMetadata> {
+    fn load_metadata_unguarded(&self) -> Result<DatabaseMetadata> {
         let mut contents = DatabaseMetadata::default();
         let Some(database) = self.database() else { return Ok(contents) };
         let read = database.begin_read()?;
@@ -305,7 +305,7 @@ impl LogDatabase {
         let mut found = None;
         {
             if let Some(offset) = offset {
-                found = compacted::corrupt_run(&mut write.open_table(REWRITTEN)?, log, offset)?;
+                found = compacted::corrupt_batch_in_run(&mut write.open_table(REWRITTEN)?, log, offset)?;
             }
             let mut data = write.open_table(DATA)?;
             let end = write.open_table(LOGS)?.get(log.0)?.and_then(|row| StoredLogInfo::decode(row.value()));
@@ -314,7 +314,7 @@ impl LogDatabase {
             let from = if found.is_some() { None } else { from };
             visit_headers(&data, log, from.unwrap_or(end), end, |header, position| {
                 if offset.is_none_or(|offset| header.base_offset <= offset && offset <= header.last_offset()) {
-                    found = Some((header.base_offset, position + header.size() as u64 - 1));
+                    found = Some((header.base_offset, position + header.batch_size() as u64 - 1));
                 }
                 ControlFlow::Continue(())
             })?;
@@ -358,7 +358,7 @@ impl LogDatabase {
             Ok(ControlFlow::Continue(())) if !is_all => self.scan_headers(log, intact.end..within.end, visit),
             Err(DatabaseError::Damaged(reason)) => {
                 assert!(!is_visiting, "{reason}");
-                self.scan_damaged(log, next..within.end, visit)
+                self.scan_damaged_headers(log, next..within.end, visit)
             }
             scanned => scanned,
         }
@@ -382,7 +382,7 @@ impl LogDatabase {
     pub fn commit(&self, changes: &FlushChanges, rows: &mut BTreeMap<LogId, StoredLogInfo>) -> Result<()> {
         let touched = changes.deleted.iter().chain(changes.logs.keys());
         let before: Vec<_> = touched.map(|log| (*log, rows.get(log).cloned())).collect();
-        match catch_redb_panic(|| self.try_commit(changes, rows)) {
+        match catch_redb_panic(|| self.commit_without_repair(changes, rows)) {
             Err(DatabaseError::Damaged(reason)) => {
                 for (log, row) in before {
                     match row {
@@ -392,13 +392,13 @@ impl LogDatabase {
                 }
                 // The caller knows the logs, even if the table of their names is damaged.
                 self.rebuild(rows, &reason, None)?;
-                catch_redb_panic(|| self.try_commit(changes, rows))
+                catch_redb_panic(|| self.commit_without_repair(changes, rows))
             }
             committed => committed,
         }
     }
 
-    fn try_commit(&self, changes: &FlushChanges, rows: &mut BTreeMap<LogId, StoredLogInfo>) -> Result<()> {
+    fn commit_without_repair(&self, changes: &FlushChanges, rows: &mut BTreeMap<LogId, StoredLogInfo>) -> Result<()> {
         let database = self.open_or_create()?;
         let mut holes = lock_unpoisoned(&self.holes).clone();
         let had_holes = !holes.is_empty();
@@ -421,7 +421,7 @@ impl LogDatabase {
                 rows.remove(log);
             }
             for (log, change) in &changes.logs {
-                holes.apply(*log, change);
+                holes.remove_overwritten(*log, change);
                 let row = writer.apply(*log, change, rows.remove(log))?;
                 writer.logs.insert(log.0, row.encode().as_slice())?;
                 rows.insert(*log, row);

@@ -13,7 +13,7 @@ use super::{
 use crate::checksummed_file::checksums_path;
 use crate::flush::{FlushChanges, LogFlushChange, StoredLogInfo};
 use crate::tail::{LogOffsetBounds, collect_up_to, meta_prefix, visit_headers};
-use crate::{WriteSeq, batch_bytes, files, lock_unpoisoned};
+use crate::{WriteSeq, batch_size, files, lock_unpoisoned};
 use bytes::Bytes;
 use kafkarium_engine::data_loss::StoreDataLoss;
 use kafkarium_protocol::batch::{Batch, BatchHeader};
@@ -50,7 +50,7 @@ enum SalvagedLogRange {
 ///
 /// # Errors
 /// If the file cannot be opened or written, is in use, or is of another format.
-pub fn open(path: &Path, cache_bytes: usize) -> Result<OpenedDatabase> {
+pub fn open_or_repair(path: &Path, cache_bytes: usize) -> Result<OpenedDatabase> {
     let opened = LogDatabase::open(path, cache_bytes).and_then(|tables| match tables.load_metadata() {
         Ok(contents) => Ok(OpenedDatabase { tables, contents, lost: StoreDataLoss::default() }),
         Err(DatabaseError::Damaged(reason)) => tables.repair(&reason),
@@ -101,7 +101,7 @@ impl LogDatabase {
     }
 
     /// [`LogDatabase::scan_headers`] for a damaged log.
-    pub(super) fn scan_damaged(
+    pub(super) fn scan_damaged_headers(
         &self,
         log: LogId,
         within: Range<i64>,
@@ -124,7 +124,7 @@ impl LogDatabase {
         visit: &mut dyn FnMut(&[Batch]) -> bool,
     ) -> Result<Option<Range<i64>>> {
         let mut found: Option<Range<i64>> = None;
-        self.visit_parts(log, within, &mut |part| {
+        self.visit_salvaged_ranges(log, within, &mut |part| {
             Ok(match (part, &mut found) {
                 (SalvagedLogRange::Intact(batches), None) => visit(&batches),
                 (SalvagedLogRange::Intact(_), Some(_)) => false,
@@ -145,7 +145,7 @@ impl LogDatabase {
     }
 
     /// Visits a log part by part, in order, until `visit` returns false.
-    fn visit_parts(
+    fn visit_salvaged_ranges(
         &self,
         log: LogId,
         within: Range<i64>,
@@ -213,7 +213,7 @@ impl LogDatabase {
 
     /// Copies what can be read of a database with damaged names to a new one.
     fn repair(self, reason: &str) -> Result<OpenedDatabase> {
-        let (mut contents, mut lost) = self.salvage_contents(reason)?;
+        let (mut contents, mut lost) = self.salvage_metadata(reason)?;
         if contents.rows.is_empty() && contents.meta.is_empty() {
             return Err(DatabaseError::Damaged(reason.to_owned()));
         }
@@ -228,7 +228,7 @@ impl LogDatabase {
     }
 
     /// Everything but the batches, as far as it can be read, and what is missing.
-    fn salvage_contents(&self, reason: &str) -> Result<(DatabaseMetadata, StoreDataLoss)> {
+    fn salvage_metadata(&self, reason: &str) -> Result<(DatabaseMetadata, StoreDataLoss)> {
         let (mut contents, mut lost) = (DatabaseMetadata::default(), StoreDataLoss::default());
         let Some(database) = self.database() else { return Ok((contents, lost)) };
         let read = catch_redb_panic(|| Ok(database.begin_read()?))?;
@@ -243,7 +243,7 @@ impl LogDatabase {
             lost.everything = Some(reason.to_owned());
         }
         let logs: Vec<LogId> = contents.rows.keys().copied().collect();
-        if !salvage_meta(&read, &logs, &mut contents.meta) {
+        if !salvage_meta_values(&read, &logs, &mut contents.meta) {
             lost.values = Some(reason.to_owned());
         }
         Ok((contents, lost))
@@ -262,7 +262,7 @@ impl LogDatabase {
         let new = LogDatabase::new(&temp_path, self.cache_bytes);
         let database = Arc::new(new.open_at(&temp_path)?);
         *new.database.write().unwrap_or_else(PoisonError::into_inner) = Some(database);
-        let (contents, mut lost) = self.salvage_contents(reason)?;
+        let (contents, mut lost) = self.salvage_metadata(reason)?;
         lost.everything = logs_lost;
         let last_op = self.flushed.load(Ordering::Acquire);
         let mut new_rows = BTreeMap::new();
@@ -273,7 +273,7 @@ impl LogDatabase {
                 meta.insert(key, Some(value));
             }
         }
-        new.try_commit(&FlushChanges { meta, last_op, ..FlushChanges::default() }, &mut new_rows)?;
+        new.commit_without_repair(&FlushChanges { meta, last_op, ..FlushChanges::default() }, &mut new_rows)?;
         for (log, row) in rows.iter() {
             self.copy_log(*log, row, &new, &mut new_rows, last_op)?;
         }
@@ -301,13 +301,13 @@ impl LogDatabase {
         let mut bytes = 0;
         let mut write = |change: LogFlushChange| {
             let changes = FlushChanges { logs: BTreeMap::from([(log, change)]), last_op, ..FlushChanges::default() };
-            new.try_commit(&changes, new_rows)
+            new.commit_without_repair(&changes, new_rows)
         };
-        self.visit_parts(log, row.bounds.start..row.bounds.end, &mut |part| {
+        self.visit_salvaged_ranges(log, row.bounds.start..row.bounds.end, &mut |part| {
             match part {
                 SalvagedLogRange::Hole(hole) => lock_unpoisoned(&new.holes).add(log, hole),
                 SalvagedLogRange::Intact(batches) => {
-                    bytes += batches.iter().map(batch_bytes).sum::<u64>();
+                    bytes += batches.iter().map(batch_size).sum::<u64>();
                     waiting.bounds.end = batches.last().map_or(waiting.bounds.end, |last| last.header.next_offset());
                     waiting.appends.extend(batches);
                 }
@@ -390,7 +390,7 @@ fn salvage_log_infos(read: &ReadTransaction, into: &mut BTreeMap<LogId, StoredLo
 }
 
 /// Copies all readable named values: by the logs they belong to, and by first letter. Returns whether none is missing.
-fn salvage_meta(read: &ReadTransaction, logs: &[LogId], into: &mut BTreeMap<String, Bytes>) -> bool {
+fn salvage_meta_values(read: &ReadTransaction, logs: &[LogId], into: &mut BTreeMap<String, Bytes>) -> bool {
     let mut take = |from: &str, to: &str| {
         catch_redb_panic(|| {
             for entry in read.open_table(META)?.range(from..to)? {

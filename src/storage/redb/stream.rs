@@ -108,7 +108,7 @@ impl BatchBoundaryFinder {
     fn advance(&mut self, buffer: &[u8]) -> Result<ControlFlow<()>> {
         while let Some(header) = buffer.get(self.at..).and_then(|rest| rest.first_chunk::<HEADER_SIZE>()) {
             let header = parse_checked_header(header)?;
-            let size = header.size();
+            let size = header.batch_size();
             if header.last_offset() >= self.cold_end {
                 return Ok(ControlFlow::Break(()));
             }
@@ -199,14 +199,18 @@ pub(super) fn visit_headers(
         if visit(&header, position).is_break() {
             return Ok(());
         }
-        position += header.size() as u64;
+        position += header.batch_size() as u64;
     }
     Ok(())
 }
 
 pub(super) fn parse_checked_header(header: &[u8; HEADER_SIZE]) -> Result<BatchHeader> {
     let header = BatchHeader::parse(header);
-    if header.magic == 2 && header.size() >= HEADER_SIZE && header.last_offset_delta >= 0 && header.base_offset >= 0 {
+    if header.magic == 2
+        && header.batch_size() >= HEADER_SIZE
+        && header.last_offset_delta >= 0
+        && header.base_offset >= 0
+    {
         Ok(header)
     } else {
         Err(DatabaseError::Damaged("no record batch where one should begin".to_owned()))

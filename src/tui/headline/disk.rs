@@ -1,10 +1,12 @@
 //! Headlines about records that a disk has lost: for good, or until they are fetched again.
 
-use super::sentence::{HeadlineSeverity, StatusHeadline, bad, headline, plain, strong, waiting_span};
+use super::sentence::{
+    HeadlineSeverity, StatusHeadline, error_span, new_headline, plain_span, strong_span, waiting_span,
+};
 use crate::numbers::format_offset;
 use kafkarium_observer::view::{ClusterView, DiskLoss};
 
-fn format_offsets(loss: &DiskLoss) -> String {
+fn format_lost_offsets(loss: &DiskLoss) -> String {
     match loss.until {
         Some(until) if until - loss.from == 1 => format!("offset {}", format_offset(loss.from)),
         Some(until) => format!("offsets {} to {}", format_offset(loss.from), format_offset(until - 1)),
@@ -15,17 +17,20 @@ fn format_offsets(loss: &DiskLoss) -> String {
 /// No replica has them.
 pub(super) fn permanent_loss_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let loss = view.health.disk.as_ref().filter(|loss| loss.is_permanent)?;
-    let (broker, name, offsets) = (loss.broker, &loss.name, format_offsets(loss));
+    let (broker, name, offsets) = (loss.broker, &loss.name, format_lost_offsets(loss));
     let (lacks, chip) = if loss.is_certain { ("lacks", "RECORDS LOST") } else { ("may lack", "DISK DAMAGED") };
-    Some(headline(
+    Some(new_headline(
         chip,
         HeadlineSeverity::Bad,
         [
-            vec![bad(format!("{name} {lacks} records")), plain(format!(": the disk of {broker}."))],
-            vec![bad(format!("{name} {lacks} {offsets}")), plain(format!(": the disk of {broker} is damaged."))],
+            vec![error_span(format!("{name} {lacks} records")), plain_span(format!(": the disk of {broker}."))],
             vec![
-                bad(format!("{name} {lacks} {offsets}")),
-                plain(format!(": the disk of {broker} is damaged, and no other replica is complete.")),
+                error_span(format!("{name} {lacks} {offsets}")),
+                plain_span(format!(": the disk of {broker} is damaged.")),
+            ],
+            vec![
+                error_span(format!("{name} {lacks} {offsets}")),
+                plain_span(format!(": the disk of {broker} is damaged, and no other replica is complete.")),
             ],
         ],
     ))
@@ -34,15 +39,15 @@ pub(super) fn permanent_loss_headline(view: &ClusterView) -> Option<StatusHeadli
 /// A replica has them.
 pub(super) fn repairable_loss_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let loss = view.health.disk.as_ref().filter(|loss| !loss.is_permanent)?;
-    let (broker, name) = (strong(loss.broker.to_string()), &loss.name);
-    let fetches = |text: String| vec![broker.clone(), waiting_span(" fetches again"), plain(text)];
-    Some(headline(
+    let (broker, name) = (strong_span(loss.broker.to_string()), &loss.name);
+    let fetches = |text: String| vec![broker.clone(), waiting_span(" fetches again"), plain_span(text)];
+    Some(new_headline(
         "DISK DAMAGED",
         HeadlineSeverity::Notice,
         [
             fetches(format!(" what it lost of {name}.")),
             fetches(format!(" what its disk has lost of {name}.")),
-            fetches(format!(" what its disk has lost of {name}, {}: others have it.", format_offsets(loss))),
+            fetches(format!(" what its disk has lost of {name}, {}: others have it.", format_lost_offsets(loss))),
         ],
     ))
 }

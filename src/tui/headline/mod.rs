@@ -22,8 +22,8 @@ use kafkarium_observer::view::{
     UnhealthyPartition,
 };
 use sentence::{
-    HeadlineSeverity, StatusHeadline, StyledSentence, TextEmphasis, bad, headline, key_hint_span, plain, strong,
-    waiting_span,
+    HeadlineSeverity, StatusHeadline, StyledSentence, TextEmphasis, error_span, key_hint_span, new_headline,
+    plain_span, strong_span, waiting_span,
 };
 
 /// How long the failure of a broker counts as recent, and is shown as a failover.
@@ -44,26 +44,28 @@ fn select_headline(view: &ClusterView) -> StatusHeadline {
         candidate.map(|candidate| candidate.with_subject(about))
     };
     let of_quorum = |candidate| with_subject(candidate, ExplainSubject::Quorum);
-    attached::cluster_unreachable(view)
-        .or_else(|| all_brokers_down(view))
-        .or_else(|| invariant_violated(view))
-        .or_else(|| records_lost(view))
+    attached::unreachable_headline(view)
+        .or_else(|| all_down_headline(view))
+        .or_else(|| violation_headline(view))
+        .or_else(|| records_lost_headline(view))
         .or_else(|| disk::permanent_loss_headline(view))
         .or_else(|| with_subject(wire::paused_headline(view), ExplainSubject::Clock))
         .or_else(|| groups::for_selected_group(view))
         .or_else(|| of_quorum(quorum::problem_headline(view)))
         .or_else(|| of_quorum(quorum::new_controller_headline(view)))
         .or_else(|| quorum::no_spare_voter_headline(view))
-        .or_else(|| attached::broker_down_since_attach(view))
-        .or_else(|| broker_down(view))
-        .or_else(|| with_subject(leaderless_partitions(view), worst_partition(view, PartitionSeverity::NoLeader)))
-        .or_else(|| with_subject(replicas_catching_up(view), worst_partition(view, PartitionSeverity::MissingCopy)))
-        .or_else(|| with_subject(stalled_headline(view), worst_partition(view, PartitionSeverity::Stalled)))
+        .or_else(|| attached::down_since_attach_headline(view))
+        .or_else(|| broker_down_headline(view))
+        .or_else(|| with_subject(leaderless_headline(view), worst_partition_subject(view, PartitionSeverity::NoLeader)))
+        .or_else(|| {
+            with_subject(catch_up_headline(view), worst_partition_subject(view, PartitionSeverity::MissingCopy))
+        })
+        .or_else(|| with_subject(stalled_headline(view), worst_partition_subject(view, PartitionSeverity::Stalled)))
         .or_else(|| groups::find_stuck_headline(view))
         .or_else(|| disk::repairable_loss_headline(view))
         .or_else(|| reassignment_headline(view))
         .or_else(|| {
-            with_subject(under_replicated_headline(view), worst_partition(view, PartitionSeverity::MissingCopy))
+            with_subject(under_replicated_headline(view), worst_partition_subject(view, PartitionSeverity::MissingCopy))
         })
         .or_else(|| empty_cluster_headline(view))
         // In reverse order: the view of a lesson also has messages, and their headline comes last.
@@ -72,7 +74,7 @@ fn select_headline(view: &ClusterView) -> StatusHeadline {
 }
 
 /// The worst partition of this severity, which the headline names.
-fn worst_partition(view: &ClusterView, severity: PartitionSeverity) -> ExplainSubject {
+fn worst_partition_subject(view: &ClusterView, severity: PartitionSeverity) -> ExplainSubject {
     let worst = view.health.worst.iter().find(|worst| worst.severity == severity);
     worst.map_or(ExplainSubject::Headline, |worst| ExplainSubject::Partition(worst.name.clone()))
 }
@@ -86,7 +88,7 @@ fn recovery_hint(view: &ClusterView, broker: BrokerId) -> &'static str {
     }
 }
 
-fn all_brokers_down(view: &ClusterView) -> Option<StatusHeadline> {
+fn all_down_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let brokers = view.brokers.len() as u64;
     if brokers > 0 && view.brokers.iter().any(|card| card.state.is_responsive()) {
         return None;
@@ -94,18 +96,18 @@ fn all_brokers_down(view: &ClusterView) -> Option<StatusHeadline> {
     if let Some(starting) = view.brokers.iter().find(|card| card.state == BrokerState::Starting) {
         let since = format_duration(view.at_ms.saturating_sub(starting.since_ms));
         let subject = pluralize(brokers, "broker");
-        return Some(headline(
+        return Some(new_headline(
             "STARTING",
             HeadlineSeverity::Notice,
             [
-                vec![strong(format!("{subject} starting for {since}."))],
+                vec![strong_span(format!("{subject} starting for {since}."))],
                 vec![
-                    strong(format!("{subject} starting for {since}: ")),
-                    plain("logs are read, then a controller is elected."),
+                    strong_span(format!("{subject} starting for {since}: ")),
+                    plain_span("logs are read, then a controller is elected."),
                 ],
                 vec![
-                    strong(format!("{subject} starting for {since}: ")),
-                    plain(
+                    strong_span(format!("{subject} starting for {since}: ")),
+                    plain_span(
                         "each reads its log, then they elect a controller and register. Clients can connect already.",
                     ),
                 ],
@@ -123,19 +125,19 @@ fn all_brokers_down(view: &ClusterView) -> Option<StatusHeadline> {
     // The broker that failed last.
     let last = view.brokers.iter().max_by_key(|card| card.since_ms);
     Some(
-        headline(
+        new_headline(
             "NO BROKER",
             HeadlineSeverity::Bad,
             [
-                vec![bad("No broker answers."), key_hint_span(format!(" {key} it."))],
+                vec![error_span("No broker answers."), key_hint_span(format!(" {key} it."))],
                 vec![
-                    bad("No broker answers"),
-                    plain(", so nothing can be read or written."),
+                    error_span("No broker answers"),
+                    plain_span(", so nothing can be read or written."),
                     key_hint_span(format!(" {key} it, u undoes.")),
                 ],
                 vec![
-                    bad("No broker answers"),
-                    plain(", so no client can produce or consume. Their logs are kept. "),
+                    error_span("No broker answers"),
+                    plain_span(", so no client can produce or consume. Their logs are kept. "),
                     key_hint_span(format!("{key} it, u undoes{}.", if key == "H heals" { "" } else { ", H heals" })),
                 ],
             ],
@@ -145,22 +147,22 @@ fn all_brokers_down(view: &ClusterView) -> Option<StatusHeadline> {
 }
 
 /// Worse than lost records: the cluster has broken one of its guarantees.
-fn invariant_violated(view: &ClusterView) -> Option<StatusHeadline> {
+fn violation_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let broken = view.verdict.broken.as_ref()?;
     let ago = format_duration(view.at_ms.saturating_sub(broken.at_ms));
-    let rule = || bad(format!("{} does not hold", broken.rule));
-    Some(headline(
+    let rule = || error_span(format!("{} does not hold", broken.rule));
+    Some(new_headline(
         "RULE BROKEN",
         HeadlineSeverity::Bad,
         [
-            vec![rule(), plain(".")],
-            vec![rule(), plain(format!(" since {ago} ago."))],
-            vec![rule(), plain(format!(": {}.", broken.what))],
+            vec![rule(), plain_span(".")],
+            vec![rule(), plain_span(format!(" since {ago} ago."))],
+            vec![rule(), plain_span(format!(": {}.", broken.what))],
         ],
     ))
 }
 
-fn records_lost(view: &ClusterView) -> Option<StatusHeadline> {
+fn records_lost_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let lost = view.health.lost.as_ref()?;
     let records = pluralize(lost.count, "acknowledged record");
     let were = if lost.count == 1 { "is" } else { "are" };
@@ -169,13 +171,19 @@ fn records_lost(view: &ClusterView) -> Option<StatusHeadline> {
     } else {
         format!("offsets {} to {}", format_offset(lost.first_offset), format_offset(lost.last_offset))
     };
-    Some(headline(
+    Some(new_headline(
         "RECORDS LOST",
         HeadlineSeverity::Bad,
         [
-            vec![bad(format!("{records} lost")), plain(format!(" in {}.", lost.name))],
-            vec![bad(format!("{records} {were} lost")), plain(format!(" in {}: {}.", lost.name, lost.rule))],
-            vec![bad(format!("{records} {were} lost")), plain(format!(" in {}, {offsets}: {}.", lost.name, lost.rule))],
+            vec![error_span(format!("{records} lost")), plain_span(format!(" in {}.", lost.name))],
+            vec![
+                error_span(format!("{records} {were} lost")),
+                plain_span(format!(" in {}: {}.", lost.name, lost.rule)),
+            ],
+            vec![
+                error_span(format!("{records} {were} lost")),
+                plain_span(format!(" in {}, {offsets}: {}.", lost.name, lost.rule)),
+            ],
         ],
     ))
 }
@@ -191,38 +199,38 @@ fn outage_phrases(state: &BrokerState) -> (&'static str, &'static str) {
     }
 }
 
-fn broker_down(view: &ClusterView) -> Option<StatusHeadline> {
+fn broker_down_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let outage = view.health.last_outage.as_ref().filter(|outage| outage.back_at_ms.is_none())?;
     let ago_ms = view.at_ms.saturating_sub(outage.at_ms);
     let waiting = view.totals.no_leader > 0 && outage.elected == 0;
     let selected = match outage.fence_at_ms {
-        Some(fence_at) if fence_at > view.at_ms && waiting => awaiting_fencing(view, outage, fence_at),
+        Some(fence_at) if fence_at > view.at_ms && waiting => awaiting_fencing_headline(view, outage, fence_at),
         _ if ago_ms < RECENT_MS && (outage.elected > 0 || view.totals.no_leader > 0) => failover_headline(view, outage),
-        _ => broker_still_down(view, outage),
+        _ => still_down_headline(view, outage),
     };
     Some(selected.with_subject(ExplainSubject::Broker(outage.broker)))
 }
 
-fn awaiting_fencing(view: &ClusterView, outage: &OutageSummary, fence_at: u64) -> StatusHeadline {
+fn awaiting_fencing_headline(view: &ClusterView, outage: &OutageSummary, fence_at: u64) -> StatusHeadline {
     let silent = format_duration(view.at_ms.saturating_sub(outage.at_ms));
     let in_ms = format_duration(fence_at - view.at_ms);
     let leaderless = pluralize(u64::from(view.totals.no_leader), "partition");
     let have = if view.totals.no_leader == 1 { "has" } else { "have" };
     let broker = outage.broker;
-    headline(
+    new_headline(
         format!("BROKER {broker} DOWN"),
         HeadlineSeverity::Bad,
         [
-            vec![bad(format!("No heartbeat for {silent}. ")), strong(format!("{leaderless} wait."))],
+            vec![error_span(format!("No heartbeat for {silent}. ")), strong_span(format!("{leaderless} wait."))],
             vec![
-                bad(format!("No heartbeat for {silent}. ")),
-                strong(format!("{leaderless} {have} no leader; ")),
-                plain(format!("new ones in {in_ms}.")),
+                error_span(format!("No heartbeat for {silent}. ")),
+                strong_span(format!("{leaderless} {have} no leader; ")),
+                plain_span(format!("new ones in {in_ms}.")),
             ],
             vec![
-                bad(format!("No heartbeat for {silent}. ")),
-                strong(format!("{leaderless} {have} no leader; ")),
-                plain(format!("the controller elects when the session times out, in {in_ms}.")),
+                error_span(format!("No heartbeat for {silent}. ")),
+                strong_span(format!("{leaderless} {have} no leader; ")),
+                plain_span(format!("the controller elects when the session times out, in {in_ms}.")),
             ],
         ],
     )
@@ -237,47 +245,47 @@ fn failover_headline(view: &ClusterView, outage: &OutageSummary) -> StatusHeadli
     let worst = |severity| view.health.worst.iter().find(|worst| worst.severity == severity);
     let offline = worst(PartitionSeverity::NoLeader);
     let stalled = worst(PartitionSeverity::Stalled);
-    let mut short = vec![strong(subject.clone())];
+    let mut short = vec![strong_span(subject.clone())];
     let new_leaders = pluralize(u64::from(outage.elected), "new leader");
     short.push(match (outage.elected, view.totals.no_leader) {
-        (_, 0) => plain(format!("{new_leaders}.")),
-        (0, leaderless) => bad(format!("{leaderless} without a leader.")),
-        (_, leaderless) => plain(format!("{new_leaders}, {leaderless} gone.")),
+        (_, 0) => plain_span(format!("{new_leaders}.")),
+        (0, leaderless) => error_span(format!("{leaderless} without a leader.")),
+        (_, leaderless) => plain_span(format!("{new_leaders}, {leaderless} gone.")),
     });
-    let mut medium = vec![strong(subject.clone())];
+    let mut medium = vec![strong_span(subject.clone())];
     let mut long = medium.clone();
     if outage.elected > 0 {
         let have = if outage.elected == 1 { "has a new leader" } else { "have new leaders" };
         let end = if offline.is_some() { ", " } else { "." };
-        medium.push(plain(format!("{elected} {have}{end}")));
+        medium.push(plain_span(format!("{elected} {have}{end}")));
         let verb = if outage.elected == 1 { "got a new leader" } else { "got new leaders" };
-        long.push(plain(format!("{elected} {verb} in {took}. ")));
+        long.push(plain_span(format!("{elected} {verb} in {took}. ")));
     }
     let cells = |sentence: &StyledSentence| sentence.iter().map(|(_, text)| super::pen::width(text)).sum::<u16>();
     let is_lossless = outage.elected > 0 && outage.is_clean && view.totals.no_leader == 0;
     if is_lossless && view.ledger.is_none_or(|ledger| ledger.lost == 0) {
         // The reason comes first if it fits, and other effects are left out.
-        let short_end = vec![strong(subject), plain(format!("{new_leaders}, nothing lost."))];
+        let short_end = vec![strong_span(subject), plain_span(format!("{new_leaders}, nothing lost."))];
         if cells(&short_end) <= 55 {
             short = short_end;
         }
         let reason = "Each was in sync, so no acknowledged record is lost. ";
         for (sentence, most, end) in [(&mut medium, 95, " Nothing acknowledged is lost."), (&mut long, 135, reason)] {
             if cells(sentence) + super::pen::width(end) <= most {
-                sentence.push(plain(end));
+                sentence.push(plain_span(end));
             }
         }
     }
     if let Some(offline) = offline {
         match (outage.elected, view.totals.no_leader) {
             (0, leaderless @ 2..) => {
-                medium.push(strong(format!("{leaderless} partitions have no leader.")));
-                long.push(bad(format!("{leaderless} partitions have no leader. ")));
+                medium.push(strong_span(format!("{leaderless} partitions have no leader.")));
+                long.push(error_span(format!("{leaderless} partitions have no leader. ")));
             }
             (elected, _) => {
                 // The partitions with a new leader come first.
                 let lacks = if elected > 0 { "has none" } else { "has no leader" };
-                medium.push(strong(format!("{} {lacks}.", offline.name)));
+                medium.push(strong_span(format!("{} {lacks}.", offline.name)));
                 long.extend(offline_clause(offline, lacks));
             }
         }
@@ -289,16 +297,19 @@ fn failover_headline(view: &ClusterView, outage: &OutageSummary) -> StatusHeadli
             long.push(waiting_span(clause));
         }
     }
-    headline("FAILOVER", HeadlineSeverity::Bad, [short, medium, long])
+    new_headline("FAILOVER", HeadlineSeverity::Bad, [short, medium, long])
 }
 
 /// A partition without a leader, and the reason. `lacks` is the verb.
 fn offline_clause(offline: &UnhealthyPartition, lacks: &str) -> StyledSentence {
     match offline.waits_for {
         Some(broker) => {
-            vec![bad(format!("{} {lacks}", offline.name)), plain(format!(": only {broker} had every record. "))]
+            vec![
+                error_span(format!("{} {lacks}", offline.name)),
+                plain_span(format!(": only {broker} had every record. ")),
+            ]
         }
-        None => vec![bad(format!("{} {lacks}. ", offline.name))],
+        None => vec![error_span(format!("{} {lacks}. ", offline.name))],
     }
 }
 
@@ -309,7 +320,7 @@ fn format_stalled_clause(stalled: &UnhealthyPartition) -> String {
     }
 }
 
-fn broker_still_down(view: &ClusterView, outage: &OutageSummary) -> StatusHeadline {
+fn still_down_headline(view: &ClusterView, outage: &OutageSummary) -> StatusHeadline {
     let ago = format_duration(view.at_ms.saturating_sub(outage.at_ms));
     let (died, has_been) = outage_phrases(&outage.state);
     let missing = pluralize(u64::from(view.totals.missing_copy), "partition");
@@ -318,11 +329,11 @@ fn broker_still_down(view: &ClusterView, outage: &OutageSummary) -> StatusHeadli
     let key = recovery_hint(view, broker);
     let level = if view.totals.no_leader > 0 { HeadlineSeverity::Bad } else { HeadlineSeverity::Notice };
     let mut long = vec![
-        strong(format!("Broker {broker} {has_been} {ago}. ")),
-        plain(format!("{missing} {are} under-replicated; each has a leader. ")),
+        strong_span(format!("Broker {broker} {has_been} {ago}. ")),
+        plain_span(format!("{missing} {are} under-replicated; each has a leader. ")),
     ];
     if let Some(worst) = view.health.worst.first().filter(|worst| worst.severity != PartitionSeverity::MissingCopy) {
-        long[1] = plain(format!("{missing} {are} under-replicated. "));
+        long[1] = plain_span(format!("{missing} {are} under-replicated. "));
         match worst.severity {
             PartitionSeverity::NoLeader => long.extend(offline_clause(worst, "has no leader")),
             _ => long.push(waiting_span(format!("{} ", format_stalled_clause(worst)))),
@@ -333,14 +344,14 @@ fn broker_still_down(view: &ClusterView, outage: &OutageSummary) -> StatusHeadli
     if long.iter().map(|(_, text)| super::pen::width(text)).sum::<u16>() > 135 {
         long.remove(1);
     }
-    headline(
+    new_headline(
         format!("BROKER {broker} DOWN"),
         level,
         [
-            vec![strong(format!("Broker {broker} {died} {ago} ago. ")), key_hint_span(format!("{key}."))],
+            vec![strong_span(format!("Broker {broker} {died} {ago} ago. ")), key_hint_span(format!("{key}."))],
             vec![
-                strong(format!("Broker {broker} {has_been} {ago}. ")),
-                plain(format!("{missing} {are} under-replicated.")),
+                strong_span(format!("Broker {broker} {has_been} {ago}. ")),
+                plain_span(format!("{missing} {are} under-replicated.")),
                 key_hint_span(format!(" {key}.")),
             ],
             long,
@@ -348,7 +359,7 @@ fn broker_still_down(view: &ClusterView, outage: &OutageSummary) -> StatusHeadli
     )
 }
 
-fn leaderless_partitions(view: &ClusterView) -> Option<StatusHeadline> {
+fn leaderless_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let worst = view.health.worst.iter().find(|worst| worst.severity == PartitionSeverity::NoLeader)?;
     let ago = format_duration(view.at_ms.saturating_sub(worst.since_ms));
     let others = u64::from(view.totals.no_leader.saturating_sub(1));
@@ -362,18 +373,18 @@ fn leaderless_partitions(view: &ClusterView) -> Option<StatusHeadline> {
         ),
         None => (String::new(), " No client can write or read it until a replica is back.".to_string()),
     };
-    Some(headline(
+    Some(new_headline(
         "NO LEADER",
         HeadlineSeverity::Bad,
         [
-            vec![bad(format!("{name}{and} {have} no leader"))],
-            vec![bad(format!("{name}{and} {have} had no leader for {ago}.")), plain(short_reason)],
-            vec![bad(format!("{name}{and} {have} had no leader for {ago}.")), plain(long_reason)],
+            vec![error_span(format!("{name}{and} {have} no leader"))],
+            vec![error_span(format!("{name}{and} {have} had no leader for {ago}.")), plain_span(short_reason)],
+            vec![error_span(format!("{name}{and} {have} had no leader for {ago}.")), plain_span(long_reason)],
         ],
     ))
 }
 
-fn replicas_catching_up(view: &ClusterView) -> Option<StatusHeadline> {
+fn catch_up_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let BrokerCatchUp { broker, replicas, records, truncated } = view.health.catching_up.first()?.clone();
     let behind = format_count(records);
     let replicas = pluralize(u64::from(replicas), "replica");
@@ -383,18 +394,21 @@ fn replicas_catching_up(view: &ClusterView) -> Option<StatusHeadline> {
         _ => format!("It truncated {} unreplicated records and fetches what it missed: ", format_count(truncated)),
     };
     let fetches_clause = if truncated == 0 { "It fetches what it missed: " } else { &cut_clause };
-    Some(headline(
+    Some(new_headline(
         "CATCHING UP",
         HeadlineSeverity::Notice,
         [
-            vec![strong(format!("Broker {broker} is back, ")), plain(format!("with a lag of {behind} records."))],
             vec![
-                strong(format!("Broker {broker} is back ")),
-                plain(format!("and fetches what it missed: {behind} records in {replicas}.")),
+                strong_span(format!("Broker {broker} is back, ")),
+                plain_span(format!("with a lag of {behind} records.")),
             ],
             vec![
-                strong(format!("Broker {broker} is back. ")),
-                plain(format!("{fetches_clause}{behind} records in {replicas}. Then it joins the ISR.")),
+                strong_span(format!("Broker {broker} is back ")),
+                plain_span(format!("and fetches what it missed: {behind} records in {replicas}.")),
+            ],
+            vec![
+                strong_span(format!("Broker {broker} is back. ")),
+                plain_span(format!("{fetches_clause}{behind} records in {replicas}. Then it joins the ISR.")),
             ],
         ],
     ))
@@ -408,18 +422,18 @@ fn stalled_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let more = if others > 0 { format!(" {} more stall.", format_count(others)) } else { String::new() };
     let blocker = worst.waits_for.map(|broker| format!("broker {broker}"));
     let blocker = blocker.as_deref().unwrap_or("a replica in the ISR");
-    Some(headline(
+    Some(new_headline(
         "HW STALLED",
         HeadlineSeverity::Notice,
         [
             vec![waiting_span(format!("{name} waits for {blocker}."))],
             vec![
                 waiting_span(format!("{name}'s high watermark has stood for {ago}: ")),
-                plain(format!("it waits for {blocker}.{more}")),
+                plain_span(format!("it waits for {blocker}.{more}")),
             ],
             vec![
                 waiting_span(format!("{name}'s high watermark has stood for {ago}: ")),
-                plain(format!("{blocker} is in the ISR and does not fetch, so acks=all waits.{more}")),
+                plain_span(format!("{blocker} is in the ISR and does not fetch, so acks=all waits.{more}")),
             ],
         ],
     ))
@@ -433,22 +447,26 @@ fn reassignment_headline(view: &ClusterView) -> Option<StatusHeadline> {
     }
     let reassignments = pluralize(u64::from(totals.moving), "reassignment");
     let (copied, total) = (totals.moving_copied, totals.moving_bytes);
-    let subject = || strong(format!("{reassignments} in progress"));
+    let subject = || strong_span(format!("{reassignments} in progress"));
     if total == 0 {
-        let sentence = vec![subject(), plain(".")];
-        return Some(headline("REASSIGNING", HeadlineSeverity::Notice, [sentence.clone(), sentence.clone(), sentence]));
+        let sentence = vec![subject(), plain_span(".")];
+        return Some(new_headline(
+            "REASSIGNING",
+            HeadlineSeverity::Notice,
+            [sentence.clone(), sentence.clone(), sentence],
+        ));
     }
     let percent = copied.saturating_mul(100) / total;
     let progress = format!("{} of {}", format_bytes(copied), format_bytes(total));
-    Some(headline(
+    Some(new_headline(
         "REASSIGNING",
         HeadlineSeverity::Notice,
         [
-            vec![subject(), plain(format!(": {percent} % copied."))],
-            vec![subject(), plain(format!(": {percent} % copied, {progress}."))],
+            vec![subject(), plain_span(format!(": {percent} % copied."))],
+            vec![subject(), plain_span(format!(": {percent} % copied, {progress}."))],
             vec![
                 subject(),
-                plain(format!(": {percent} % copied, {progress}. ")),
+                plain_span(format!(": {percent} % copied, {progress}. ")),
                 key_hint_span(":reassign cancel cancels them."),
             ],
         ],
@@ -461,7 +479,7 @@ fn under_replicated_headline(view: &ClusterView) -> Option<StatusHeadline> {
     }
     let partitions = pluralize(u64::from(view.totals.missing_copy), "partition");
     let are = if view.totals.missing_copy == 1 { "is" } else { "are" };
-    let (short, long) = match unusual_consumer_lag(view) {
+    let (short, long) = match lag_if_excessive(view) {
         0 => (
             "They can be written and read.".to_owned(),
             "They can be written and read; one more loss may stop them.".to_owned(),
@@ -474,19 +492,19 @@ fn under_replicated_headline(view: &ClusterView) -> Option<StatusHeadline> {
             )
         }
     };
-    Some(headline(
+    Some(new_headline(
         "UNDER-REPLICATED",
         HeadlineSeverity::Notice,
         [
             vec![waiting_span(format!("{partitions} {are} under-replicated."))],
-            vec![waiting_span(format!("{partitions} {are} under-replicated. ")), plain(short)],
-            vec![waiting_span(format!("{partitions} {are} under-replicated. ")), plain(long)],
+            vec![waiting_span(format!("{partitions} {are} under-replicated. ")), plain_span(short)],
+            vec![waiting_span(format!("{partitions} {are} under-replicated. ")), plain_span(long)],
         ],
     ))
 }
 
 /// Acknowledged records that the program's own consumers have not read, if there are more than usual.
-fn unusual_consumer_lag(view: &ClusterView) -> u64 {
+fn lag_if_excessive(view: &ClusterView) -> u64 {
     /// Records of this time may still be in flight.
     const SECONDS: u64 = 5;
     let behind = view.ledger.map_or(0, |ledger| ledger.acked.saturating_sub(ledger.readable));
@@ -500,7 +518,7 @@ fn empty_cluster_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let brokers = view.brokers.iter().filter(|card| card.state.is_responsive()).count() as u64;
     let are = if brokers == 1 { "is" } else { "are" };
     let subject = pluralize(brokers, "broker");
-    let sentence = vec![strong(format!("{subject} {are} up and there is nothing in them yet."))];
-    let short = vec![strong(format!("{subject} {are} up, with nothing in them yet."))];
-    Some(headline("READY", HeadlineSeverity::Good, [short, sentence.clone(), sentence]))
+    let sentence = vec![strong_span(format!("{subject} {are} up and there is nothing in them yet."))];
+    let short = vec![strong_span(format!("{subject} {are} up, with nothing in them yet."))];
+    Some(new_headline("READY", HeadlineSeverity::Good, [short, sentence.clone(), sentence]))
 }

@@ -67,13 +67,13 @@ impl StatusHeadline {
     }
 }
 
-pub(crate) fn plain(text: impl Into<String>) -> (TextEmphasis, String) {
+pub(crate) fn plain_span(text: impl Into<String>) -> (TextEmphasis, String) {
     (TextEmphasis::Plain, text.into())
 }
-pub(crate) fn strong(text: impl Into<String>) -> (TextEmphasis, String) {
+pub(crate) fn strong_span(text: impl Into<String>) -> (TextEmphasis, String) {
     (TextEmphasis::Strong, text.into())
 }
-pub(crate) fn bad(text: impl Into<String>) -> (TextEmphasis, String) {
+pub(crate) fn error_span(text: impl Into<String>) -> (TextEmphasis, String) {
     (TextEmphasis::Bad, text.into())
 }
 pub(crate) fn waiting_span(text: impl Into<String>) -> (TextEmphasis, String) {
@@ -83,7 +83,7 @@ pub(crate) fn key_hint_span(text: impl Into<String>) -> (TextEmphasis, String) {
     (TextEmphasis::Keys, text.into())
 }
 
-pub(crate) fn headline(
+pub(crate) fn new_headline(
     chip: impl Into<String>,
     level: HeadlineSeverity,
     variants: [StyledSentence; 3],

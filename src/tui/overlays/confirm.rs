@@ -1,6 +1,6 @@
 //! The confirmation before an irreversible action, and the page with the output of a command.
 
-use super::draw_dialog;
+use super::draw_dialog_frame;
 use crate::glyphs;
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::msg::{Cmd, DialogResponse};
@@ -113,7 +113,7 @@ impl ConfirmDialog {
             line => wrap(line, width.saturating_sub(15)),
         };
         let height = (lines.len() + kafka_command.len()) as u16 + 7;
-        let inside = draw_dialog(pen, area, width, height, ColorRole::Dead, &self.title, &[]);
+        let inside = draw_dialog_frame(pen, area, width, height, ColorRole::Dead, &self.title, &[]);
         let mut y = inside.y + 1;
         for line in &lines {
             pen.draw_text(inside.x + 1, y, inside.width, line, theme.fg(ColorRole::Text));
@@ -158,7 +158,7 @@ impl ConfirmDialog {
             rows.extend(folded.map(|(row, line)| (if row == 0 { label } else { " " }, line)));
         }
         let height = u16::try_from(rows.len()).unwrap_or(u16::MAX).saturating_add(9);
-        let inside = draw_dialog(pen, area, width, height, ColorRole::Dead, &self.title, &[]);
+        let inside = draw_dialog_frame(pen, area, width, height, ColorRole::Dead, &self.title, &[]);
         let (x, mut y) = (inside.x + 1, inside.y);
         let last = inside.bottom().saturating_sub(4);
         for (index, (label, text)) in rows.iter().enumerate() {
@@ -199,7 +199,7 @@ pub struct CommandOutputDialog {
 
 impl CommandOutputDialog {
     /// The width of the page on a terminal with this many columns, and its rows.
-    fn wrap_lines(&self, columns: u16) -> (u16, Vec<&str>) {
+    fn width_and_lines(&self, columns: u16) -> (u16, Vec<&str>) {
         let longest = self.lines.iter().map(|line| width(line)).max().unwrap_or(0);
         let cells = longest.saturating_add(4).clamp(50, 140).min(columns);
         (cells, self.lines.iter().flat_map(|line| split_to_width(line, cells.saturating_sub(4))).collect())
@@ -207,7 +207,7 @@ impl CommandOutputDialog {
 
     /// Handles a key, on a terminal with this many columns.
     pub fn on_key(&mut self, key: &KeyEvent, columns: u16) -> DialogResponse {
-        let last = self.wrap_lines(columns).1.len().saturating_sub(1);
+        let last = self.width_and_lines(columns).1.len().saturating_sub(1);
         let step = |scroll: usize, by: isize| scroll.min(last).saturating_add_signed(by).min(last);
         match key.code {
             KeyCode::Esc | KeyCode::Enter | KeyCode::Char('q') => return DialogResponse::close(),
@@ -226,9 +226,9 @@ impl CommandOutputDialog {
     pub fn draw(&self, pen: &mut Pen<'_>, area: Rect) {
         let theme = pen.theme;
         let keys = [("↑ ↓", "scroll"), ("y", "copy"), ("Esc", "close")];
-        let (cells, rows) = self.wrap_lines(area.width);
+        let (cells, rows) = self.width_and_lines(area.width);
         let height = u16::try_from(rows.len()).unwrap_or(u16::MAX).saturating_add(4);
-        let inside = draw_dialog(pen, area, cells, height, ColorRole::Focus, &self.line, &keys);
+        let inside = draw_dialog_frame(pen, area, cells, height, ColorRole::Focus, &self.line, &keys);
         let in_view = inside.height.saturating_sub(1);
         // The terminal may have become wider since.
         let first = self.scroll.min(rows.len().saturating_sub(1));
@@ -255,7 +255,7 @@ mod tests {
             lines: vec![line.clone(), "end".into()],
             scroll: 0,
         };
-        let (cells, rows) = output.wrap_lines(80);
+        let (cells, rows) = output.width_and_lines(80);
         assert_eq!((cells, rows.len()), (80, 3));
         assert_eq!(rows[..2].concat(), line, "nothing is left out, blanks neither");
         output.on_key(&KeyEvent::new(KeyCode::End, KeyModifiers::NONE), 80);

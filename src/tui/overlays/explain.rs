@@ -1,6 +1,6 @@
 //! `w`: the explanation, as sentences with their times.
 
-use super::{DialogContext, draw_dialog, scroll_for_key};
+use super::{DialogContext, draw_dialog_frame, scroll_for_key};
 use crate::headline;
 use crate::input::{KeyCode, KeyEvent};
 use crate::msg::{Cmd, DialogResponse};
@@ -18,8 +18,8 @@ pub fn on_key(
     context: DialogContext<'_>,
 ) -> DialogResponse {
     let area = context.body_area();
-    let lines = lines(context.theme, subject, context.view, page_width(area)).len();
-    if let Some(to) = scroll_for_key(*scroll, key, lines, visible_rows(lines, area)) {
+    let lines = build_lines(context.theme, subject, context.view, page_width(area)).len();
+    if let Some(to) = scroll_for_key(*scroll, key, lines, visible_row_count(lines, area)) {
         *scroll = to;
         return DialogResponse::stay();
     }
@@ -37,7 +37,7 @@ fn page_width(area: Rect) -> u16 {
 }
 
 /// How many of these lines are visible: the border, the question, the keys and two blank rows take the others.
-fn visible_rows(lines: usize, area: Rect) -> usize {
+fn visible_row_count(lines: usize, area: Rect) -> usize {
     lines.min(usize::from(area.height.saturating_sub(6)))
 }
 
@@ -61,11 +61,11 @@ pub fn draw(pen: &mut Pen<'_>, subject: &ExplainSubject, scroll: usize, view: &C
         (None, ExplainSubject::Quorum) => "Why is the quorum like this?".into(),
         (None, ExplainSubject::Group(name) | ExplainSubject::Application(name)) => format!("Why is {name} like this?"),
     };
-    let lines = lines(theme, subject, view, page_width(area));
+    let lines = build_lines(theme, subject, view, page_width(area));
     let height = u16::try_from(lines.len()).unwrap_or(u16::MAX).saturating_add(6);
-    let inside = draw_dialog(pen, area, page_width(area), height, ColorRole::Focus, "Why?", &keys);
+    let inside = draw_dialog_frame(pen, area, page_width(area), height, ColorRole::Focus, "Why?", &keys);
     pen.draw_text(inside.x, inside.y, inside.width, &question, theme.bold(ColorRole::Text));
-    let visible_rows = visible_rows(lines.len(), area);
+    let visible_rows = visible_row_count(lines.len(), area);
     let first = scroll.min(lines.len() - visible_rows);
     for (y, line) in (inside.y + 2..).zip(&lines[first..first + visible_rows]) {
         pen.draw_styled(inside.x, y, inside.width, line);
@@ -74,7 +74,12 @@ pub fn draw(pen: &mut Pen<'_>, subject: &ExplainSubject, scroll: usize, view: &C
 }
 
 /// The chain of causes, or that there is none.
-fn lines(theme: &Theme, subject: &ExplainSubject, view: &ClusterView, width: u16) -> Vec<Vec<StyledText<'static>>> {
+fn build_lines(
+    theme: &Theme,
+    subject: &ExplainSubject,
+    view: &ClusterView,
+    width: u16,
+) -> Vec<Vec<StyledText<'static>>> {
     let text_cells = width.saturating_sub(18);
     let explanation = view.explanation.as_ref().filter(|explanation| explanation.about == *subject);
     let mut lines = Vec::new();

@@ -42,7 +42,7 @@ pub enum FieldValidation {
 
 impl FieldValidation {
     /// The glyph, the message and the colour role of the result.
-    pub(super) fn display_parts(&self) -> (&'static str, &str, ColorRole) {
+    pub(super) fn glyph_message_color(&self) -> (&'static str, &str, ColorRole) {
         match self {
             FieldValidation::Valid => (glyphs::DONE, "", ColorRole::Sync),
             FieldValidation::Info(message) => (glyphs::DONE, message, ColorRole::Sync),
@@ -108,7 +108,7 @@ impl FormField {
                 pen.draw_text(x, row.y, cells, &shown, theme.bold(ColorRole::Text));
             }
         }
-        let (glyph, message, role) = validation.display_parts();
+        let (glyph, message, role) = validation.glyph_message_color();
         let at = x + cells + 1;
         let available = row.right().saturating_sub(at);
         pen.draw_text(at, row.y, available, &truncate_words(&format!("{glyph} {message}"), available), theme.fg(role));

@@ -3,12 +3,12 @@
 //! Invariants: `↵` alone changes nothing: actions that only read come first, and for the others the first `↵` shows the
 //! effect. The key of an action runs it at once.
 
-use super::{draw_dialog, letters_as_arrows, move_selection};
+use super::{draw_dialog_frame, letters_as_arrows, move_selection};
 use crate::glyphs;
 use crate::input::{KeyCode, KeyEvent};
 use crate::list::{ListState, visible_range};
 use crate::msg::{Cmd, CommandPreview, DialogResponse};
-use crate::overlays::palette::severity_style;
+use crate::overlays::palette::severity_color_and_glyph;
 use crate::pen::{Pen, styled, wrap};
 use crate::theme::{BackgroundRole, ColorRole};
 use kafkarium_command::parse_line;
@@ -56,7 +56,7 @@ impl ActionMenu {
     }
 
     /// Requests the effect of the selected item.
-    pub fn preview_requests(&self) -> Vec<Cmd> {
+    pub fn request_preview(&self) -> Vec<Cmd> {
         match self.items.get(self.list.index).map(|item| &item.cmd) {
             Some(Cmd::Run(line)) => vec![Cmd::RequestForecast(line.clone())],
             _ => Vec::new(),
@@ -78,7 +78,7 @@ impl ActionMenu {
                 }
                 Some(_) => {
                     self.is_effect_shown = true;
-                    DialogResponse { close: false, cmds: self.preview_requests() }
+                    DialogResponse { close: false, cmds: self.request_preview() }
                 }
                 None => DialogResponse::close(),
             },
@@ -89,11 +89,11 @@ impl ActionMenu {
             KeyCode::Home | KeyCode::End => {
                 self.list.index = if key.code == KeyCode::Home { 0 } else { self.items.len().saturating_sub(1) };
                 self.is_effect_shown = false;
-                DialogResponse { close: false, cmds: self.preview_requests() }
+                DialogResponse { close: false, cmds: self.request_preview() }
             }
             _ if move_selection(&mut self.list, self.items.len(), &key) => {
                 self.is_effect_shown = false;
-                DialogResponse { close: false, cmds: self.preview_requests() }
+                DialogResponse { close: false, cmds: self.request_preview() }
             }
             _ => DialogResponse::stay(),
         }
@@ -108,7 +108,7 @@ impl ActionMenu {
         };
         let keys = [("↵", enter), ("↑ ↓", "choose"), ("Esc", "close")];
         let height = self.items.len() as u16 + 8;
-        let inside = draw_dialog(pen, area, 76.min(area.width), height, ColorRole::Focus, &self.title, &keys);
+        let inside = draw_dialog_frame(pen, area, 76.min(area.width), height, ColorRole::Focus, &self.title, &keys);
         let theme = pen.theme;
         let rows = usize::from(inside.height.saturating_sub(4)).max(1);
         let shown = visible_range(0, self.list.index, rows, self.items.len());
@@ -139,7 +139,7 @@ impl ActionMenu {
         }
         let forecast = self.forecast.as_ref().filter(|forecast| forecast.line == line);
         let Some(consequence) = forecast.and_then(|forecast| forecast.effect.as_ref()) else { return };
-        let (role, glyph) = severity_style(consequence.severity);
+        let (role, glyph) = severity_color_and_glyph(consequence.severity);
         for (row, text) in wrap(&consequence.text, inside.width.saturating_sub(2)).into_iter().take(3).enumerate() {
             let at = y + 1 + row as u16;
             if at < inside.bottom() {

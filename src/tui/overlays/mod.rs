@@ -114,7 +114,7 @@ impl Dialog {
 
 /// A dialog of about `width` × `height` in the middle of `area`, emptied, framed, with its keys in the last row.
 /// Returns the inside above the keys, one column away from the border.
-pub(crate) fn draw_dialog(
+pub(crate) fn draw_dialog_frame(
     pen: &mut Pen<'_>,
     area: Rect,
     width: u16,

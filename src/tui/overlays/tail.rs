@@ -3,7 +3,7 @@
 //! Invariants: at most [`RECORDS_MAX`] records are kept. A selected record stays at its place, and new ones appear above it. A
 //! record is shown once.
 
-use super::{DialogResponse, draw_dialog, letters_as_arrows, move_selection};
+use super::{DialogResponse, draw_dialog_frame, letters_as_arrows, move_selection};
 use crate::glyphs;
 use crate::input::{KeyCode, KeyEvent};
 use crate::list::{ListState, visible_range};
@@ -86,7 +86,8 @@ impl TopicTailDialog {
         let theme = pen.theme;
         let keys = [("↑ ↓", "choose"), ("f", "follow"), ("y", "copy the value"), ("Esc", "close")];
         let title = format!("consume {}", self.topic);
-        let inside = draw_dialog(pen, area, area.width.saturating_sub(2), area.height, ColorRole::Focus, &title, &keys);
+        let inside =
+            draw_dialog_frame(pen, area, area.width.saturating_sub(2), area.height, ColorRole::Focus, &title, &keys);
         if inside.height < 4 {
             return;
         }

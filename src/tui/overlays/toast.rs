@@ -55,7 +55,7 @@ pub fn draw(pen: &mut Pen<'_>, toasts: &[Toast], area: Rect, position: ToastPosi
     let cells = 46.min(area.width);
     let mut bottom = area.bottom();
     for toast in toasts.iter().rev().take(if position == ToastPosition::Top { 1 } else { 2 }) {
-        let lines = lines(toast, cells.saturating_sub(4));
+        let lines = build_lines(toast, cells.saturating_sub(4));
         let height = lines.len() as u16 + 2 + u16::from(has_key_hints(toast));
         let Some(y) = bottom.checked_sub(height).filter(|y| *y >= area.y) else { return };
         let y = if position == ToastPosition::Top { area.y } else { y };
@@ -68,7 +68,7 @@ fn has_key_hints(toast: &Toast) -> bool {
     toast.has_target() || toast.level == HeadlineSeverity::Bad
 }
 
-fn level_style(level: HeadlineSeverity) -> (ColorRole, &'static str) {
+fn level_color_and_glyph(level: HeadlineSeverity) -> (ColorRole, &'static str) {
     match level {
         HeadlineSeverity::Good => (ColorRole::Sync, glyphs::DONE),
         HeadlineSeverity::Notice | HeadlineSeverity::Election => (ColorRole::Lag, glyphs::ATTENTION),
@@ -77,8 +77,8 @@ fn level_style(level: HeadlineSeverity) -> (ColorRole, &'static str) {
 }
 
 /// The lines of a message, each with whether it belongs to the title.
-fn lines(toast: &Toast, cells: u16) -> Vec<(String, bool)> {
-    let title = wrap(&format!("{} {}", level_style(toast.level).1, toast.title), cells);
+fn build_lines(toast: &Toast, cells: u16) -> Vec<(String, bool)> {
+    let title = wrap(&format!("{} {}", level_color_and_glyph(toast.level).1, toast.title), cells);
     let mut lines: Vec<(String, bool)> = title.into_iter().map(|line| (line, true)).collect();
     if !toast.body.is_empty() {
         lines.extend(wrap(&toast.body, cells).into_iter().map(|line| (line, false)));
@@ -89,7 +89,7 @@ fn lines(toast: &Toast, cells: u16) -> Vec<(String, bool)> {
 
 fn draw_toast(pen: &mut Pen<'_>, toast: &Toast, lines: &[(String, bool)], area: Rect) {
     let theme = pen.theme;
-    let role = level_style(toast.level).0;
+    let role = level_color_and_glyph(toast.level).0;
     pen.clear(area, BackgroundRole::Canvas);
     let inside = pen.draw_border(area, theme.fg(role), false, &[], &[]);
     let cells = area.width.saturating_sub(4);

@@ -43,12 +43,12 @@ fn remove_visual_references(text: &str) -> String {
 }
 
 /// Words are not split at hyphens: `under-replicated` is one.
-pub fn wrap_options<'a>(width: usize) -> Options<'a> {
+pub fn text_wrapping_options<'a>(width: usize) -> Options<'a> {
     Options::new(width).word_splitter(WordSplitter::NoHyphenation).word_separator(WordSeparator::AsciiSpace)
 }
 
 fn wrap_plain_text(text: &str) -> String {
-    textwrap::fill(&replace_symbols(&remove_visual_references(text)), wrap_options(WIDTH))
+    textwrap::fill(&replace_symbols(&remove_visual_references(text)), text_wrapping_options(WIDTH))
 }
 
 /// A passage as text, with an empty line after each paragraph.
@@ -68,7 +68,7 @@ fn format_paragraph(paragraph: &Paragraph) -> String {
         return text;
     }
     let (first, rest) = if paragraph.is_item { ("- ", "  ") } else { ("", "") };
-    let options = wrap_options(WIDTH).initial_indent(first).subsequent_indent(rest);
+    let options = text_wrapping_options(WIDTH).initial_indent(first).subsequent_indent(rest);
     format!("{}\n", textwrap::fill(&text, options))
 }
 
@@ -82,7 +82,7 @@ fn format_question(question: &QuizQuestion) -> String {
 }
 
 /// The prompt for an answer.
-pub fn answer_prompt(question: &QuizQuestion) -> String {
+pub fn format_answer_prompt(question: &QuizQuestion) -> String {
     let last = choice_letter(question.choices.len().saturating_sub(1));
     format!("Which one? Type a letter from a to {last}, or press Enter for the answer.")
 }

@@ -1,7 +1,7 @@
 //! Plain mode: the console as lines, for screen readers, logs and pipes.
 //!
-//! The snapshots that the screens show ([`ClusterView`]) become sentences: first a summary ([`PlainTextReporter::summary_lines`]), then a line for each change
-//! ([`PlainTextReporter::change_lines`]). `terminal::session` is the loop around it.
+//! The snapshots that the screens show ([`ClusterView`]) become sentences: first a summary ([`PlainTextReporter::report_summary`]), then a line for each change
+//! ([`PlainTextReporter::report_changes`]). `terminal::session` is the loop around it.
 //!
 //! Invariants: there are no colours, borders and keys, and words replace symbols that a screen reader cannot read. There are at most `BURST` lines
 //! at once, then `LINES_PER_SECOND`; omitted lines are counted.
@@ -13,7 +13,7 @@ pub mod sentences;
 
 use super::headline::sentence::HeadlineSeverity;
 use super::headline::{self};
-use super::numbers::{format_count, format_event_time, format_time, pluralize};
+use super::numbers::{format_cluster_time, format_count, format_event_time, pluralize};
 use kafkarium_observer::view::{ClockMode, ClusterView, LedgerView, TimelineEvent, TimelineEventKind};
 use std::collections::BTreeMap;
 
@@ -47,7 +47,7 @@ fn ledger_counts(ledger: &LedgerView) -> LedgerCounts {
 
 impl PlainTextReporter {
     /// Describes the cluster. Later calls of `changes` start from this state.
-    pub fn summary_lines(&mut self, view: &ClusterView) -> Vec<String> {
+    pub fn report_summary(&mut self, view: &ClusterView) -> Vec<String> {
         let headline = headline::cluster_headline(view);
         self.last_event = Some(newest_event_id(view));
         (self.at_ms, self.clock, self.chip) = (view.at_ms, view.clock, headline.chip);
@@ -59,17 +59,17 @@ impl PlainTextReporter {
     }
 
     /// The changes since the last view. `now_ms` is real time since the start, for the limit of the rate.
-    pub fn change_lines(&mut self, view: &ClusterView, now_ms: u64) -> Vec<String> {
+    pub fn report_changes(&mut self, view: &ClusterView, now_ms: u64) -> Vec<String> {
         let mut changes = Vec::new();
         let is_rewound = view.at_ms < self.at_ms;
         if is_rewound {
             changes.push((view.at_ms, "Time has gone back to this moment.".to_owned()));
             self.last_event = Some(newest_event_id(view));
         }
-        changes.extend(self.clock_change_line(view, is_rewound));
-        changes.extend(self.new_event_lines(view));
-        changes.extend(self.headline_change_line(view));
-        changes.extend(self.ledger_change_line(view));
+        changes.extend(self.report_clock_change(view, is_rewound));
+        changes.extend(self.report_new_events(view));
+        changes.extend(self.report_headline_change(view));
+        changes.extend(self.report_ledger_change(view));
         self.at_ms = view.at_ms;
         self.limiter.refill(now_ms);
         let mut lines = Vec::new();
@@ -96,7 +96,7 @@ impl PlainTextReporter {
         self.suppressed > 0
     }
 
-    fn clock_change_line(&mut self, view: &ClusterView, is_rewound: bool) -> Option<(u64, String)> {
+    fn report_clock_change(&mut self, view: &ClusterView, is_rewound: bool) -> Option<(u64, String)> {
         let was = std::mem::replace(&mut self.clock, view.clock);
         let text = match (was, view.clock) {
             (ClockMode::Live { .. }, ClockMode::Live { .. }) => return None,
@@ -110,7 +110,7 @@ impl PlainTextReporter {
     }
 
     /// The new events of the timeline. Of many of one kind, a few are listed and the others counted.
-    fn new_event_lines(&mut self, view: &ClusterView) -> Vec<(u64, String)> {
+    fn report_new_events(&mut self, view: &ClusterView) -> Vec<(u64, String)> {
         let last_event = self.last_event.unwrap_or(0);
         let new: Vec<&TimelineEvent> = view.timeline.events.iter().filter(|event| event.id > last_event).collect();
         let mut of_kind: BTreeMap<TimelineEventKind, Vec<&TimelineEvent>> = BTreeMap::new();
@@ -146,7 +146,7 @@ impl PlainTextReporter {
         lines
     }
 
-    fn headline_change_line(&mut self, view: &ClusterView) -> Option<(u64, String)> {
+    fn report_headline_change(&mut self, view: &ClusterView) -> Option<(u64, String)> {
         let headline = headline::cluster_headline(view);
         if headline.chip == self.chip {
             return None;
@@ -162,7 +162,7 @@ impl PlainTextReporter {
         Some((view.at_ms, format!("{}: {}{ledger_text}", headline.chip, to_sentence(&headline.to_text()))))
     }
 
-    fn ledger_change_line(&mut self, view: &ClusterView) -> Option<(u64, String)> {
+    fn report_ledger_change(&mut self, view: &ClusterView) -> Option<(u64, String)> {
         let ledger = view.ledger.as_ref()?;
         let new = ledger_counts(ledger);
         let old = self.ledger_counts.replace(new)?;
@@ -176,7 +176,7 @@ fn newest_event_id(view: &ClusterView) -> u64 {
 
 /// A line of the log: the time, then the event.
 fn format_log_line(view: &ClusterView, at_ms: u64, what: &str) -> String {
-    replace_symbols(&format!("{}: {what}", format_time(view, at_ms, 1)))
+    replace_symbols(&format!("{}: {what}", format_cluster_time(view, at_ms, 1)))
 }
 
 /// An event as a sentence: with a capital if it begins with a word, and a full stop. Names keep their case.

@@ -6,7 +6,7 @@
 //! Not here: changes ([`super::PlainTextReporter`]).
 
 use super::super::headline;
-use super::super::numbers::{UNKNOWN, format_count, format_duration, format_offset, format_time, pluralize};
+use super::super::numbers::{UNKNOWN, format_cluster_time, format_count, format_duration, format_offset, pluralize};
 use super::super::widgets::mark;
 use kafkarium_command::{CommandDoc, CommandOutcome};
 use kafkarium_observer::rules::RULE_NAMES;
@@ -148,7 +148,7 @@ pub fn describe_partitions(view: &ClusterView) -> Vec<String> {
 
 fn describe_partition(row: &PartitionRow) -> String {
     if row.folded.partitions > 0 {
-        return format!("{}: {}.", row.name, mark::format_folded_topic(row.folded));
+        return format!("{}: {}.", row.name, mark::format_collapsed_topic(row.folded));
     }
     let leader = row.leader.map_or_else(|| "no leader".to_owned(), |leader| format!("leader {leader}"));
     let ids = |brokers: &[kafkarium_observer::view::BrokerId]| {
@@ -218,7 +218,7 @@ pub fn format_explanation(view: &ClusterView, explanation: Option<&Explanation>)
     }
     lines.extend(explanation.steps.iter().map(|step| match step.expected {
         true => format!("In {}: {}", format_duration(step.at_ms.saturating_sub(view.at_ms)), step.text),
-        false => format!("{}: {}", format_time(view, step.at_ms, 1), step.text),
+        false => format!("{}: {}", format_cluster_time(view, step.at_ms, 1), step.text),
     }));
     lines
 }

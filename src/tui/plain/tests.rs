@@ -27,22 +27,22 @@ fn view(at_ms: u64, events: &[(u64, TimelineEventKind, &str)]) -> ClusterView {
 #[test]
 fn an_event_is_printed_once_with_its_time() {
     let mut reporter = PlainTextReporter::default();
-    reporter.summary_lines(&view(1_000, &[(1, TimelineEventKind::BrokerUp, "broker 1 is up")]));
+    reporter.report_summary(&view(1_000, &[(1, TimelineEventKind::BrokerUp, "broker 1 is up")]));
     let events =
         [(1, TimelineEventKind::BrokerUp, "broker 1 is up"), (2, TimelineEventKind::IsrShrunk, "orders-0 ISR 1,2 → 1")];
     let next = view(4_210, &events);
-    assert_eq!(reporter.change_lines(&next, 0), ["T 4.2 s: orders-0 ISR 1,2 to 1."]);
-    assert_eq!(reporter.change_lines(&next, 250), [""; 0]);
+    assert_eq!(reporter.report_changes(&next, 0), ["T 4.2 s: orders-0 ISR 1,2 to 1."]);
+    assert_eq!(reporter.report_changes(&next, 250), [""; 0]);
 }
 
 #[test]
 fn of_many_events_of_a_kind_a_few_are_listed_and_the_rest_counted() {
     let mut reporter = PlainTextReporter::default();
-    reporter.summary_lines(&view(0, &[]));
+    reporter.report_summary(&view(0, &[]));
     let names: Vec<String> = (0..100).map(|number| format!("orders-{number} led by 2, epoch 3")).collect();
     let events: Vec<_> =
         (1..).zip(&names).map(|(id, text)| (id, TimelineEventKind::LeaderElected, &text[..])).collect();
-    let lines = reporter.change_lines(&view(500, &events), 0);
+    let lines = reporter.report_changes(&view(500, &events), 0);
     assert_eq!(lines.len(), SAME_KIND_MAX + 1, "{lines:?}");
     assert_eq!(lines[SAME_KIND_MAX], "T 0.5 s: And 96 more like it: partitions have a new leader.");
 }
@@ -50,7 +50,7 @@ fn of_many_events_of_a_kind_a_few_are_listed_and_the_rest_counted() {
 #[test]
 fn the_line_rate_is_bounded_and_omitted_lines_are_counted() {
     let mut reporter = PlainTextReporter::default();
-    reporter.summary_lines(&view(0, &[]));
+    reporter.report_summary(&view(0, &[]));
     let kinds = [
         TimelineEventKind::BrokerDied,
         TimelineEventKind::BrokerUp,
@@ -62,12 +62,12 @@ fn the_line_rate_is_bounded_and_omitted_lines_are_counted() {
     for poll in 1..=40_u64 {
         let events: Vec<_> = (0..).zip(kinds).map(|(index, kind)| (poll * 10 + index, kind, "something")).collect();
         happened += events.len() as u64;
-        lines.extend(reporter.change_lines(&view(poll * 250, &events), poll * 250));
+        lines.extend(reporter.report_changes(&view(poll * 250, &events), poll * 250));
     }
     assert!(lines.len() as u64 <= BURST + 10 * LINES_PER_SECOND, "{} lines", lines.len());
     // Once it is quiet, every change was printed or counted.
     let quiet = view(20_000, &[]);
-    lines.extend(reporter.change_lines(&quiet, 20_000));
+    lines.extend(reporter.report_changes(&quiet, 20_000));
     assert!(!reporter.has_suppressed());
     for line in &lines {
         let counted = line.strip_suffix(" happened too fast to list.");
@@ -80,11 +80,11 @@ fn the_line_rate_is_bounded_and_omitted_lines_are_counted() {
 #[test]
 fn a_rewind_is_printed_and_repeated_events_are_printed_again() {
     let mut reporter = PlainTextReporter::default();
-    reporter.summary_lines(&view(1_000, &[]));
+    reporter.report_summary(&view(1_000, &[]));
     let died = [(3, TimelineEventKind::BrokerDied, "kill −9 broker 1")];
-    assert_eq!(reporter.change_lines(&view(2_000, &died), 0), ["T 2.0 s: Kill -9 broker 1."]);
-    assert_eq!(reporter.change_lines(&view(1_500, &[]), 250), ["T 1.5 s: Time has gone back to this moment."]);
-    assert_eq!(reporter.change_lines(&view(2_000, &died), 500), ["T 2.0 s: Kill -9 broker 1."]);
+    assert_eq!(reporter.report_changes(&view(2_000, &died), 0), ["T 2.0 s: Kill -9 broker 1."]);
+    assert_eq!(reporter.report_changes(&view(1_500, &[]), 250), ["T 1.5 s: Time has gone back to this moment."]);
+    assert_eq!(reporter.report_changes(&view(2_000, &died), 500), ["T 2.0 s: Kill -9 broker 1."]);
 }
 
 #[test]
@@ -94,9 +94,9 @@ fn a_change_of_the_ledger_is_printed() {
         let ledger = LedgerView { acked: 10_000, readable: 9_990, lost, ..LedgerView::default() };
         ClusterView { ledger: Some(ledger), ..view(at_ms, &[]) }
     };
-    reporter.summary_lines(&with(0, 1_000));
-    assert_eq!(reporter.change_lines(&with(0, 2_000), 0), [""; 0]);
-    let reported = reporter.change_lines(&with(3, 3_000), 0);
+    reporter.report_summary(&with(0, 1_000));
+    assert_eq!(reporter.report_changes(&with(0, 2_000), 0), [""; 0]);
+    let reported = reporter.report_changes(&with(3, 3_000), 0);
     assert_eq!(reported, ["T 3.0 s: Records: 10.0k acknowledged, 9,990 readable, 3 lost, 0 duplicated, 0 reordered."]);
 }
 

@@ -16,7 +16,7 @@ pub(super) fn draw_confirm_hint(pen: &mut Pen<'_>, pending: &PendingKeyConfirm, 
         Some(consequence) => (consequence.severity, consequence.text.as_str()),
         None => (EffectSeverity::Harmless, ""),
     };
-    let (role, glyph) = overlays::palette::severity_style(severity);
+    let (role, glyph) = overlays::palette::severity_color_and_glyph(severity);
     let undo = match (&pending.forecast.undo, severity) {
         (_, EffectSeverity::Refused) | (None, _) => String::new(),
         (Some(_), _) => "  u undoes it".to_string(),

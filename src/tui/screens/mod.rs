@@ -23,7 +23,7 @@ pub(crate) mod topics;
 pub(crate) mod wire;
 
 use super::headline::sentence::StatusHeadline;
-use super::keymap::{KeyBinding, ScreenKeymap, help_only};
+use super::keymap::{KeyBinding, ScreenKeymap, help_only_binding};
 use super::layout::{ScreenLayout, TimelineHeight};
 use super::list::SelectionMove;
 use super::model::Model;
@@ -167,7 +167,7 @@ impl Screen {
 /// The parts that a screen may leave out. Every screen replaces the first four, and `draw`.
 const DEFAULTS: ScreenSpec = ScreenSpec {
     name: "",
-    tab: help_only("", ""),
+    tab: help_only_binding("", ""),
     keys: ScreenKeymap(&[]),
     help: &[],
     timeline_height: TimelineHeight::Usual,
@@ -195,6 +195,6 @@ fn show(model: &mut Model, screen: Screen) -> Vec<Cmd> {
 }
 
 /// `Esc` on a screen without steps of its own: removes the messages, or else opens the Cluster screen.
-fn back_to_cluster(model: &mut Model) -> Vec<Cmd> {
+fn dismiss_or_show_cluster(model: &mut Model) -> Vec<Cmd> {
     if dismiss_notices(model) { Vec::new() } else { show(model, Screen::Cluster) }
 }

@@ -274,7 +274,7 @@ enum UnixSignal {
 }
 
 /// Signals on a channel.
-fn signal_receiver() -> io::Result<Receiver<UnixSignal>> {
+fn listen_for_signals() -> io::Result<Receiver<UnixSignal>> {
     use tokio::signal::unix::{SignalKind, signal};
     let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
     let (send, receive) = channel();

@@ -9,7 +9,7 @@ use super::recording::{OutputCapture, ScreenRecording, TeeStdout};
 use super::saving::{self, LessonReplayFn};
 use super::{events, scores};
 use crate::draw::{downgrade_for_terminal, draw};
-use crate::driver::{ConsoleDriver, millis, notice_from_result, render_screenshot};
+use crate::driver::{ConsoleDriver, notice_from_result, render_screenshot, whole_millis};
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::msg::{Cmd, Msg};
 use crate::pen::Pen;
@@ -96,7 +96,7 @@ pub enum ConsoleExitReason {
 /// # Errors
 /// If the terminal cannot be used. One that is closed later is [`ConsoleExitReason::TerminalGone`].
 pub fn run(mut backend: impl ConsoleBackend, options: ConsoleOptions) -> io::Result<ConsoleExitReason> {
-    let signals = terminal::signal_receiver()?;
+    let signals = terminal::listen_for_signals()?;
     terminal::enter_raw_mode(options.mouse)?;
     let (theme, probe) = detect_theme(&options);
     let history_file = options.history_file.clone();
@@ -121,7 +121,7 @@ pub fn run(mut backend: impl ConsoleBackend, options: ConsoleOptions) -> io::Res
 /// # Errors
 /// When the terminal cannot be used.
 pub fn prompt_for_port(page: &PortInUsePage, options: &ConsoleOptions) -> io::Result<PortInUseChoice> {
-    let signals = terminal::signal_receiver()?;
+    let signals = terminal::listen_for_signals()?;
     terminal::enter_raw_mode(false)?;
     let (theme, _) = detect_theme(options);
     let result = port_prompt_loop(page, &theme, &signals);
@@ -271,7 +271,7 @@ impl ConsoleApp {
                 // All waiting events are handled before the next frame.
                 loop {
                     self.on_event(backend, event::read()?);
-                    if self.run_commands(backend)? {
+                    if self.drain_outbox(backend)? {
                         return Ok(ConsoleExitReason::Quit);
                     }
                     if !terminal::wait_for_input(Duration::ZERO)? {
@@ -287,7 +287,7 @@ impl ConsoleApp {
                 }
             }
             self.driver.poll_cluster(backend, self.started_at.elapsed());
-            if self.run_commands(backend)? {
+            if self.drain_outbox(backend)? {
                 return Ok(ConsoleExitReason::Quit);
             }
             if self.driver.is_frame_due(self.started_at.elapsed()) {
@@ -310,11 +310,11 @@ impl ConsoleApp {
     }
 
     fn now_ms(&self) -> u64 {
-        millis(self.started_at.elapsed())
+        whole_millis(self.started_at.elapsed())
     }
 
     /// Runs the commands that the driver leaves to the terminal, until there are no more. Returns whether the user quits.
-    fn run_commands(&mut self, backend: &mut impl ConsoleBackend) -> io::Result<bool> {
+    fn drain_outbox(&mut self, backend: &mut impl ConsoleBackend) -> io::Result<bool> {
         while !self.driver.outbox.is_empty() {
             let cmd = self.driver.outbox.remove(0);
             if cmd == Cmd::Quit {
@@ -331,9 +331,9 @@ impl ConsoleApp {
     fn execute(&mut self, backend: &mut impl ConsoleBackend, cmd: Cmd) -> io::Result<Option<Msg>> {
         let failure = |reason| notice_from_result(Err(reason));
         Ok(Some(match cmd {
-            Cmd::Copy(text) => copy(&text)?,
+            Cmd::Copy(text) => copy_with_notice(&text)?,
             Cmd::CopyFile(path) => match std::fs::read_to_string(&path) {
-                Ok(text) => copy(&text)?,
+                Ok(text) => copy_with_notice(&text)?,
                 Err(error) => failure(format!("{}: {error}", path.display())),
             },
             Cmd::Screenshot(path) => self.save_screenshot(&path),
@@ -439,7 +439,7 @@ impl ConsoleApp {
             self.driver.dispatch(backend, Msg::Resize(width, height));
         }
         self.driver.refresh_view(backend);
-        self.run_commands(backend)?;
+        self.drain_outbox(backend)?;
         let model = &self.driver.model;
         self.screen.draw(|area, buffer| draw(model, &model.view, &model.theme, area, buffer))?;
         let view = Arc::clone(&self.driver.model.view);
@@ -456,7 +456,7 @@ fn read_history(file: &Path) -> Vec<String> {
 }
 
 /// Puts a text on the clipboard, and returns the message about it.
-fn copy(text: &str) -> io::Result<Msg> {
+fn copy_with_notice(text: &str) -> io::Result<Msg> {
     // An empty text would only clear the clipboard.
     if text.is_empty() {
         return Ok(notice_from_result(Err("There is nothing to copy".to_owned())));

@@ -9,13 +9,13 @@
 use super::asciicast::{self, AsciicastWriter};
 use super::saving::{self, LessonReplayFn};
 use crate::commands::{self, ConsoleOnlyCommand};
-use crate::driver::{ConsoleDriver, millis, render_screenshot};
+use crate::driver::{ConsoleDriver, render_screenshot, whole_millis};
 use crate::headline;
 use crate::msg::Msg;
 use crate::plain::{PlainTextReporter, replace_symbols, sentences};
 use crate::theme::{Theme, ThemeName};
 use crate::update::update;
-use kafkarium_command::placement::kafka_tool_options;
+use kafkarium_command::placement::format_kafka_reassign_flags;
 use kafkarium_command::{Command, CommandOutcome, TopicCommand, parse_line, redact_line};
 use kafkarium_observer::observation::file::write_new_file;
 use kafkarium_observer::view::{
@@ -109,7 +109,7 @@ struct RecordingPrinter<W> {
 
 impl<W: Write> RecordingPrinter<W> {
     fn now_ms(&self) -> u64 {
-        millis(self.started_at.elapsed())
+        whole_millis(self.started_at.elapsed())
     }
 
     fn print_lines(&mut self, lines: &[String]) -> io::Result<()> {
@@ -176,7 +176,7 @@ struct PlainModeSession<'a, P, W> {
 impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
     fn run(&mut self, lines: &Receiver<String>, is_ending: &AtomicBool) -> io::Result<()> {
         let view = self.backend.view(&ViewRequest::default());
-        let summary = self.reporter.summary_lines(&view);
+        let summary = self.reporter.report_summary(&view);
         self.out.print_lines(&summary)?;
         let (mut had_lines, mut has_ended) = (false, false);
         while !is_ending.load(Ordering::Acquire) && !self.has_quit {
@@ -223,7 +223,7 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
         }
         let view = self.backend.view(&ViewRequest::default());
         let now_ms = self.out.now_ms();
-        let changes = self.reporter.change_lines(&view, now_ms);
+        let changes = self.reporter.report_changes(&view, now_ms);
         if changes.is_empty() { Ok(()) } else { self.out.print_lines(&changes) }
     }
 
@@ -293,7 +293,7 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
                 })
             }
             "screenshot" if !rest.is_empty() => self.save_screenshot(Path::new(rest)),
-            "record" => self.on_record_command(rest),
+            "record" => self.control_recording(rest),
             "keep" if !rest.is_empty() => {
                 let result = self.backend.export_recording().and_then(|file| write_new_file(Path::new(rest), &file));
                 self.out.print_line(result.unwrap_or_else(|reason| format!("Failed: {reason}")))
@@ -365,7 +365,7 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
         }
         let moving = command.as_ref().filter(|command| command.reassign_options().is_some_and(|moving| !moving.plan));
         if let Some(moving) = moving.and_then(Command::reassign_options).filter(|_| effect.is_some()) {
-            let options = kafka_tool_options(moving.throttle.map(|rate| rate.0.0));
+            let options = format_kafka_reassign_flags(moving.throttle.map(|rate| rate.0.0));
             let server = match self.backend.view(&ViewRequest::default()).host.kafka_tool_options() {
                 server if server.is_empty() => "SERVER".to_owned(),
                 server => server,
@@ -437,7 +437,7 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
         self.out.print_line(result.unwrap_or_else(|reason| format!("Failed: {reason}")))
     }
 
-    fn on_record_command(&mut self, rest: &str) -> io::Result<()> {
+    fn control_recording(&mut self, rest: &str) -> io::Result<()> {
         match rest {
             "" => self.out.print_line("record needs a file, or off."),
             "off" if self.out.recorder.is_none() => self.out.print_line("Nothing is recorded."),

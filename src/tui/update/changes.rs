@@ -1,11 +1,11 @@
 //! Keys that change the cluster: each shows its effect, and then becomes a line of the command language.
 
-use super::{open_topic_form, refuse};
+use super::{open_new_topic_form, show_refusal};
 use crate::model::{Model, PendingKeyConfirm};
 use crate::msg::{Cmd, CommandPreview};
 use crate::overlays::fault_form::CommandForm;
 use crate::overlays::{Dialog, confirm, menu};
-use kafkarium_command::placement::kafka_tool_options;
+use kafkarium_command::placement::format_kafka_reassign_flags;
 use kafkarium_command::values::StartPosition;
 use kafkarium_command::{Command, ConsumeCommand, ReassignCommand, TopicCommand, parse_line};
 use kafkarium_observer::view::{BrokerCard, BrokerState, EffectSeverity, TailStart};
@@ -16,7 +16,7 @@ const PREVIEW_TTL_MS: u64 = 10_000;
 const PREVIEW_REFRESH_MS: u64 = 1_000;
 
 /// Removes an old effect from the hint row, because it may no longer be true.
-pub(crate) fn expire_preview(model: &mut Model) {
+pub(crate) fn expire_pending_confirm(model: &mut Model) {
     if model
         .pending_confirm
         .as_ref()
@@ -27,7 +27,7 @@ pub(crate) fn expire_preview(model: &mut Model) {
 }
 
 /// Requests the users again while the confirmation is open, because the lookup takes time.
-pub(crate) fn refresh_preview(model: &mut Model) -> Vec<Cmd> {
+pub(crate) fn refresh_confirm_dialog(model: &mut Model) -> Vec<Cmd> {
     let now_ms = model.now_ms;
     let Some(Dialog::Confirm(confirm::ConfirmDialog {
         cmd: Cmd::Submit(line), confirmation: Some(confirmation), ..
@@ -60,11 +60,11 @@ pub(crate) fn select_adjacent_broker(model: &mut Model, to_next: bool) -> Vec<Cm
     };
     let Some(card) = brokers.get(next) else { return Vec::new() };
     model.cluster.broker = Some(card.id);
-    preview_selected(model)
+    request_broker_preview(model)
 }
 
 /// Requests the effect for the selected column.
-pub(crate) fn preview_selected(model: &mut Model) -> Vec<Cmd> {
+pub(crate) fn request_broker_preview(model: &mut Model) -> Vec<Cmd> {
     model.pending_confirm = None;
     model.pending_change = None;
     match selected_broker(model) {
@@ -124,7 +124,7 @@ pub(crate) fn delete_topic(model: &mut Model) -> Vec<Cmd> {
 /// Runs a command on the selected broker. The effect of a kill is always shown first, that of a reversible command only if it is severe.
 fn run_on_broker(model: &mut Model, always_preview: bool, line: impl Fn(&BrokerCard) -> String) -> Vec<Cmd> {
     let Some(card) = selected_broker(model) else {
-        return refuse(model, "No broker is selected; h and l choose one.");
+        return show_refusal(model, "No broker is selected; h and l choose one.");
     };
     let line = line(&card);
     if model.pending_confirm.as_ref().is_some_and(|pending| pending.forecast.line == line) {
@@ -181,7 +181,7 @@ pub(crate) fn on_forecast(model: &mut Model, forecast: CommandPreview) -> Vec<Cm
 pub(crate) fn submit(model: &mut Model, line: &str) -> Vec<Cmd> {
     // The parsed command decides, not its spelling: `topic rm` deletes too.
     let command = parse_line(line).ok();
-    if let Some(tail) = command.as_ref().and_then(to_tail_cmd) {
+    if let Some(tail) = command.as_ref().and_then(live_tail_cmd) {
         return vec![tail];
     }
     match command {
@@ -208,7 +208,10 @@ fn show_reassignment_plan(model: &mut Model, command: &Command) -> Vec<Cmd> {
     let throttle = command.reassign_options().and_then(|moving| moving.throttle).map(|rate| rate.0.0);
     let kafka_command = match server.as_str() {
         "" => String::new(),
-        _ => format!("kafka-reassign-partitions.sh --bootstrap-server {server} {}", kafka_tool_options(throttle)),
+        _ => format!(
+            "kafka-reassign-partitions.sh --bootstrap-server {server} {}",
+            format_kafka_reassign_flags(throttle)
+        ),
     };
     model.overlays.push(Dialog::Confirm(confirm::ConfirmDialog {
         title: format!("{line}?"),
@@ -224,7 +227,7 @@ fn show_reassignment_plan(model: &mut Model, command: &Command) -> Vec<Cmd> {
 }
 
 /// `consume TOPIC` without conditions is the live tail: it reads until it is closed.
-fn to_tail_cmd(command: &Command) -> Option<Cmd> {
+fn live_tail_cmd(command: &Command) -> Option<Cmd> {
     let Command::Consume(ConsumeCommand::Records(consume)) = command else { return None };
     let from = match consume.from {
         StartPosition::Earliest => TailStart::Start,
@@ -276,7 +279,7 @@ fn open_confirm_dialog(model: &mut Model, command: &Command) -> Vec<Cmd> {
     vec![Cmd::RequestForecast(line.to_string())]
 }
 
-pub(crate) fn menu_item(key: char, text: impl Into<String>, note: &str, line: String) -> menu::MenuItem {
+pub(crate) fn new_menu_item(key: char, text: impl Into<String>, note: &str, line: String) -> menu::MenuItem {
     menu::MenuItem { key, text: text.into(), note: note.to_string(), cmd: Cmd::Run(line) }
 }
 
@@ -285,7 +288,7 @@ pub(crate) fn open_menu(model: &mut Model, title: String, items: Vec<menu::MenuI
         return Vec::new();
     }
     let menu = menu::ActionMenu::new(title, items);
-    let requests = menu.preview_requests();
+    let requests = menu.request_preview();
     model.overlays.push(Dialog::Menu(menu));
     requests
 }
@@ -302,14 +305,14 @@ pub(crate) fn open_cut_menu(model: &mut Model) -> Vec<Cmd> {
         .zip('1'..)
         .map(|(other, index)| {
             let key = char::from_digit(other.id.0.rem_euclid(10) as u32, 10).unwrap_or(index);
-            menu_item(
+            new_menu_item(
                 key,
                 format!("broker {}", other.id),
                 "silence both ways, until healed",
                 format!("link cut {id} {}", other.id),
             )
         })
-        .chain([menu_item('c', "its clients", "no answer, until healed", format!("link cut {id} clients"))])
+        .chain([new_menu_item('c', "its clients", "no answer, until healed", format!("link cut {id} clients"))])
         .collect();
     open_menu(model, format!("Cut the link of broker {id} to"), items)
 }
@@ -319,19 +322,19 @@ pub(crate) fn broker_menu_items(card: &BrokerCard) -> Vec<menu::MenuItem> {
     let id = card.id;
     let mut items = Vec::new();
     if card.state.is_dead() {
-        items.push(menu_item('R', "start", "same id, port and log", format!("start {id}")));
+        items.push(new_menu_item('R', "start", "same id, port and log", format!("start {id}")));
     } else {
-        items.push(menu_item('K', "kill −9", "process ends, the cache stays", format!("kill {id}")));
-        items.push(menu_item('O', "power loss", "unsynced records go too", format!("powerloss {id}")));
+        items.push(new_menu_item('K', "kill −9", "process ends, the cache stays", format!("kill {id}")));
+        items.push(new_menu_item('O', "power loss", "unsynced records go too", format!("powerloss {id}")));
         if card.state == BrokerState::Suspended {
-            items.push(menu_item('S', "resume", "continues where it stopped", format!("resume {id}")));
+            items.push(new_menu_item('S', "resume", "continues where it stopped", format!("resume {id}")));
         } else {
-            items.push(menu_item('S', "suspend", "frozen, sockets stay open", format!("suspend {id}")));
+            items.push(new_menu_item('S', "suspend", "frozen, sockets stay open", format!("suspend {id}")));
         }
-        items.push(menu_item('R', "restart", "clean stop, then start", format!("restart {id}")));
-        items.push(menu_item('Q', "stop", "leaders move first, log flushed", format!("stop {id}")));
+        items.push(new_menu_item('R', "restart", "clean stop, then start", format!("restart {id}")));
+        items.push(new_menu_item('Q', "stop", "leaders move first, log flushed", format!("stop {id}")));
     }
-    items.push(menu_item('N', "wipe", "its disk is replaced by an empty one", format!("wipe {id}")));
+    items.push(new_menu_item('N', "wipe", "its disk is replaced by an empty one", format!("wipe {id}")));
     items
 }
 
@@ -339,17 +342,17 @@ pub(crate) fn broker_menu_items(card: &BrokerCard) -> Vec<menu::MenuItem> {
 fn reassignment_menu_items(model: &Model, card: Option<&BrokerCard>) -> Vec<menu::MenuItem> {
     let mut items = Vec::new();
     if model.view.totals.moving > 0 {
-        items.push(menu_item('m', "reassignments", "how far, and how long they take", "reassign list".into()));
-        items.push(menu_item('C', "cancel reassignments", "back to the old replicas", "reassign cancel".into()));
+        items.push(new_menu_item('m', "reassignments", "how far, and how long they take", "reassign list".into()));
+        items.push(new_menu_item('C', "cancel reassignments", "back to the old replicas", "reassign cancel".into()));
     }
     if model.view.brokers.len() < 2 || model.view.totals.partitions == 0 {
         return items;
     }
     if let Some(card) = card.filter(|card| card.state.is_responsive()) {
         let line = format!("drain {}", card.id);
-        items.push(menu_item('d', format!("drain {}", card.id), "others lead and hold its partitions", line));
+        items.push(new_menu_item('d', format!("drain {}", card.id), "others lead and hold its partitions", line));
     }
-    items.push(menu_item('b', "spread partitions", "equal shares for all brokers", "spread".into()));
+    items.push(new_menu_item('b', "spread partitions", "equal shares for all brokers", "spread".into()));
     items
 }
 
@@ -365,21 +368,21 @@ pub(crate) fn open_actions(model: &mut Model) -> Vec<Cmd> {
     let card = card.filter(|_| can.faults || !items.is_empty());
     let partition = model.cluster.list.selected.clone();
     if let Some(name) = &partition {
-        items.push(menu_item(
+        items.push(new_menu_item(
             'i',
             format!("describe {}", name.topic),
             "settings and partitions",
             format!("topic describe {}", name.topic),
         ));
         if !name.is_all_of_topic() {
-            items.push(menu_item(
+            items.push(new_menu_item(
                 'e',
                 format!("elect {name}"),
                 "back to the preferred leader",
                 format!("elect preferred {name}"),
             ));
         }
-        items.push(menu_item(
+        items.push(new_menu_item(
             'D',
             format!("delete {}", name.topic),
             "with all its records",
@@ -390,14 +393,14 @@ pub(crate) fn open_actions(model: &mut Model) -> Vec<Cmd> {
         (Some(card), Some(name)) => format!("Broker {} and {name}", card.id),
         (Some(card), None) => format!("Broker {}", card.id),
         (None, Some(name)) => name.to_string(),
-        (None, None) => return open_topic_form(model),
+        (None, None) => return open_new_topic_form(model),
     };
     open_menu(model, title, items)
 }
 
 /// Opens a form for a fault or for access, and requests its effect.
 pub(crate) fn open_command_form(model: &mut Model, form: CommandForm) -> Vec<Cmd> {
-    let requests = form.preview_requests();
+    let requests = form.request_preview();
     model.overlays.push(Dialog::Fault(Box::new(form)));
     requests
 }

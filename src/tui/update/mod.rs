@@ -97,7 +97,7 @@ pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
             Vec::new()
         }
     };
-    let cmds = route_cmds(model, cmds);
+    let cmds = resolve_command_lines(model, cmds);
     records::rewrap_value(model);
     cmds
 }
@@ -107,7 +107,7 @@ fn on_background_reply(model: &mut Model, line: &str, reply: Reply) -> Vec<Cmd> 
     match line.parse() {
         Ok(Command::Acl(_) | Command::User(_) | Command::Quota(_)) => access::on_list_response(model, line, reply),
         // The Pipelines screen also shows the error for a name that the language does not accept.
-        _ => pipelines::on_records(model, reply),
+        _ => pipelines::on_sample_reply(model, reply),
     }
 }
 
@@ -115,11 +115,11 @@ fn on_background_reply(model: &mut Model, line: &str, reply: Reply) -> Vec<Cmd> 
 fn on_tick(model: &mut Model, now_ms: u64) -> Vec<Cmd> {
     model.now_ms = now_ms;
     model.toasts.retain(|toast| !toast.is_expired(now_ms));
-    changes::expire_preview(model);
+    changes::expire_pending_confirm(model);
     time::on_tick(model);
     model.pressed_key = model.pressed_key.filter(|echo| now_ms.saturating_sub(echo.since_ms) < KEY_ECHO_MS);
-    let mut cmds = changes::refresh_preview(model);
-    cmds.extend(pipelines::request_records(model));
+    let mut cmds = changes::refresh_confirm_dialog(model);
+    cmds.extend(pipelines::request_sample(model));
     cmds.extend(access::request_if_due(model));
     cmds
 }
@@ -168,7 +168,7 @@ pub(super) fn show_toast(model: &mut Model, level: HeadlineSeverity, title: Stri
 }
 
 /// Shows why a key has no effect.
-pub(super) fn refuse(model: &mut Model, reason: &str) -> Vec<Cmd> {
+pub(super) fn show_refusal(model: &mut Model, reason: &str) -> Vec<Cmd> {
     show_toast(model, HeadlineSeverity::Notice, reason.to_owned(), String::new());
     Vec::new()
 }
@@ -277,7 +277,7 @@ pub(super) fn open_explanation(model: &mut Model) -> Vec<Cmd> {
     let about = match event.map(|event| (event.partition.clone(), event.broker)) {
         Some((Some(partition), _)) => ExplainSubject::Partition(partition),
         Some((None, Some(broker))) => ExplainSubject::Broker(broker),
-        _ => model.explain_subject(),
+        _ => model.subject_to_explain(),
     };
     model.overlays.push(Dialog::Explain(about, 0));
     Vec::new()
@@ -319,7 +319,7 @@ pub(super) fn quit(model: &mut Model) -> Vec<Cmd> {
 /// Opens the palette with the beginning of a line.
 pub(super) fn open_palette(model: &mut Model, line: &str) -> Vec<Cmd> {
     let palette = palette::CommandPalette::new(Arc::clone(&model.commands), &model.history, line);
-    let requests = palette.preview_requests();
+    let requests = palette.request_preview();
     model.overlays.push(Dialog::Palette(Box::new(palette)));
     requests
 }
@@ -335,7 +335,7 @@ pub(super) fn open_consume_form(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Opens the form of a new topic.
-pub(super) fn open_topic_form(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn open_new_topic_form(model: &mut Model) -> Vec<Cmd> {
     open_form(model, TopicFormKind::NewTopic)
 }
 
@@ -364,7 +364,9 @@ fn open_form(model: &mut Model, kind: TopicFormKind) -> Vec<Cmd> {
 
 /// Opens the target of the newest message that has one; without such a message, a mark.
 pub(super) fn go_to_toast_target(model: &mut Model) -> Vec<Cmd> {
-    let Some(index) = model.toasts.iter().rposition(Toast::has_target) else { return time::go_to_previous_mark(model) };
+    let Some(index) = model.toasts.iter().rposition(Toast::has_target) else {
+        return time::go_to_previous_bookmark(model);
+    };
     let toast = model.toasts.remove(index);
     model.screen = Screen::Cluster;
     model.cluster.leave_timeline();
@@ -373,7 +375,7 @@ pub(super) fn go_to_toast_target(model: &mut Model) -> Vec<Cmd> {
     }
     if let Some(partition) = toast.partition {
         model.cluster.list.filter.clear();
-        model.cluster.list.jump_to(partition);
+        model.cluster.list.select_item(partition);
         model.cluster.is_chosen = true;
     }
     Vec::new()
@@ -381,7 +383,7 @@ pub(super) fn go_to_toast_target(model: &mut Model) -> Vec<Cmd> {
 
 /// Resolves lines: the console runs its own commands, and all others go to the cluster (after a confirmation, if they are
 /// destructive).
-fn route_cmds(model: &mut Model, cmds: Vec<Cmd>) -> Vec<Cmd> {
+fn resolve_command_lines(model: &mut Model, cmds: Vec<Cmd>) -> Vec<Cmd> {
     let mut out = Vec::new();
     for cmd in cmds {
         match cmd {
@@ -400,7 +402,7 @@ fn route_cmds(model: &mut Model, cmds: Vec<Cmd>) -> Vec<Cmd> {
             }
             // The dialog has used the reader of the records below it.
             (cmd @ Cmd::CloseTail, Some(messages)) => {
-                messages.reset();
+                messages.clear_records();
                 *cmd = Cmd::Read(messages.request.clone());
             }
             _ => {}
@@ -440,7 +442,7 @@ fn run_line(model: &mut Model, line: &str) -> Vec<Cmd> {
 pub(super) fn copy_bootstrap_servers(model: &mut Model) -> Vec<Cmd> {
     let servers = model.view.host.bootstrap_servers.clone();
     if servers.is_empty() {
-        return refuse(model, "A simulated cluster has no address: there is nothing to copy.");
+        return show_refusal(model, "A simulated cluster has no address: there is nothing to copy.");
     }
     vec![Cmd::Copy(servers)]
 }
@@ -448,14 +450,14 @@ pub(super) fn copy_bootstrap_servers(model: &mut Model) -> Vec<Cmd> {
 /// Copies the settings with which a client logs in as a user.
 fn copy_client_config(model: &mut Model, client: ClientLibrary, user: &str) -> Vec<Cmd> {
     let Some(folder) = &model.view.host.settings else {
-        return refuse(model, "The cluster is not secured. Start it with --secure.");
+        return show_refusal(model, "The cluster is not secured. Start it with --secure.");
     };
     vec![Cmd::CopyFile(folder.join(user).join(client.settings_file_name()))]
 }
 
 /// Saves a screenshot with an automatic name: the screen, the time and, while time is paused, a number, so that none is overwritten.
 pub(super) fn take_screenshot(model: &mut Model) -> Vec<Cmd> {
-    let moment = super::numbers::format_time(&model.view, model.view.at_ms, 3);
+    let moment = super::numbers::format_cluster_time(&model.view, model.view.at_ms, 3);
     let digits: String = moment.chars().filter(|character| character.is_ascii_digit() || *character == '.').collect();
     let (at_ms, taken) = model.screenshots;
     let number = if at_ms == model.view.at_ms { taken + 1 } else { 1 };
@@ -500,11 +502,13 @@ fn run_console_command(model: &mut Model, command: ConsoleOnlyCommand) -> Vec<Cm
         ConsoleOnlyCommand::Motion(on) => model.theme.reduced_motion = !on,
         ConsoleOnlyCommand::Copy => return copy_bootstrap_servers(model),
         ConsoleOnlyCommand::CopySettings(client, user) => return copy_client_config(model, client, &user),
-        ConsoleOnlyCommand::PartitionDetail { partition: name, offset } => partition::open_at(model, name, offset),
+        ConsoleOnlyCommand::PartitionDetail { partition: name, offset } => {
+            partition::open_at_offset(model, name, offset)
+        }
         ConsoleOnlyCommand::Sql(sql) if sql.is_empty() => return query::open(model, ""),
         ConsoleOnlyCommand::Sql(sql) => return query::open_and_run(model, &sql),
         ConsoleOnlyCommand::Learn(None) => model.screen = Screen::Learn,
-        ConsoleOnlyCommand::Learn(Some(lesson)) => return learn::open(model, lesson),
+        ConsoleOnlyCommand::Learn(Some(lesson)) => return learn::open_lesson(model, lesson),
         ConsoleOnlyCommand::Help => return open_help(model),
         ConsoleOnlyCommand::Quit => return quit(model),
     }

@@ -64,7 +64,7 @@ fn on_click(model: &mut Model, at: (u16, u16)) -> Vec<Cmd> {
     if let Some(digit) = header::tab_key_at(model, &view, frame, at) {
         return press_key(model, digit);
     }
-    if model.is_cluster_empty() {
+    if model.shows_welcome_page() {
         return Vec::new();
     }
     if frame.timeline.contains(Position { x, y }) {

@@ -10,7 +10,7 @@ use crate::headline::sentence::HeadlineSeverity;
 use crate::list::SelectionMove;
 use crate::model::{ClusterPane, Model, PlaybackPosition};
 use crate::msg::Cmd;
-use crate::numbers::format_time;
+use crate::numbers::format_cluster_time;
 use crate::screens::cluster;
 use crate::widgets::timeline::TimeAxis;
 use kafkarium_command::values::SpeedFactor;
@@ -291,20 +291,20 @@ pub(super) fn seek_to_column(model: &mut Model, axis: &TimeAxis, x: u16) -> Vec<
 }
 
 /// Marks the time that is shown.
-pub(crate) fn add_mark(model: &mut Model) -> Vec<Cmd> {
+pub(crate) fn add_bookmark(model: &mut Model) -> Vec<Cmd> {
     let at_ms = model.view.at_ms;
     model.marks.retain(|known| *known != at_ms);
     model.marks.push(at_ms);
     if model.marks.len() > MARKS_MAX {
         model.marks.remove(0);
     }
-    let text = format!("Marked {}; ' goes there.", format_time(&model.view, at_ms, 1));
+    let text = format!("Marked {}; ' goes there.", format_cluster_time(&model.view, at_ms, 1));
     show_toast(model, HeadlineSeverity::Good, text, String::new());
     Vec::new()
 }
 
 /// Goes to the previous mark, and from the oldest to the newest.
-pub(super) fn go_to_previous_mark(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn go_to_previous_bookmark(model: &mut Model) -> Vec<Cmd> {
     let now_ms = model.view.at_ms;
     let before = model.marks.iter().copied().filter(|at_ms| *at_ms < now_ms).max();
     let Some(at_ms) = before.or(model.marks.iter().copied().max()) else { return Vec::new() };

@@ -13,7 +13,7 @@
 use super::{mark, sparkline};
 use crate::glyphs;
 use crate::numbers::{
-    UNKNOWN, format_bytes, format_bytes_narrow, format_count, format_duration, format_lag, format_time,
+    UNKNOWN, format_bytes, format_bytes_narrow, format_cluster_time, format_count, format_duration, format_lag,
 };
 use crate::pen::{Pen, StyledText, styled, truncate_middle, width};
 use crate::theme::ColorRole;
@@ -44,7 +44,7 @@ pub fn draw(pen: &mut Pen<'_>, area: Rect, view: &ClusterView, card: &BrokerCard
     let details: &[StyledText<'_>] = if has_port { &port } else { &[] };
     let inside = pen.draw_border(area, border, silent, &title, details);
     let inside = Rect { x: inside.x + 1, width: inside.width.saturating_sub(2), ..inside };
-    let after = if silent { draw_offline(pen, inside, view, card) } else { draw_running(pen, inside, card) };
+    let after = if silent { draw_unresponsive(pen, inside, view, card) } else { draw_running(pen, inside, card) };
     if let Some(rack) = &card.rack {
         let shown = truncate_rack(rack, inside.right().saturating_sub(after + 2));
         pen.draw_text_right(after, inside.right(), inside.y, &shown, theme.fg(ColorRole::Dim));
@@ -151,7 +151,7 @@ fn draw_disk(pen: &mut Pen<'_>, row: Rect, card: &BrokerCard, labelled: bool) {
 }
 
 /// Draws the card of a broker that does not respond.
-fn draw_offline(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: &BrokerCard) -> u16 {
+fn draw_unresponsive(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: &BrokerCard) -> u16 {
     let theme = pen.theme;
     let mark = mark::for_broker(card);
     let ago = format_duration(view.at_ms.saturating_sub(card.since_ms));
@@ -174,7 +174,7 @@ fn draw_offline(pen: &mut Pen<'_>, inside: Rect, view: &ClusterView, card: &Brok
             after + 1,
             inside.right(),
             y,
-            &format_time(view, card.since_ms, 0),
+            &format_cluster_time(view, card.since_ms, 0),
             theme.fg(ColorRole::Dim),
         );
     }

@@ -49,7 +49,7 @@ fn format_number(number: f64) -> String {
 }
 
 /// The part of a text that fits.
-fn truncate(text: &str, width: usize) -> String {
+fn truncate_text(text: &str, width: usize) -> String {
     if text.width() <= width {
         return text.to_owned();
     }
@@ -80,7 +80,7 @@ fn render_bar_chart(points: &[ChartPoint], width: usize) -> Vec<String> {
     let bar = |(point, value): (&ChartPoint, &String)| {
         let part = if most > 0.0 { point.value.max(0.0) / most } else { 0.0 };
         let eighths = (part * available as f64 * 8.0).round() as usize;
-        let name = truncate(&point.label, label);
+        let name = truncate_text(&point.label, label);
         let gap = " ".repeat(label - name.width());
         let bar = "█".repeat(eighths / 8) + EIGHTHS[eighths % 8];
         format!("{name}{gap}  {value:>figure$}  {bar}").trim_end().to_owned()
@@ -118,7 +118,7 @@ mod tests {
         let point = |name: &str, value| ChartPoint { label: name.to_owned(), at: None, value };
         let drawn = render_chart(&[point("Berlin", 40.0), point("Bern", 10.0), point("Rome", 0.0)], "", 26, 9);
         assert_eq!(drawn, ["Berlin  40  ██████████████", "Bern    10  ███▌", "Rome     0"]);
-        assert_eq!(truncate("Llanfairpwllgwyngyll", 6), "Llanf…");
+        assert_eq!(truncate_text("Llanfairpwllgwyngyll", 6), "Llanf…");
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! The end of a replica's log as a bar: `◆ ▆▆▆▆▆▆▆▆▂▂··   412`
 //!
-//! Invariants: all bars of a row have the same scale, the newest [`scale`] records of the longest log. Committed,
+//! Invariants: all bars of a row have the same scale, the newest [`lag_scale`] records of the longest log. Committed,
 //! uncommitted, missing and diverging records differ in height, not only in colour. A replica that is out of sync has
 //! at least one missing cell.
 //!
@@ -15,7 +15,7 @@ use kafkarium_observer::view::{PartitionRow, PartitionSeverity, ReplicaStatus, R
 use ratatui::style::{Modifier, Style};
 
 /// The records in a bar of this row: 64, 256, 1,024 … so that the worst lag fits.
-pub fn scale(row: &PartitionRow) -> u64 {
+pub fn lag_scale(row: &PartitionRow) -> u64 {
     let behind = row.replicas.iter().map(|replica| replica.behind).max().unwrap_or(0);
     let waiting = match (row.log_end(), row.high_watermark) {
         (Some(end), Some(high_watermark)) => end.saturating_sub(high_watermark).max(0) as u64,
@@ -32,7 +32,7 @@ pub fn scale(row: &PartitionRow) -> u64 {
 /// The records in the bars of this row: a log that is shorter than the scale fills its bar.
 fn records_per_bar(row: &PartitionRow) -> u64 {
     let length = row.log_end().map_or(0, |end| end.saturating_sub(row.log_start).max(0) as u64);
-    scale(row).min(length.max(64))
+    lag_scale(row).min(length.max(64))
 }
 
 /// How a bar is divided, in cells from the left.
@@ -170,9 +170,9 @@ mod tests {
     #[test]
     fn the_worst_lag_fits() {
         let mut row = row(vec![replica(1, ReplicaStatus::Leader, 5_000, 0)], 4_990);
-        assert_eq!(scale(&row), 64);
+        assert_eq!(lag_scale(&row), 64);
         row.replicas.push(replica(2, ReplicaStatus::Dead, 4_700, 300));
-        assert_eq!(scale(&row), 1_024);
+        assert_eq!(lag_scale(&row), 1_024);
     }
 
     #[test]
@@ -192,7 +192,7 @@ mod tests {
     #[test]
     fn a_log_shorter_than_the_scale_fills_the_leaders_bar() {
         let row = row(vec![replica(1, ReplicaStatus::Leader, 400, 0), replica(2, ReplicaStatus::Dead, 100, 300)], 400);
-        assert_eq!((scale(&row), records_per_bar(&row)), (1_024, 400));
+        assert_eq!((lag_scale(&row), records_per_bar(&row)), (1_024, 400));
         assert_eq!(
             compute_segments(&row, &row.replicas[0], records_per_bar(&row), 8),
             LogBarSegments { committed: 8, ..LogBarSegments::default() }
@@ -222,7 +222,7 @@ mod tests {
             bar.to_truncate = to_cut;
             let row = row(vec![replica(1, ReplicaStatus::Leader, 100, 0), bar.clone()], hw);
             for cells in 0..20 {
-                let parts = compute_segments(&row, &bar, scale(&row), cells);
+                let parts = compute_segments(&row, &bar, lag_scale(&row), cells);
                 assert!(
                     parts.committed + parts.uncommitted + parts.divergent + parts.missing <= cells,
                     "{parts:?} in {cells}"

@@ -18,7 +18,7 @@ pub struct StatusIndicator {
     pub label: &'static str,
 }
 
-const fn status_indicator(role: ColorRole, glyph: &'static str, label: &'static str) -> StatusIndicator {
+const fn new_indicator(role: ColorRole, glyph: &'static str, label: &'static str) -> StatusIndicator {
     StatusIndicator { role, glyph, label }
 }
 
@@ -27,17 +27,17 @@ pub fn for_broker(card: &BrokerCard) -> StatusIndicator {
     match &card.state {
         BrokerState::Running => match card.faults.iter().find(|chip| chip.kind != FaultKind::Cut) {
             Some(chip) => for_fault(chip.kind),
-            None => status_indicator(ColorRole::Sync, glyphs::ALIVE, "up"),
+            None => new_indicator(ColorRole::Sync, glyphs::ALIVE, "up"),
         },
-        BrokerState::Starting => status_indicator(ColorRole::Lag, glyphs::STARTING, "starting"),
-        BrokerState::Stopping => status_indicator(ColorRole::Lag, glyphs::STARTING, "stopping"),
-        BrokerState::Stopped => status_indicator(ColorRole::Dead, glyphs::DEAD, "stopped"),
-        BrokerState::Killed => status_indicator(ColorRole::Dead, glyphs::DEAD, "dead"),
-        BrokerState::PowerLost => status_indicator(ColorRole::Dead, glyphs::DEAD, "no power"),
-        BrokerState::Suspended => status_indicator(ColorRole::Lag, glyphs::HALTED, "suspended"),
-        BrokerState::Fenced => status_indicator(ColorRole::Dead, glyphs::FENCED, "fenced"),
-        BrokerState::Crashed { .. } => status_indicator(ColorRole::Dead, glyphs::DEAD, "crashed"),
-        BrokerState::Silent { .. } => status_indicator(ColorRole::Dead, glyphs::DEAD, "silent"),
+        BrokerState::Starting => new_indicator(ColorRole::Lag, glyphs::STARTING, "starting"),
+        BrokerState::Stopping => new_indicator(ColorRole::Lag, glyphs::STARTING, "stopping"),
+        BrokerState::Stopped => new_indicator(ColorRole::Dead, glyphs::DEAD, "stopped"),
+        BrokerState::Killed => new_indicator(ColorRole::Dead, glyphs::DEAD, "dead"),
+        BrokerState::PowerLost => new_indicator(ColorRole::Dead, glyphs::DEAD, "no power"),
+        BrokerState::Suspended => new_indicator(ColorRole::Lag, glyphs::HALTED, "suspended"),
+        BrokerState::Fenced => new_indicator(ColorRole::Dead, glyphs::FENCED, "fenced"),
+        BrokerState::Crashed { .. } => new_indicator(ColorRole::Dead, glyphs::DEAD, "crashed"),
+        BrokerState::Silent { .. } => new_indicator(ColorRole::Dead, glyphs::DEAD, "silent"),
     }
 }
 
@@ -45,37 +45,37 @@ pub fn for_broker(card: &BrokerCard) -> StatusIndicator {
 pub fn for_quorum_role(role: QuorumRoleView) -> Option<StatusIndicator> {
     match role {
         QuorumRoleView::Observer => None,
-        QuorumRoleView::Voter => Some(status_indicator(ColorRole::Faint, glyphs::VOTER, "voter")),
-        QuorumRoleView::Candidate => Some(status_indicator(ColorRole::Lead, glyphs::VOTER, "candidate")),
-        QuorumRoleView::Controller => Some(status_indicator(ColorRole::Lead, glyphs::CONTROLLER, "controller")),
+        QuorumRoleView::Voter => Some(new_indicator(ColorRole::Faint, glyphs::VOTER, "voter")),
+        QuorumRoleView::Candidate => Some(new_indicator(ColorRole::Lead, glyphs::VOTER, "candidate")),
+        QuorumRoleView::Controller => Some(new_indicator(ColorRole::Lead, glyphs::CONTROLLER, "controller")),
     }
 }
 
 pub fn for_fault(kind: FaultKind) -> StatusIndicator {
     match kind {
-        FaultKind::Down => status_indicator(ColorRole::Dead, glyphs::DEAD, "down"),
-        FaultKind::Suspended => status_indicator(ColorRole::Lag, glyphs::HALTED, "suspended"),
-        FaultKind::Cut => status_indicator(ColorRole::Dead, glyphs::DEAD, "cut"),
-        FaultKind::Slow => status_indicator(ColorRole::Lag, glyphs::SLOW, "slow"),
-        FaultKind::Loss => status_indicator(ColorRole::Lag, glyphs::LOSSY, "loses"),
-        FaultKind::Disk => status_indicator(ColorRole::Dead, glyphs::ATTENTION, "disk"),
-        FaultKind::Clock => status_indicator(ColorRole::Lag, glyphs::ATTENTION, "clock"),
-        FaultKind::Access => status_indicator(ColorRole::Dead, glyphs::ATTENTION, "access"),
+        FaultKind::Down => new_indicator(ColorRole::Dead, glyphs::DEAD, "down"),
+        FaultKind::Suspended => new_indicator(ColorRole::Lag, glyphs::HALTED, "suspended"),
+        FaultKind::Cut => new_indicator(ColorRole::Dead, glyphs::DEAD, "cut"),
+        FaultKind::Slow => new_indicator(ColorRole::Lag, glyphs::SLOW, "slow"),
+        FaultKind::Loss => new_indicator(ColorRole::Lag, glyphs::LOSSY, "loses"),
+        FaultKind::Disk => new_indicator(ColorRole::Dead, glyphs::ATTENTION, "disk"),
+        FaultKind::Clock => new_indicator(ColorRole::Lag, glyphs::ATTENTION, "clock"),
+        FaultKind::Access => new_indicator(ColorRole::Dead, glyphs::ATTENTION, "access"),
     }
 }
 
 /// The state of a partition.
 pub fn for_severity(severity: PartitionSeverity) -> StatusIndicator {
     match severity {
-        PartitionSeverity::NoLeader => status_indicator(ColorRole::Dead, glyphs::DEAD, "no leader"),
-        PartitionSeverity::Stalled => status_indicator(ColorRole::Lag, glyphs::ATTENTION, "HW stalled"),
-        PartitionSeverity::MissingCopy => status_indicator(ColorRole::Lag, glyphs::OUT_OF_SYNC, "under-replicated"),
-        PartitionSeverity::Healthy => status_indicator(ColorRole::Sync, glyphs::ALIVE, "all in sync"),
+        PartitionSeverity::NoLeader => new_indicator(ColorRole::Dead, glyphs::DEAD, "no leader"),
+        PartitionSeverity::Stalled => new_indicator(ColorRole::Lag, glyphs::ATTENTION, "HW stalled"),
+        PartitionSeverity::MissingCopy => new_indicator(ColorRole::Lag, glyphs::OUT_OF_SYNC, "under-replicated"),
+        PartitionSeverity::Healthy => new_indicator(ColorRole::Sync, glyphs::ALIVE, "all in sync"),
     }
 }
 
 /// `50 partitions, 31 under-replicated`: the text of a topic with a single row.
-pub fn format_folded_topic(folded: CollapsedPartitions) -> String {
+pub fn format_collapsed_topic(folded: CollapsedPartitions) -> String {
     let (short, all) =
         (for_severity(PartitionSeverity::MissingCopy).label, for_severity(PartitionSeverity::Healthy).label);
     let how = if folded.under_replicated == 0 {
@@ -88,14 +88,14 @@ pub fn format_folded_topic(folded: CollapsedPartitions) -> String {
 
 pub fn for_replica(role: ReplicaStatus) -> StatusIndicator {
     match role {
-        ReplicaStatus::Leader => status_indicator(ColorRole::Lead, glyphs::LEADER, "leader"),
-        ReplicaStatus::InSync => status_indicator(ColorRole::Sync, glyphs::ALIVE, "in sync"),
-        ReplicaStatus::OutOfSync => status_indicator(ColorRole::Lag, glyphs::OUT_OF_SYNC, "out of sync"),
-        ReplicaStatus::CatchingUp => status_indicator(ColorRole::Lag, glyphs::STARTING, "catching up"),
-        ReplicaStatus::Truncating => status_indicator(ColorRole::Lag, glyphs::STARTING, "truncating"),
-        ReplicaStatus::Dead => status_indicator(ColorRole::Dead, glyphs::DEAD, "dead"),
-        ReplicaStatus::LastComplete => status_indicator(ColorRole::Dead, glyphs::LAST_COPY, "eligible leader"),
-        ReplicaStatus::Suspended => status_indicator(ColorRole::Lag, glyphs::HALTED, "suspended"),
+        ReplicaStatus::Leader => new_indicator(ColorRole::Lead, glyphs::LEADER, "leader"),
+        ReplicaStatus::InSync => new_indicator(ColorRole::Sync, glyphs::ALIVE, "in sync"),
+        ReplicaStatus::OutOfSync => new_indicator(ColorRole::Lag, glyphs::OUT_OF_SYNC, "out of sync"),
+        ReplicaStatus::CatchingUp => new_indicator(ColorRole::Lag, glyphs::STARTING, "catching up"),
+        ReplicaStatus::Truncating => new_indicator(ColorRole::Lag, glyphs::STARTING, "truncating"),
+        ReplicaStatus::Dead => new_indicator(ColorRole::Dead, glyphs::DEAD, "dead"),
+        ReplicaStatus::LastComplete => new_indicator(ColorRole::Dead, glyphs::LAST_COPY, "eligible leader"),
+        ReplicaStatus::Suspended => new_indicator(ColorRole::Lag, glyphs::HALTED, "suspended"),
     }
 }
 
@@ -166,37 +166,37 @@ pub fn event_priority(kind: TimelineEventKind) -> u8 {
 pub fn for_event(kind: TimelineEventKind) -> StatusIndicator {
     use TimelineEventKind as K;
     match kind {
-        K::BrokerDied => status_indicator(ColorRole::Dead, glyphs::DEAD, "died"),
-        K::GroupRebalances => status_indicator(ColorRole::Lag, glyphs::STARTING, "rebalances"),
-        K::GroupStable => status_indicator(ColorRole::Sync, glyphs::ALIVE, "stable"),
-        K::BrokerStopped => status_indicator(ColorRole::Dead, glyphs::DEAD, "stopped"),
-        K::BrokerStarting => status_indicator(ColorRole::Lag, glyphs::STARTING, "starting"),
-        K::BrokerUp => status_indicator(ColorRole::Sync, glyphs::ALIVE, "up"),
-        K::Suspended => status_indicator(ColorRole::Lag, glyphs::HALTED, "suspended"),
-        K::Resumed => status_indicator(ColorRole::Sync, glyphs::ALIVE, "resumed"),
-        K::Fenced => status_indicator(ColorRole::Dead, glyphs::FENCED, "fenced"),
-        K::LinkCut => status_indicator(ColorRole::Dead, glyphs::DEAD, "cut"),
-        K::LinkSlow => status_indicator(ColorRole::Lag, glyphs::SLOW, "slow link"),
-        K::LinkLossy => status_indicator(ColorRole::Lag, glyphs::LOSSY, "lossy link"),
-        K::DiskSlow => status_indicator(ColorRole::Lag, glyphs::SLOW, "slow disk"),
-        K::DiskFault => status_indicator(ColorRole::Dead, glyphs::ATTENTION, "disk"),
-        K::Healed => status_indicator(ColorRole::Sync, glyphs::DONE, "healed"),
-        K::LeaderElected => status_indicator(ColorRole::Lead, glyphs::LEADER, "new leaders"),
-        K::LeaderLost => status_indicator(ColorRole::Dead, glyphs::DEAD, "no leader"),
-        K::CandidateStands => status_indicator(ColorRole::Lead, glyphs::VOTER, "candidate"),
-        K::ControllerElected => status_indicator(ColorRole::Lead, glyphs::CONTROLLER, "controller"),
-        K::ControllerLost => status_indicator(ColorRole::Dead, glyphs::VOTER, "no controller"),
-        K::IsrShrunk => status_indicator(ColorRole::Lag, glyphs::SHRUNK, "ISR shrank"),
-        K::IsrExpanded => status_indicator(ColorRole::Sync, glyphs::ATTENTION, "ISR grew"),
-        K::HighWatermarkStalled => status_indicator(ColorRole::Lag, glyphs::HALTED, "HW stalled"),
-        K::Truncated => status_indicator(ColorRole::Lag, glyphs::CUT, "truncated"),
-        K::RecordsLost => status_indicator(ColorRole::Dead, glyphs::ATTENTION, "records lost"),
-        K::RuleBroken => status_indicator(ColorRole::Dead, glyphs::ATTENTION, "rule broken"),
-        K::TopicChanged => status_indicator(ColorRole::Dim, glyphs::TOPIC, "topic"),
-        K::ConfigChanged => status_indicator(ColorRole::Dim, glyphs::TOPIC, "setting"),
-        K::Throttled => status_indicator(ColorRole::Lag, glyphs::SLOW, "throttled"),
-        K::Clock => status_indicator(ColorRole::Lag, glyphs::HALTED, "clock"),
-        K::Access => status_indicator(ColorRole::Dead, glyphs::ATTENTION, "access"),
-        K::Mark => status_indicator(ColorRole::Focus, glyphs::SELECTED, "mark"),
+        K::BrokerDied => new_indicator(ColorRole::Dead, glyphs::DEAD, "died"),
+        K::GroupRebalances => new_indicator(ColorRole::Lag, glyphs::STARTING, "rebalances"),
+        K::GroupStable => new_indicator(ColorRole::Sync, glyphs::ALIVE, "stable"),
+        K::BrokerStopped => new_indicator(ColorRole::Dead, glyphs::DEAD, "stopped"),
+        K::BrokerStarting => new_indicator(ColorRole::Lag, glyphs::STARTING, "starting"),
+        K::BrokerUp => new_indicator(ColorRole::Sync, glyphs::ALIVE, "up"),
+        K::Suspended => new_indicator(ColorRole::Lag, glyphs::HALTED, "suspended"),
+        K::Resumed => new_indicator(ColorRole::Sync, glyphs::ALIVE, "resumed"),
+        K::Fenced => new_indicator(ColorRole::Dead, glyphs::FENCED, "fenced"),
+        K::LinkCut => new_indicator(ColorRole::Dead, glyphs::DEAD, "cut"),
+        K::LinkSlow => new_indicator(ColorRole::Lag, glyphs::SLOW, "slow link"),
+        K::LinkLossy => new_indicator(ColorRole::Lag, glyphs::LOSSY, "lossy link"),
+        K::DiskSlow => new_indicator(ColorRole::Lag, glyphs::SLOW, "slow disk"),
+        K::DiskFault => new_indicator(ColorRole::Dead, glyphs::ATTENTION, "disk"),
+        K::Healed => new_indicator(ColorRole::Sync, glyphs::DONE, "healed"),
+        K::LeaderElected => new_indicator(ColorRole::Lead, glyphs::LEADER, "new leaders"),
+        K::LeaderLost => new_indicator(ColorRole::Dead, glyphs::DEAD, "no leader"),
+        K::CandidateStands => new_indicator(ColorRole::Lead, glyphs::VOTER, "candidate"),
+        K::ControllerElected => new_indicator(ColorRole::Lead, glyphs::CONTROLLER, "controller"),
+        K::ControllerLost => new_indicator(ColorRole::Dead, glyphs::VOTER, "no controller"),
+        K::IsrShrunk => new_indicator(ColorRole::Lag, glyphs::SHRUNK, "ISR shrank"),
+        K::IsrExpanded => new_indicator(ColorRole::Sync, glyphs::ATTENTION, "ISR grew"),
+        K::HighWatermarkStalled => new_indicator(ColorRole::Lag, glyphs::HALTED, "HW stalled"),
+        K::Truncated => new_indicator(ColorRole::Lag, glyphs::CUT, "truncated"),
+        K::RecordsLost => new_indicator(ColorRole::Dead, glyphs::ATTENTION, "records lost"),
+        K::RuleBroken => new_indicator(ColorRole::Dead, glyphs::ATTENTION, "rule broken"),
+        K::TopicChanged => new_indicator(ColorRole::Dim, glyphs::TOPIC, "topic"),
+        K::ConfigChanged => new_indicator(ColorRole::Dim, glyphs::TOPIC, "setting"),
+        K::Throttled => new_indicator(ColorRole::Lag, glyphs::SLOW, "throttled"),
+        K::Clock => new_indicator(ColorRole::Lag, glyphs::HALTED, "clock"),
+        K::Access => new_indicator(ColorRole::Dead, glyphs::ATTENTION, "access"),
+        K::Mark => new_indicator(ColorRole::Focus, glyphs::SELECTED, "mark"),
     }
 }

@@ -11,7 +11,7 @@ pub fn has_borders(frame: ScreenLayout) -> bool {
 }
 
 /// The rows that a panel needs beside its content.
-pub fn border_rows(frame: ScreenLayout) -> u16 {
+pub fn border_height(frame: ScreenLayout) -> u16 {
     if has_borders(frame) { 2 } else { 1 }
 }
 

@@ -85,9 +85,9 @@ impl WorkloadClients for &Workload {
         true
     }
 
-    fn consume_once(&mut self, consume: &ConsumeOptions) -> Reply {
+    fn consume_until_done(&mut self, consume: &ConsumeOptions) -> Reply {
         let (done, outcome) = mpsc::channel();
-        let read = one_shot::consume_once(
+        let read = one_shot::consume_until_done(
             self.shared.connection_config(one_shot::CLIENT_ID),
             consume.clone(),
             self.shared.schemas(),

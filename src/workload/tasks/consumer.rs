@@ -69,7 +69,7 @@ impl ConsumerTask {
     }
 
     /// Its group, and the generation of it that it is in.
-    pub(crate) fn generation(&self) -> Option<(&str, i32)> {
+    pub(crate) fn group_and_generation(&self) -> Option<(&str, i32)> {
         Some((&self.group, (*self.generation.borrow()).filter(|_| self.is_running())?))
     }
 
@@ -108,7 +108,7 @@ async fn run_consumer(
     generation: watch::Sender<Option<i32>>,
 ) {
     let config = ConnectionConfig { client_id: reader.name.clone(), ..config };
-    let mut driver = TcpDriver::open(reader, config);
+    let mut driver = TcpDriver::from_config(reader, config);
     let mut rate = None;
     while !driver.client.is_done() {
         let control = *control_receiver.borrow_and_update();

@@ -41,7 +41,7 @@ pub(super) async fn read_existing(
         max_wait_ms: FETCH_MAX_WAIT_MS,
         ..ConsumerOptions::default()
     };
-    let mut driver = TcpDriver::open(Consumer::new(std::slice::from_ref(&request.topic), options), config);
+    let mut driver = TcpDriver::from_config(Consumer::new(std::slice::from_ref(&request.topic), options), config);
     let (mut records, mut last_received) = (Vec::new(), Instant::now());
     while records.len() < max && !driver.client.is_at_end() {
         driver.step(POLL_TIMEOUT).await;

@@ -24,7 +24,7 @@ pub(super) async fn run_ledger_consumer(
     ready: watch::Sender<bool>,
 ) {
     let consumer = LedgerConsumer::new(topics, partitions, start, client_id.clone());
-    let mut driver = TcpDriver::open(consumer, shared.connection_config(&client_id));
+    let mut driver = TcpDriver::from_config(consumer, shared.connection_config(&client_id));
     loop {
         driver.step(POLL_TIMEOUT).await;
         let clock_ms = *lock(&shared.clock_ms);

@@ -60,7 +60,7 @@ impl LoadProducerTask {
         id: WorkloadId,
         produce: ProduceOptions,
     ) -> LoadProducerTask {
-        let name = produce.load_name().to_owned();
+        let name = produce.workload_name().to_owned();
         LoadProducerTask::spawn(runtime, shared, id, LoadRecordSource::Command(Box::new(produce)), &name)
     }
 
@@ -171,7 +171,7 @@ impl LoadTaskRunner {
     async fn send_request(&self, request: Request) -> Option<Response> {
         // If the first broker is down, the next one is tried. This ends with the load.
         let admin = RetryingRequest::new(RequestTarget::Any, request, u64::MAX);
-        let mut driver = TcpDriver::open(admin, self.shared.connection_config(&self.client_id));
+        let mut driver = TcpDriver::from_config(admin, self.shared.connection_config(&self.client_id));
         while driver.client.outcome.is_none() {
             driver.step(Duration::from_secs(1)).await;
         }
@@ -186,7 +186,7 @@ impl LoadTaskRunner {
     fn start_ledger_consumer(&self, start: StartOffset) -> (AbortOnDrop, watch::Receiver<bool>) {
         let (ready_sender, ready) = watch::channel(false);
         let client_id = format!("{}-reader", self.client_id);
-        let (topics, partitions) = (self.source.topics(), self.source.partitions());
+        let (topics, partitions) = (self.source.topics(), self.source.target_partitions());
         let reading = run_ledger_consumer(Arc::clone(&self.shared), topics, partitions, start, client_id, ready_sender);
         (AbortOnDrop(tokio::spawn(reading)), ready)
     }
@@ -211,7 +211,7 @@ impl LoadTaskRunner {
 
     /// Writes until it is stopped or its count is reached, and waits for the records in flight.
     async fn produce_until_done(&self, load: LoadProducer, has_reader: &watch::Receiver<bool>) {
-        let mut driver = TcpDriver::open(load, self.shared.connection_config(&self.client_id));
+        let mut driver = TcpDriver::from_config(load, self.shared.connection_config(&self.client_id));
         loop {
             let now = Instant::from_millis(driver.now_ms());
             if *self.stopped.borrow() {

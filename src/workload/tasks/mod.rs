@@ -154,11 +154,11 @@ impl Workload {
     }
 
     /// Sets cluster time, in milliseconds, for the times in the ledger.
-    pub fn set_clock(&self, at_ms: u64) {
+    pub fn set_cluster_time(&self, at_ms: u64) {
         *lock(&self.shared.clock_ms) = at_ms;
     }
 
-    fn next_id(&self) -> u64 {
+    fn allocate_id(&self) -> u64 {
         let mut last = lock(&self.last_id);
         *last += 1;
         *last
@@ -167,15 +167,15 @@ impl Workload {
     /// Starts the demo workload: a stream of orders with keys, their payments and clicks, and two readers, the group `orders-app`. Its
     /// topics are created where they are missing. False if it runs already.
     pub fn start_demo(&self) -> bool {
-        let id = WorkloadId(self.run_id + self.next_id());
+        let id = WorkloadId(self.run_id + self.allocate_id());
         let shared = Arc::clone(&self.shared);
         self.start_unless_running(DEMO, || LoadProducerTask::spawn_demo(&self.runtime, shared, id))
     }
 
     fn spawn_load(&self, produce: &ProduceOptions) -> bool {
-        let id = WorkloadId(self.run_id + self.next_id());
+        let id = WorkloadId(self.run_id + self.allocate_id());
         let shared = Arc::clone(&self.shared);
-        let name = produce.load_name();
+        let name = produce.workload_name();
         self.start_unless_running(name, || {
             LoadProducerTask::spawn_from_options(&self.runtime, shared, id, produce.clone())
         })
@@ -235,7 +235,8 @@ impl Workload {
     /// The newest generations of the groups of background consumers.
     pub fn group_generations(&self) -> BTreeMap<String, i32> {
         let mut newest = BTreeMap::new();
-        for (group, generation) in lock(&self.shared.consumers).values().filter_map(ConsumerTask::generation) {
+        for (group, generation) in lock(&self.shared.consumers).values().filter_map(ConsumerTask::group_and_generation)
+        {
             let known = newest.entry(group.to_owned()).or_insert(generation);
             *known = generation.max(*known);
         }
@@ -249,7 +250,7 @@ impl Workload {
     }
 
     /// Sends records by hand. `done` gets the result as a sentence, or the error. Does not block.
-    pub fn produce_form_input(
+    pub fn produce_from_form(
         &self,
         draft: &ProduceFormInput,
         done: impl FnOnce(Result<String, String>) + Send + 'static,
@@ -282,7 +283,7 @@ impl Workload {
 
     /// Starts reading a topic as a consumer without a group would.
     pub fn open_tail(&self, request: &TopicReadRequest) -> TailId {
-        let id = TailId(self.next_id());
+        let id = TailId(self.allocate_id());
         let tail = TailReader::open(
             &self.runtime,
             self.shared.connection_config(one_shot::CLIENT_ID),

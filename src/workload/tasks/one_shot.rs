@@ -24,7 +24,7 @@ const POLL_TIMEOUT: Duration = Duration::from_millis(250);
 /// Why the first one that failed did.
 pub(super) async fn produce_once(config: ConnectionConfig, job: ProduceJob) -> Result<ProduceSummary, String> {
     let is_acks_none = job.acks == Acks::None;
-    let mut driver = TcpDriver::open(OneShotProducer::new(job), config);
+    let mut driver = TcpDriver::from_config(OneShotProducer::new(job), config);
     loop {
         let now_ms = driver.now_ms();
         driver.client.queue_records(now_ms, wall_ms());
@@ -46,7 +46,7 @@ pub(super) async fn produce_once(config: ConnectionConfig, job: ProduceJob) -> R
 ///
 /// # Errors
 /// A permanent error, or that nothing could be read in time.
-pub(super) async fn consume_once(
+pub(super) async fn consume_until_done(
     config: ConnectionConfig,
     consume: ConsumeOptions,
     schemas: Option<Arc<SchemaCache>>,
@@ -59,7 +59,7 @@ pub(super) async fn consume_once(
         ..ConsumerOptions::default()
     };
     let reader = AnyConsumer::new(&consume, options, new_member_id);
-    let mut driver = TcpDriver::open(OneShotConsumer::new(reader, consume, Instant::ZERO), config);
+    let mut driver = TcpDriver::from_config(OneShotConsumer::new(reader, consume, Instant::ZERO), config);
     while !driver.client.is_done() {
         let now = Instant::from_millis(driver.now_ms());
         driver.step(driver.client.next_poll_at().since(now).min(POLL_TIMEOUT)).await;
@@ -79,7 +79,7 @@ pub(super) async fn decode_records(
 ) -> Vec<DisplayRecord> {
     let Some(schemas) = schemas.cloned() else { return records.iter().map(to_display_record).collect() };
     let translate = move |mut record: ConsumerRecord| {
-        let is_translated = schemas.decode_record(&mut record);
+        let is_translated = schemas.decode_in_place(&mut record);
         let record = to_display_record(&record);
         // The decoded text is not what would have to be written.
         DisplayRecord { is_binary: record.is_binary || is_translated, ..record }

@@ -59,12 +59,12 @@ async fn run_reassigner(
     mut stopped: watch::Receiver<bool>,
     throttles_cleared: Arc<AtomicBool>,
 ) {
-    let mut driver = TcpDriver::open(ReassignmentRunner::new(reassigner, 0), config);
+    let mut driver = TcpDriver::from_config(ReassignmentRunner::new(reassigner, 0), config);
     while !driver.client.is_done() {
         if stopped.has_changed().unwrap_or(false) && *stopped.borrow_and_update() {
-            driver.client.stop();
+            driver.client.cancel_pending_moves();
         }
         driver.step(POLL_TIMEOUT).await;
     }
-    throttles_cleared.store(driver.client.reassigner.removed_stale_throttles(), Ordering::Relaxed);
+    throttles_cleared.store(driver.client.reassigner.has_removed_stale_throttles(), Ordering::Relaxed);
 }

@@ -127,7 +127,7 @@ async fn run_tail(
         metadata_max_age_ms: INTERACTIVE_MAX_AGE_MS,
         ..ConsumerOptions::default()
     };
-    let mut driver = TcpDriver::open(Consumer::new(std::slice::from_ref(topic), options), config);
+    let mut driver = TcpDriver::from_config(Consumer::new(std::slice::from_ref(topic), options), config);
     let started_at = Instant::now();
     let mut last_error: Option<(Instant, String)> = None;
     loop {

@@ -2,7 +2,7 @@
 //!
 //! Invariant: the amount of data between reading and writing is bounded, however slow the other cluster is.
 
-use super::{DRAIN_TIMEOUT, POLL_TIMEOUT, TransferOutcome, abort_outcome, new_transfer_producer};
+use super::{DRAIN_TIMEOUT, POLL_TIMEOUT, TransferOutcome, new_transfer_producer, outcome_after_abort};
 use crate::to_display_record;
 use kafkarium_admin::groups::topic_lock::MemberGeneration;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, ConsumerRecord, OffsetResetStrategy, StartOffset};
@@ -65,8 +65,8 @@ pub async fn run(
     is_ending: &AtomicBool,
     on_progress: &mut dyn FnMut(TopicCopyProgress<'_>),
 ) -> TransferOutcome {
-    let mut source = TcpDriver::open(new_source_consumer(copier), options.from.clone());
-    let mut target = TcpDriver::open(new_transfer_producer(&options.transactional_id), options.to.clone());
+    let mut source = TcpDriver::from_config(new_source_consumer(copier), options.from.clone());
+    let mut target = TcpDriver::from_config(new_transfer_producer(&options.transactional_id), options.to.clone());
     let filter = |read: &ConsumerRecord| options.filter.matches(&to_display_record(read));
     let filter: Option<&dyn Fn(&ConsumerRecord) -> bool> =
         if options.filter.is_match_all() { None } else { Some(&filter) };
@@ -126,7 +126,7 @@ fn new_source_consumer(copier: &TopicCopier) -> Consumer {
     let reset = OffsetResetStrategy::Fail;
     let consumer_options =
         ConsumerOptions { read_committed: true, raw_batches: true, reset, ..ConsumerOptions::default() };
-    let mut consumer = Consumer::unassigned(consumer_options);
+    let mut consumer = Consumer::new_unassigned(consumer_options);
     for (from, partition) in copier.tasks().filter(|(_, partition)| !partition.is_done()) {
         consumer.assign(from.clone(), StartOffset::Offset(partition.progress.next_offset), -1);
     }
@@ -137,7 +137,7 @@ fn new_source_consumer(copier: &TopicCopier) -> Consumer {
 fn pass_batches_to_copier(consumer: &mut Consumer, copier: &mut TopicCopier) {
     let batches = consumer.take_batches();
     copier.add_fetched(batches, |partition| consumer.position(partition).map(|(next, _)| next));
-    let is_assigned = |partition: &&TopicPartition| consumer.is_assigned_to(partition);
+    let is_assigned = |partition: &&TopicPartition| consumer.has_partition(partition);
     let done: Vec<TopicPartition> = copier.fully_fetched_partitions().filter(is_assigned).cloned().collect();
     done.iter().for_each(|partition| consumer.revoke(partition));
 }
@@ -161,7 +161,7 @@ fn advance_transaction(
             copier.on_committed();
             Ok(())
         }
-        Some(TransactionOutcome::Aborted) => Err(abort_outcome(producer.abort_reason(), elapsed)),
+        Some(TransactionOutcome::Aborted) => Err(outcome_after_abort(producer.last_abort_reason(), elapsed)),
         Some(TransactionOutcome::Unknown(error)) => Err(TransferOutcome::Aborted(error.to_string())),
     }
 }

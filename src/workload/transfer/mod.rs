@@ -48,13 +48,13 @@ pub fn new_transfer_producer(transactional_id: &str) -> TransactionalProducer {
     TransactionalProducer::new(options).with_transactions_v1()
 }
 
-/// [`abort_outcome`] for a transaction with this largest record, which is named if its topic rejects it.
-pub fn abort_outcome_for_record(
+/// [`outcome_after_abort`] for a transaction with this largest record, which is named if its topic rejects it.
+pub fn detailed_outcome_after_abort(
     error: Option<ErrorCode>,
     elapsed: Duration,
     largest: &LargestRecord,
 ) -> TransferOutcome {
-    match (abort_outcome(error, elapsed), largest) {
+    match (outcome_after_abort(error, elapsed), largest) {
         (TransferOutcome::Failed(reason), Some((topic, size))) if error == Some(ErrorCode::MessageTooLarge) => {
             TransferOutcome::Failed(format!("{reason}: the largest one is for {topic} and has {size} bytes"))
         }
@@ -65,13 +65,13 @@ pub fn abort_outcome_for_record(
 /// The topic and the size of the largest record of a transaction, in bytes.
 pub type LargestRecord = Option<(String, usize)>;
 
-pub fn largest_record(records: &[ProducerRecord]) -> LargestRecord {
+pub fn find_largest_record(records: &[ProducerRecord]) -> LargestRecord {
     let largest = records.iter().max_by_key(|record| record.size());
     largest.map(|record| (record.topic.clone(), record.size()))
 }
 
 /// How a transfer ends whose transaction was given up after this time.
-pub fn abort_outcome(error: Option<ErrorCode>, elapsed: Duration) -> TransferOutcome {
+pub fn outcome_after_abort(error: Option<ErrorCode>, elapsed: Duration) -> TransferOutcome {
     let reason = error.map_or_else(|| "the transaction was aborted".to_owned(), |error| error.to_string());
     match error {
         // A timeout fences a producer in the same way as another producer with its id.

@@ -4,7 +4,7 @@
 //! an original topic stays, and is counted.
 
 use super::{
-    DRAIN_TIMEOUT, LargestRecord, POLL_TIMEOUT, TransferOutcome, abort_outcome_for_record, largest_record,
+    DRAIN_TIMEOUT, LargestRecord, POLL_TIMEOUT, TransferOutcome, detailed_outcome_after_abort, find_largest_record,
     new_transfer_producer,
 };
 use crate::to_display_record;
@@ -114,13 +114,13 @@ pub async fn run(
     on_sent: &mut dyn FnMut(&ResentRecord) -> bool,
 ) -> TransferOutcome {
     let options = ConsumerOptions { read_committed: true, ..ConsumerOptions::default() };
-    let mut source = TcpDriver::open(Consumer::unassigned(options), config.connection.clone());
+    let mut source = TcpDriver::from_config(Consumer::new_unassigned(options), config.connection.clone());
     for (partition, partition_state) in
         partitions.iter().filter(|(_, partition_state)| partition_state.done.before < partition_state.end)
     {
         source.client.assign(partition.clone(), StartOffset::Offset(partition_state.done.before), -1);
     }
-    let mut target = TcpDriver::open(new_transfer_producer(&config.transactional_id), config.connection.clone());
+    let mut target = TcpDriver::from_config(new_transfer_producer(&config.transactional_id), config.connection.clone());
     let mut resender = DeadLetterResender::new(config, partitions, std::mem::take(stats));
     let (mut started_at, mut leaving) = (Instant::now(), None);
     let mut largest: LargestRecord = None;
@@ -136,7 +136,7 @@ pub async fn run(
             match resender.build_next_transaction(&lock.map(TopicLock::member_generation).unwrap_or_default()) {
                 Ok(Some((transaction, metadata))) if !config.is_dry_run => {
                     started_at = Instant::now();
-                    largest = largest_record(&transaction.records);
+                    largest = find_largest_record(&transaction.records);
                     target.client.begin(transaction);
                     target.client.set_commit_metadata(metadata);
                     continue;
@@ -166,7 +166,7 @@ pub async fn run(
             Some(TransactionOutcome::Committed(_)) if resender.on_committed(on_sent) => {}
             Some(TransactionOutcome::Committed(_)) => break TransferOutcome::Interrupted,
             Some(TransactionOutcome::Aborted) => {
-                break abort_outcome_for_record(target.client.abort_reason(), started_at.elapsed(), &largest);
+                break detailed_outcome_after_abort(target.client.last_abort_reason(), started_at.elapsed(), &largest);
             }
             Some(TransactionOutcome::Unknown(error)) => break TransferOutcome::Aborted(error.to_string()),
         }
@@ -257,7 +257,7 @@ impl<'a> DeadLetterResender<'a> {
         let mut partition_state = partition_state.clone();
         // Between two records there are none: markers, and what compaction left.
         let checked_to = self.checked_to.insert(at.clone(), offset + 1).unwrap_or(offset);
-        partition_state.done.add(checked_to, offset);
+        partition_state.done.add_range(checked_to, offset);
         let is_sent = partition_state.done.contains(offset);
         self.stats.checked += u64::from(!is_sent);
         let record = match !is_sent && self.config.filter.matches(&to_display_record(read)) {
@@ -265,7 +265,7 @@ impl<'a> DeadLetterResender<'a> {
             false => None,
         };
         if let Some(record) = &record {
-            partition_state.done.add(offset, offset + 1);
+            partition_state.done.add_range(offset, offset + 1);
             let to = TopicPartition::new(&record.topic, record.partition.expect("a partition was chosen"));
             self.in_flight.push(ResentRecord { from: at.clone(), offset, to });
             self.uncommitted.insert(at.clone(), partition_state);

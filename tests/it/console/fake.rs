@@ -669,10 +669,10 @@ impl ConsoleBackend for FakeCluster {
         line.strip_prefix("kill ").map(|broker| format!("start {broker}"))
     }
 
-    fn complete(&self, line: &str) -> LineCompletion {
+    fn complete_line(&self, line: &str) -> LineCompletion {
         struct FakeNames;
         impl CompletionSource for FakeNames {
-            fn brokers(&self) -> Vec<CompletionCandidate> {
+            fn broker_candidates(&self) -> Vec<CompletionCandidate> {
                 let value = |id: i32| CompletionCandidate {
                     text: id.to_string(),
                     note: if id == 2 { "already dead".into() } else { "up".into() },
@@ -680,22 +680,22 @@ impl ConsoleBackend for FakeCluster {
                 };
                 (1..=5).map(value).collect()
             }
-            fn topics(&self, start: &str) -> Vec<CompletionCandidate> {
+            fn topic_candidates(&self, start: &str) -> Vec<CompletionCandidate> {
                 let names = ["clicks", "orders", "payments"];
                 let value =
                     |name: &&str| CompletionCandidate { text: (*name).into(), ..CompletionCandidate::default() };
                 names.iter().filter(|name| name.starts_with(start)).map(value).collect()
             }
-            fn partitions(&self, _: &str) -> Vec<CompletionCandidate> {
+            fn partition_candidates(&self, _: &str) -> Vec<CompletionCandidate> {
                 Vec::new()
             }
-            fn groups(&self, _: &str) -> Vec<CompletionCandidate> {
+            fn group_candidates(&self, _: &str) -> Vec<CompletionCandidate> {
                 Vec::new()
             }
-            fn transactional_ids(&self, _: &str) -> Vec<CompletionCandidate> {
+            fn transactional_id_candidates(&self, _: &str) -> Vec<CompletionCandidate> {
                 Vec::new()
             }
-            fn settings(&self, _: &str) -> Vec<CompletionCandidate> {
+            fn setting_candidates(&self, _: &str) -> Vec<CompletionCandidate> {
                 Vec::new()
             }
         }
@@ -738,7 +738,7 @@ impl ConsoleBackend for FakeCluster {
 
     fn close_tail(&mut self, _tail: TailId) {}
 
-    fn send_query(&mut self, line: &str) {
+    fn submit_read_only(&mut self, line: &str) {
         self.tapped.push(line.to_owned());
     }
 

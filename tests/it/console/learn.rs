@@ -3,7 +3,7 @@
 use super::style_grid;
 use super::terminal::PtyTerminal;
 use crate::support::on_all_cores;
-use kafkarium_cluster::player::{LessonBackend, interactive_sim};
+use kafkarium_cluster::player::{LessonBackend, build_interactive_sim};
 use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_lessons::lessons;
@@ -34,7 +34,7 @@ struct LessonConsole {
 impl LessonConsole {
     fn new(name: &str, theme: ThemeName, columns: u16, rows: u16) -> LessonConsole {
         let lesson = kafkarium_lessons::lessons().iter().find(|lesson| lesson.name == name).expect("it ships");
-        let stage = interactive_sim(Arc::clone(lesson));
+        let stage = build_interactive_sim(Arc::clone(lesson));
         let palette = Arc::from(commands::palette_commands(stage.command_docs()));
         let mut model = Model::new(Theme::new(theme), palette, Rect::new(0, 0, columns, rows));
         model.screen = Screen::Learn;
@@ -122,7 +122,7 @@ pub fn pipelines_screenshot() -> Buffer {
     reader.press(KeyCode::Char('l'));
     reader.press(KeyCode::Char('l'));
     reader.press(KeyCode::Char('t'));
-    let (line, records) = reader.stage.poll_query().expect("a world answers at once");
+    let (line, records) = reader.stage.poll_read_only_reply().expect("a world answers at once");
     reader.send(Msg::QueryReply(line, records));
     reader.buffer()
 }

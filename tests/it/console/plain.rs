@@ -32,7 +32,7 @@ impl PlainSession {
             while self.stage.advance(Duration::ZERO) {}
             self.now_ms += 250;
             let view = self.stage.view(&ViewRequest::default());
-            self.lines.extend(self.narrator.change_lines(&view, self.now_ms));
+            self.lines.extend(self.narrator.report_changes(&view, self.now_ms));
         }
     }
 }
@@ -42,7 +42,7 @@ fn a_failover_in_lines() {
     let stage = InteractiveSim::new(SimRun::interactive(7, 3), 7);
     let mut session = PlainSession { stage, narrator: PlainTextReporter::default(), now_ms: 0, lines: Vec::new() };
     let view = session.stage.view(&ViewRequest::default());
-    session.lines = session.narrator.summary_lines(&view);
+    session.lines = session.narrator.report_summary(&view);
     session.execute("topic create orders --partitions 3 --replicas 3");
     session.execute("produce orders --rate 50/s");
     session.advance(4_000);

@@ -213,7 +213,7 @@ fn a_group_that_does_not_exist_yet_is_not_completed_to_another_one() {
     world.keys(":");
     world.type_line("consume orders --group bill");
     world.advance(3_000);
-    let groups = world.stage.complete("group describe bill").values;
+    let groups = world.stage.complete_line("group describe bill").values;
     assert_eq!(groups.iter().map(|group| group.text.as_str()).collect::<Vec<_>>(), ["bill", "billing"]);
 }
 

@@ -3,7 +3,7 @@
 
 use super::{client_config, create_topic};
 use crate::support::{ServerProcess, TIMEOUT, eventually};
-use kafkarium_engine::group::{OFFSETS_TOPIC, partition_for};
+use kafkarium_engine::group::{OFFSETS_TOPIC, hash_to_partition};
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
 use rdkafka::{Message, Offset, TopicPartitionList};
@@ -99,7 +99,7 @@ pub(super) fn coordinator(member: &BaseConsumer) -> i32 {
         let metadata = member.fetch_metadata(Some(OFFSETS_TOPIC), Duration::from_secs(5)).ok()?;
         let partitions = metadata.topics().first()?.partitions();
         assert_eq!(partitions.len(), 50, "offsets.topic.num.partitions");
-        let index = partition_for(GROUP, partitions.len());
+        let index = hash_to_partition(GROUP, partitions.len());
         let found = partitions.iter().find(|partition| partition.id() == index)?;
         assert_eq!(found.replicas().len(), 3);
         (found.leader() > 0).then(|| found.leader())
@@ -256,5 +256,5 @@ fn a_static_member_rejoins_without_a_rebalance_and_the_offsets_topic_rejects_wri
     producer.send(record).map_err(|(error, _)| error).expect("room in the queue");
     let _ = producer.flush(TIMEOUT);
     let written = members[0].fetch_watermarks(OFFSETS_TOPIC, 0, TIMEOUT).expect("an answer");
-    assert!(partition_for(GROUP, 50) != 0 && written == (0, 0), "a client wrote to {OFFSETS_TOPIC}: {written:?}");
+    assert!(hash_to_partition(GROUP, 50) != 0 && written == (0, 0), "a client wrote to {OFFSETS_TOPIC}: {written:?}");
 }

@@ -3,7 +3,7 @@
 
 use super::{client_config, create_topic};
 use crate::support::{ServerProcess, TIMEOUT, eventually};
-use kafkarium_engine::group::{OFFSETS_TOPIC, partition_for};
+use kafkarium_engine::group::{OFFSETS_TOPIC, hash_to_partition};
 use kafkarium_engine::txn::TRANSACTIONS_TOPIC;
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::error::KafkaError;
@@ -92,7 +92,7 @@ fn coordinator(source: &BaseConsumer, topic: &str, key: &str) -> i32 {
     eventually(&format!("a coordinator for {key}"), || {
         let metadata = source.fetch_metadata(Some(topic), Duration::from_secs(5)).ok()?;
         let partitions = metadata.topics().first()?.partitions();
-        let found = partitions.iter().find(|found| found.id() == partition_for(key, partitions.len()))?;
+        let found = partitions.iter().find(|found| found.id() == hash_to_partition(key, partitions.len()))?;
         (found.leader() > 0).then(|| found.leader())
     })
 }

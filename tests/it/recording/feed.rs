@@ -35,7 +35,7 @@ impl SnapshotFeed {
             can: HostCapabilities { recall: true, ..HostCapabilities::default() },
             quit_loses: None,
             utc_offset_s: 0,
-            cluster: ClusterConfig::preset(Timing::Lab, "test", brokers.len()),
+            cluster: ClusterConfig::for_timing(Timing::Lab, "test", brokers.len()),
             brokers: brokers.iter().map(|id| (*id, 9_092)).collect(),
         };
         let mut image = MetadataImage { end_offset: 10, epoch: 1, ..MetadataImage::default() };

@@ -22,7 +22,7 @@ fn measure_recording(partitions: usize, busy: usize) -> (usize, usize, StateReco
     let (mut feed, mut recorder) = (SnapshotFeed::new(3, partitions, busy), StateRecorder::new(LIMITS));
     for _ in 0..seconds * 4 {
         advance(&mut feed);
-        recorder.record(&feed.observer);
+        recorder.record_if_due(&feed.observer);
     }
     let held = usize::try_from(held_bytes() - before - of_observer).expect("a recording takes something");
     (held, recorder.memory_bytes(), recorder, feed)

@@ -215,7 +215,7 @@ fn a_session_is_renewed_before_it_ends() {
     let path = fixture.write("client.properties", java_config(&proxy, "SCRAM-SHA-512", PASSWORD));
     let options = ConnectOverrides { client_id: "test", ..ConnectOverrides::default() };
     let access = ClientProperties::read(&path).expect("read").connection_config(options).expect("it works");
-    let mut remote = TcpTransport::open(access).expect("a runtime");
+    let mut remote = TcpTransport::from_config(access).expect("a runtime");
     eventually("three logins on one connection", || {
         remote
             .send(RequestTarget::Any, MetadataCache::build_request(None, false))

@@ -625,10 +625,10 @@ fn a_memory_store_reports_bytes_beyond_its_limit() {
     rig.history = vec![StoreModel::default()];
     create_filled_log(&mut rig, 6);
     let excess = 6 * (1_000 + 61) - 4_000;
-    assert_eq!(rig.store().excess_bytes(), excess);
+    assert_eq!(rig.store().bytes_over_limit(), excess);
     assert!(!rig.store().has_write_capacity());
     rig.write(StorageOp::Trim { log: LogId(0), start_offset: 30 });
     rig.persist(false);
     assert_eq!(rig.notes.try_recv(), Ok(StoreEvent::HasCapacity));
-    assert!(rig.store().has_write_capacity() && rig.store().excess_bytes() == 0);
+    assert!(rig.store().has_write_capacity() && rig.store().bytes_over_limit() == 0);
 }

@@ -440,7 +440,7 @@ fn a_commit_that_meets_a_failover_is_repeated_until_it_is_taken() {
     script.respond_commit(ErrorCode::NotCoordinator);
     script.wait(RETRY_BACKOFF_MS);
     script.respond_find_coordinator(3);
-    script.member.commit();
+    script.member.request_commit();
     assert_eq!(script.respond_commit(ErrorCode::CoordinatorLoadInProgress).0, BTreeMap::from([(0, 40)]));
     script.wait(RETRY_BACKOFF_MS);
     assert_eq!(script.respond_commit(ErrorCode::None).0, BTreeMap::from([(0, 40)]));
@@ -468,7 +468,7 @@ fn a_member_that_was_forgotten_loses_everything_and_joins_under_a_new_id() {
 fn a_member_of_an_old_generation_joins_under_its_old_id() {
     let mut script = stable_follower(&[0], cooperative);
     script.member.mark_processed(&part(0), position_at(40));
-    script.member.commit();
+    script.member.request_commit();
     script.respond_commit(ErrorCode::IllegalGeneration);
     assert_eq!(script.events(), [MembershipEvent::Lost(parts(&[0]))]);
     script.wait(RETRY_BACKOFF_MS);
@@ -526,7 +526,7 @@ fn nothing_is_committed_without_auto_commit() {
     script.member.mark_processed(&part(0), position_at(12));
     script.wait(60_000);
     assert!(!script.has_request(|request| matches!(request, Request::OffsetCommit(_))));
-    script.member.commit();
+    script.member.request_commit();
     assert_eq!(script.respond_commit(ErrorCode::None).0, BTreeMap::from([(0, 12)]));
     script.member.mark_processed(&part(0), position_at(13));
     script.wait(5_000);
@@ -539,7 +539,7 @@ fn a_response_for_an_older_generation_changes_nothing() {
     script.wait(3_000);
     let late = script.take_request("a heartbeat", |request| matches!(request, Request::Heartbeat(_)));
     script.member.mark_processed(&part(0), position_at(12));
-    script.member.commit();
+    script.member.request_commit();
     script.respond_commit(ErrorCode::RebalanceInProgress);
     script.respond_join(2, "cooperative-sticky", &[], false);
     script.respond_sync(&[0]);

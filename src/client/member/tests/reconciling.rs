@@ -196,7 +196,7 @@ fn a_full_heartbeat_drops_unreconciled_partitions_until_they_are_assigned_again(
 fn a_commit_in_an_epoch_that_has_passed_is_repeated_in_the_next() {
     let mut script = stable_member(&[0], |_| {});
     script.member.mark_processed(&part(0), position_at(25));
-    script.member.commit();
+    script.member.request_commit();
     assert_eq!(script.respond_commit(ErrorCode::StaleMemberEpoch).1, 1);
     assert!(!script.has_request(|request| matches!(request, Request::OffsetCommit(_))), "not in the same one again");
     script.respond_assignment(2, None);

@@ -46,18 +46,18 @@ impl Poller {
                 some(self.hosted_partitions(broker), DEBUGGING_REPLICA_ID, EARLIEST)?,
             ),
             PollRequestKind::Quorum => {
-                alone(self.broker_after_failures(self.remote.quorum_failures()), requests::describe_quorum())
+                alone(self.failover_target(self.remote.quorum_failure_count()), requests::build_describe_quorum())
             }
             PollRequestKind::Groups(broker) => {
                 let has_some = self.remote.groups.get(&broker).is_some_and(|groups| !groups.is_empty());
                 let is_due = shows_groups && (has_some || self.may_lead(broker, GROUPS_TOPIC));
-                is_due.then(|| (RequestTarget::Broker(broker), requests::list_groups(), Vec::new()))
+                is_due.then(|| (RequestTarget::Broker(broker), requests::build_list_groups(), Vec::new()))
             }
             PollRequestKind::ClassicGroups(broker) => {
-                describe(broker, GroupProtocolKind::Classic, requests::describe_groups)
+                describe(broker, GroupProtocolKind::Classic, requests::build_describe_groups)
             }
             PollRequestKind::ConsumerGroups(broker) => {
-                describe(broker, GroupProtocolKind::Consumer, requests::describe_consumer_groups)
+                describe(broker, GroupProtocolKind::Consumer, requests::build_consumer_group_describe)
             }
             PollRequestKind::CommittedOffsets(broker) => self.build_offset_fetch(broker),
             PollRequestKind::TopicConfigs => {
@@ -67,18 +67,19 @@ impl Poller {
                 let mut unique = BTreeSet::new();
                 topics.retain(|name| unique.insert(name.clone()));
                 topics.truncate(DETAILS_MAX);
-                (!topics.is_empty()).then(|| (self.any_broker(), requests::describe_topic_configs(&topics), Vec::new()))
+                (!topics.is_empty())
+                    .then(|| (self.any_broker(), requests::build_describe_topic_configs(&topics), Vec::new()))
             }
             PollRequestKind::BrokerConfigs => {
                 let broker = *self.responding.keys().next()?;
-                alone(RequestTarget::Broker(broker), requests::describe_broker_configs(broker))
+                alone(RequestTarget::Broker(broker), requests::build_describe_broker_configs(broker))
             }
             PollRequestKind::LogDirs(broker) => {
                 let all = self.partition_count() <= FULL_POLL_PARTITIONS_MAX;
                 let partitions = (!all).then(|| self.hosted_partitions(broker));
-                alone(RequestTarget::Broker(broker), requests::describe_log_dirs(partitions))
+                alone(RequestTarget::Broker(broker), requests::build_describe_log_dirs(partitions))
             }
-            PollRequestKind::Reassignments => alone(self.any_broker(), requests::list_reassignments()),
+            PollRequestKind::Reassignments => alone(self.any_broker(), requests::build_list_reassignments()),
             poll_kind => self.build_detail_request(poll_kind),
         }
     }
@@ -89,13 +90,13 @@ impl Poller {
             PollRequestKind::Transactions(broker) => {
                 let has_some = self.remote.transactions.get(&broker).is_some_and(|known| !known.is_empty());
                 let is_due = self.scope.transactions && (has_some || self.may_lead(broker, TRANSACTIONS_TOPIC));
-                is_due.then(|| (RequestTarget::Broker(broker), requests::list_transactions(), Vec::new()))
+                is_due.then(|| (RequestTarget::Broker(broker), requests::build_list_transactions(), Vec::new()))
             }
             PollRequestKind::TransactionDetails(broker) => {
                 let known = self.remote.transactions.get(&broker).filter(|_| self.scope.transactions);
                 let open = known.into_iter().flatten().filter(|(_, one)| one.is_open()).map(|(id, _)| Arc::clone(id));
                 let open: Vec<Arc<str>> = open.take(DETAILS_MAX).collect();
-                let request = (!open.is_empty()).then(|| requests::describe_transactions(&open))?;
+                let request = (!open.is_empty()).then(|| requests::build_describe_transactions(&open))?;
                 Some((RequestTarget::Broker(broker), request, Vec::new()))
             }
             PollRequestKind::Producers => {
@@ -104,13 +105,17 @@ impl Poller {
                 let leader = topic.partitions.get(&id.partition)?.leader?;
                 let is_responding = !self.unresponsive.contains_key(&leader);
                 is_responding.then(|| {
-                    (RequestTarget::Broker(leader), requests::describe_producers(&topic.name, id.partition), Vec::new())
+                    (
+                        RequestTarget::Broker(leader),
+                        requests::build_describe_producers(&topic.name, id.partition),
+                        Vec::new(),
+                    )
                 })
             }
             PollRequestKind::EligibleLeaders => {
                 let topics = self.under_replicated_topics();
                 (!topics.is_empty())
-                    .then(|| (self.any_broker(), requests::describe_topic_partitions(&topics), Vec::new()))
+                    .then(|| (self.any_broker(), requests::build_describe_topic_partitions(&topics), Vec::new()))
             }
             _ => None,
         }
@@ -120,12 +125,12 @@ impl Poller {
         let names = self.next_offset_fetch_groups(broker);
         let first = names.first()?.clone();
         if !self.one_group_at_a_time {
-            return Some((RequestTarget::Broker(broker), requests::offset_fetch(&names), names));
+            return Some((RequestTarget::Broker(broker), requests::build_offset_fetch(&names), names));
         }
         // A group without known offsets comes first, then the next in turn.
         let index = usize::try_from(self.last_request_id).unwrap_or(0) % names.len();
-        let name = self.group_without_offsets(broker).or(names.get(index).cloned()).unwrap_or(first);
-        Some((RequestTarget::Broker(broker), requests::offset_fetch_single(&name), vec![name]))
+        let name = self.first_group_without_offsets(broker).or(names.get(index).cloned()).unwrap_or(first);
+        Some((RequestTarget::Broker(broker), requests::build_single_offset_fetch(&name), vec![name]))
     }
 
     fn topics_in_view(&self) -> Vec<String> {

@@ -287,7 +287,8 @@ impl Poller {
                 && self.is_awaited(kind)
                 && self.build_request(kind).is_some()
         };
-        let is_known = |broker: &BrokerId| !self.one_group_at_a_time || self.group_without_offsets(*broker).is_none();
+        let is_known =
+            |broker: &BrokerId| !self.one_group_at_a_time || self.first_group_without_offsets(*broker).is_none();
         self.scope == *scope
             && self.responding.keys().all(is_known)
             && !self.in_flight.values().any(|pending| pending.is_first && self.is_awaited(pending.kind))
@@ -364,7 +365,7 @@ impl Poller {
                 view_ms * (self.scope.partitions.len() as u64 / FULL_POLL_PARTITIONS_MAX + 1)
             }
             PollRequestKind::CommittedOffsets(broker)
-                if self.one_group_at_a_time && self.group_without_offsets(broker).is_some() =>
+                if self.one_group_at_a_time && self.first_group_without_offsets(broker).is_some() =>
             {
                 NEXT_GROUP_MS
             }
@@ -498,18 +499,18 @@ impl Poller {
     }
 
     /// A group in view whose committed offsets are not known yet.
-    fn group_without_offsets(&self, broker: BrokerId) -> Option<Arc<str>> {
+    fn first_group_without_offsets(&self, broker: BrokerId) -> Option<Arc<str>> {
         let is_pending = |name: &Arc<str>| self.remote.group(name).is_some_and(|group| group.offsets_ms.is_none());
         self.groups_in_view(broker, |_| true).into_iter().find(is_pending)
     }
 
     /// The receiver of requests that any broker answers: always the same one, to keep one connection.
     fn any_broker(&self) -> RequestTarget {
-        self.broker_after_failures(0)
+        self.failover_target(0)
     }
 
     /// Another broker after each failure: a broker may forward a request to a controller that is gone, and wait.
-    fn broker_after_failures(&self, failures: usize) -> RequestTarget {
+    fn failover_target(&self, failures: usize) -> RequestTarget {
         let healthy = || self.responding.keys().filter(|broker| !self.suspect.contains(broker));
         let index = failures.checked_rem(healthy().count()).unwrap_or(0);
         healthy().nth(index).map_or(RequestTarget::Any, |broker| RequestTarget::Broker(*broker))
@@ -570,7 +571,7 @@ impl Poller {
                 self.remote.on_describe_producers(response)
             }
             (PollRequestKind::EligibleLeaders, Response::DescribeTopicPartitions(response)) => {
-                self.remote.on_topic_partitions(response)
+                self.remote.on_describe_topic_partitions(response)
             }
             (PollRequestKind::Reassignments, Response::ListPartitionReassignments(response)) => {
                 self.remote.on_reassignments(response)

@@ -78,7 +78,7 @@ impl RemoteState {
                     if is_topic { ProtectedResource::Topic(name) } else { ProtectedResource::Cluster },
                 )
             };
-            if is_deleted || !self.check_authorization(ClusterDataKind::Settings, result.error_code, right, remedy) {
+            if is_deleted || !self.record_error_with_acl(ClusterDataKind::Settings, result.error_code, right, remedy) {
                 continue;
             }
             if is_topic { self.update_topic_configs(result) } else { self.update_broker_configs(result) }

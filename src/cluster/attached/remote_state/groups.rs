@@ -95,7 +95,7 @@ fn empty_group_snapshot(name: &Arc<str>, broker: BrokerId) -> GroupSnapshot {
     }
 }
 
-fn classic_member(reported: &classic::DescribedGroupMember, is_consumers: bool) -> GroupMemberSnapshot {
+fn classic_member_snapshot(reported: &classic::DescribedGroupMember, is_consumers: bool) -> GroupMemberSnapshot {
     let subscribes = decode_subscription(reported.member_metadata.clone()).filter(|_| is_consumers);
     let mut subscribes: Vec<Arc<str>> =
         subscribes.into_iter().flat_map(|reported| reported.topics).map(|topic| Arc::from(topic.as_str())).collect();
@@ -119,7 +119,7 @@ fn classic_member(reported: &classic::DescribedGroupMember, is_consumers: bool) 
     }
 }
 
-fn consumer_member(reported: &newer::Member) -> GroupMemberSnapshot {
+fn consumer_member_snapshot(reported: &newer::Member) -> GroupMemberSnapshot {
     let partitions_of = |assignment: &newer::Assignment| -> Vec<(String, i32)> {
         let of = |topic: &newer::TopicPartitions| {
             let name = topic.topic_name.0.to_string();
@@ -184,18 +184,22 @@ fn rebalance_cause(before: &GroupSnapshot, after: &GroupSnapshot) -> Option<Stri
 
 impl RemoteState {
     /// Records an error about a group. Returns true if there is none.
-    fn check_group_error(&mut self, name: &str, code: i16) -> bool {
+    fn record_if_group_error(&mut self, name: &str, code: i16) -> bool {
         if ErrorCode::from_code(code) == ErrorCode::TopicAuthorizationFailed {
             // A group of the newer protocol needs Describe on all topics that it reads (KIP-848). The error does not name the topics.
-            return self.check_error(ClusterDataKind::Groups, code, "Describe on the topics that they read shows them");
+            return self.record_if_error(
+                ClusterDataKind::Groups,
+                code,
+                "Describe on the topics that they read shows them",
+            );
         }
         let right = || RequiredAcl::new("Describe", ProtectedResource::Group(name.to_owned()));
-        self.check_authorization(ClusterDataKind::Groups, code, right, PERMISSION_HINT)
+        self.record_error_with_acl(ClusterDataKind::Groups, code, right, PERMISSION_HINT)
     }
 
     /// Stores which groups a broker coordinates.
     pub(crate) fn on_list_groups(&mut self, broker: BrokerId, response: &ListGroupsResponse) {
-        if !self.check_authorization(
+        if !self.record_error_with_acl(
             ClusterDataKind::Groups,
             response.error_code,
             cluster_describe_acl,
@@ -253,11 +257,11 @@ impl RemoteState {
                 }
                 continue;
             }
-            if !self.check_group_error(name, reported.error_code) {
+            if !self.record_if_group_error(name, reported.error_code) {
                 continue;
             }
             let is_consumers = reported.protocol_type.as_str() == CONSUMER_PROTOCOL_TYPE;
-            let members = reported.members.iter().map(|member| classic_member(member, is_consumers)).collect();
+            let members = reported.members.iter().map(|member| classic_member_snapshot(member, is_consumers)).collect();
             self.update_group(now_ms, broker, name, |known| GroupSnapshot {
                 state: parse_group_state(&reported.group_state),
                 consumer: None,
@@ -279,11 +283,11 @@ impl RemoteState {
     ) {
         for reported in &response.groups {
             if ErrorCode::from_code(reported.error_code) == ErrorCode::GroupIdNotFound
-                || !self.check_group_error(reported.group_id.as_str(), reported.error_code)
+                || !self.record_if_group_error(reported.group_id.as_str(), reported.error_code)
             {
                 continue;
             }
-            let members = reported.members.iter().map(consumer_member).collect();
+            let members = reported.members.iter().map(consumer_member_snapshot).collect();
             self.update_group(now_ms, broker, reported.group_id.0.as_str(), |known| GroupSnapshot {
                 state: parse_group_state(&reported.group_state),
                 consumer: Some(ConsumerGroupSnapshot {
@@ -359,7 +363,7 @@ impl RemoteState {
         for group in &response.groups {
             // The group is gone, or another request returns the offsets of its kind.
             let is_missing = ErrorCode::from_code(group.error_code) == ErrorCode::GroupIdNotFound;
-            if is_missing || !self.check_group_error(group.group_id.as_str(), group.error_code) {
+            if is_missing || !self.record_if_group_error(group.group_id.as_str(), group.error_code) {
                 continue;
             }
             let topic = |topic: &kafka_protocol::messages::offset_fetch_response::OffsetFetchResponseTopics| {
@@ -375,7 +379,7 @@ impl RemoteState {
             ));
         }
         if let ([name], true) = (requested, response.groups.is_empty())
-            && self.check_group_error(name, response.error_code)
+            && self.record_if_group_error(name, response.error_code)
         {
             let topic = |topic: &kafka_protocol::messages::offset_fetch_response::OffsetFetchResponseTopic| {
                 let reported = topic.partitions.iter().filter(|reported| reported.committed_offset >= 0);

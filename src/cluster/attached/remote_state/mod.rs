@@ -169,8 +169,8 @@ impl RemoteState {
         self.missing_rights.remove(&part);
     }
 
-    /// Like [`Self::check_error`], and records the missing ACL after an authorization error.
-    fn check_authorization(
+    /// Like [`Self::record_if_error`], and records the missing ACL after an authorization error.
+    fn record_error_with_acl(
         &mut self,
         part: ClusterDataKind,
         code: i16,
@@ -180,11 +180,11 @@ impl RemoteState {
         if is_authorization_error(ErrorCode::from_code(code)) && !self.missing_rights.contains_key(&part) {
             self.missing_rights.insert(part, right());
         }
-        self.check_error(part, code, hint)
+        self.record_if_error(part, code, hint)
     }
 
     /// Records an error. Returns true if there is none.
-    fn check_error(&mut self, part: ClusterDataKind, code: i16, hint: &str) -> bool {
+    fn record_if_error(&mut self, part: ClusterDataKind, code: i16, hint: &str) -> bool {
         match ErrorCode::from_code(code) {
             ErrorCode::None => true,
             // These are temporary: the known data stays.
@@ -220,7 +220,7 @@ impl RemoteState {
                 ErrorCode::UnknownTopicOrPartition => _ = removed.insert(name),
                 error => {
                     let right = || RequiredAcl::new("Describe", ProtectedResource::Topic(name));
-                    self.check_authorization(
+                    self.record_error_with_acl(
                         ClusterDataKind::Topics,
                         error.code(),
                         right,
@@ -323,7 +323,7 @@ impl RemoteState {
                     }
                     ErrorCode::TopicAuthorizationFailed => {
                         let right = || RequiredAcl::new("Describe", ProtectedResource::Topic(topic.name.0.to_string()));
-                        self.check_authorization(
+                        self.record_error_with_acl(
                             ClusterDataKind::Offsets,
                             reported.error_code,
                             right,
@@ -371,13 +371,13 @@ impl RemoteState {
     /// Stores log sizes; `is_full`: the response lists all logs of the broker.
     pub(super) fn on_log_dirs(&mut self, broker: BrokerId, response: &m::DescribeLogDirsResponse, is_full: bool) {
         let hint = "Describe on the cluster shows them";
-        if !self.check_authorization(ClusterDataKind::Sizes, response.error_code, cluster_describe_acl, hint) {
+        if !self.record_error_with_acl(ClusterDataKind::Sizes, response.error_code, cluster_describe_acl, hint) {
             return;
         }
         self.updated_brokers.insert(broker);
         let (mut used, mut total, mut logs) = (0_u64, 0_u64, 0_u64);
         for dir in &response.results {
-            if !self.check_authorization(ClusterDataKind::Sizes, dir.error_code, cluster_describe_acl, hint) {
+            if !self.record_error_with_acl(ClusterDataKind::Sizes, dir.error_code, cluster_describe_acl, hint) {
                 return;
             }
             let unsigned = |bytes: i64| u64::try_from(bytes).ok();
@@ -397,7 +397,7 @@ impl RemoteState {
         if response.results.is_empty() {
             // Before version 3 this is how a broker reports a denial.
             let code = ErrorCode::ClusterAuthorizationFailed.code();
-            self.check_authorization(ClusterDataKind::Sizes, code, cluster_describe_acl, hint);
+            self.record_error_with_acl(ClusterDataKind::Sizes, code, cluster_describe_acl, hint);
             return;
         }
         self.mark_available(ClusterDataKind::Sizes);
@@ -409,7 +409,7 @@ impl RemoteState {
     }
 
     /// Stores the eligible leader replicas.
-    pub(super) fn on_topic_partitions(&mut self, response: &m::DescribeTopicPartitionsResponse) {
+    pub(super) fn on_describe_topic_partitions(&mut self, response: &m::DescribeTopicPartitionsResponse) {
         let mut changed = Vec::new();
         for topic in &response.topics {
             let Some(name) = &topic.name else { continue };
@@ -424,7 +424,7 @@ impl RemoteState {
 
     /// Stores the reassignments in progress.
     pub(super) fn on_reassignments(&mut self, response: &m::ListPartitionReassignmentsResponse) {
-        if !self.check_authorization(
+        if !self.record_error_with_acl(
             ClusterDataKind::Reassignments,
             response.error_code,
             cluster_describe_acl,
@@ -479,7 +479,7 @@ impl RemoteState {
         for topic in &response.topics {
             for reported in &topic.partitions {
                 let right = || RequiredAcl::topic_read(&topic.name.0);
-                if !self.check_authorization(
+                if !self.record_error_with_acl(
                     ClusterDataKind::Producers,
                     reported.error_code,
                     right,

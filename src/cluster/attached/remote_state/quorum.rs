@@ -67,7 +67,7 @@ impl RemoteState {
     /// Stores the quorum, received at `now_ms` (`wall_ms` on the wall clock).
     pub(crate) fn on_describe_quorum(&mut self, now_ms: u64, wall_ms: i64, response: &DescribeQuorumResponse) {
         let hint = "Describe on the cluster shows it";
-        if !self.check_authorization(ClusterDataKind::Quorum, response.error_code, cluster_describe_acl, hint) {
+        if !self.record_error_with_acl(ClusterDataKind::Quorum, response.error_code, cluster_describe_acl, hint) {
             if !self.unavailable.contains_key(&ClusterDataKind::Quorum) {
                 self.on_quorum_failure();
             }
@@ -120,12 +120,12 @@ impl RemoteState {
     }
 
     /// How many requests for the quorum failed in a row.
-    pub(crate) fn quorum_failures(&self) -> usize {
+    pub(crate) fn quorum_failure_count(&self) -> usize {
         self.quorum_failures as usize
     }
 
     /// A broker's place in the quorum, in the form of its own snapshot.
-    pub(crate) fn quorum_snapshot(&self, broker: BrokerId) -> QuorumNodeStatus {
+    pub(crate) fn quorum_node_status(&self, broker: BrokerId) -> QuorumNodeStatus {
         let Some(quorum) = &self.quorum else {
             // With ZooKeeper the metadata names the controller, and there is no quorum of brokers.
             let is_controller =

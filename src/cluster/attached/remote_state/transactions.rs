@@ -42,7 +42,7 @@ pub(super) fn to_producer_detail(reported: &ProducerState) -> ProducerDetail {
 impl RemoteState {
     /// Stores the transactional ids that a broker coordinates.
     pub(crate) fn on_list_transactions(&mut self, broker: BrokerId, response: &ListTransactionsResponse) {
-        if !self.check_error(
+        if !self.record_if_error(
             ClusterDataKind::Transactions,
             response.error_code,
             "Describe on the transactional ids shows them",
@@ -81,7 +81,7 @@ impl RemoteState {
 
     pub(crate) fn on_describe_transactions(&mut self, broker: BrokerId, response: &DescribeTransactionsResponse) {
         for reported in &response.transaction_states {
-            if !self.check_error(
+            if !self.record_if_error(
                 ClusterDataKind::Transactions,
                 reported.error_code,
                 "Describe on the transactional ids shows them",

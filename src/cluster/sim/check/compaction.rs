@@ -95,8 +95,9 @@ impl CompactionChecker {
         let Some(log) = world.nodes[&id].disk.partition_log(partition) else { return Ok(()) };
         let mut found: BTreeMap<i64, KeyValue> = BTreeMap::new();
         for batch in log.batches.iter().filter(|batch| !batch.header.is_control()) {
-            let decoded = records::decode(batch)
-                .map_err(|error| violation(partition, id, &format!("offset {}: {error}", batch.header.base_offset)))?;
+            let decoded = records::decode(batch).map_err(|error| {
+                build_violation(partition, id, &format!("offset {}: {error}", batch.header.base_offset))
+            })?;
             found.extend(decoded.into_iter().map(|record| (record.offset, (record.key, record.value))));
         }
         let mut committed = found.range(..contents.end);
@@ -106,7 +107,7 @@ impl CompactionChecker {
             log.batches.iter().filter(|batch| batch.header.is_control()).map(|batch| batch.header.base_offset);
         let other = markers.filter(|offset| contents.records.contains_key(offset)).chain(other).min();
         if let Some(offset) = other.filter(|offset| *offset < clean_end) {
-            return Err(violation(partition, id, &format!("what is at {offset} was not committed there")));
+            return Err(build_violation(partition, id, &format!("what is at {offset} was not committed there")));
         }
         if other.is_none() && log.end_offset < contents.end {
             return Ok(());
@@ -115,7 +116,11 @@ impl CompactionChecker {
         match required.into_iter().find(|(_, offset)| !found.contains_key(offset)) {
             Some((key, offset)) => {
                 let key = String::from_utf8_lossy(key);
-                Err(violation(partition, id, &format!("the last record of {key}, committed at {offset}, is gone")))
+                Err(build_violation(
+                    partition,
+                    id,
+                    &format!("the last record of {key}, committed at {offset}, is gone"),
+                ))
             }
             None => Ok(()),
         }
@@ -143,6 +148,6 @@ fn is_compacted(image: &MetadataImage, partition: PartitionId) -> bool {
     configs.and_then(|configs| configs.get("cleanup.policy")).is_some_and(|policy| policy.contains("compact"))
 }
 
-fn violation(partition: PartitionId, id: BrokerId, what: &str) -> RuleViolation {
+fn build_violation(partition: PartitionId, id: BrokerId, what: &str) -> RuleViolation {
     RuleViolation { rule: RULE, what: format!("{partition} on broker {id}: {what}") }
 }

@@ -11,7 +11,7 @@ pub(in crate::sim) fn check(
     partition: PartitionId,
     reply: &FetchReply,
 ) -> Result<(), RuleViolation> {
-    if history.is_compacted(partition) {
+    if history.was_compacted(partition) {
         return Ok(());
     }
     let partitions = reply.topics.iter().flat_map(|topic| &topic.partitions);

@@ -62,9 +62,9 @@ fn check_broker(id: BrokerId, node: &SimBroker) -> Result<u64, RuleViolation> {
         let Some(log) = node.disk.partition_log(shard.id()) else { continue };
         longest = longest.max(log.batches.len());
         let replayed = replay_groups(log);
-        if *shard.appended() != replayed {
-            let what = describe_difference(shard.appended(), &replayed);
-            return Err(violation(id, log, shard.id().partition, &what));
+        if *shard.appended_image() != replayed {
+            let what = describe_difference(shard.appended_image(), &replayed);
+            return Err(build_violation(id, log, shard.id().partition, &what));
         }
     }
     for shard in broker.transaction_coordinators().shards().filter(|shard| shard.is_active()) {
@@ -80,13 +80,13 @@ fn check_broker(id: BrokerId, node: &SimBroker) -> Result<u64, RuleViolation> {
         let replayed = replay_transactions(log);
         let differs = |id: &&String| live.get(*id) != replayed.get(*id);
         if let Some(name) = live.keys().chain(replayed.keys()).find(differs) {
-            return Err(violation(id, log, shard.id().partition, &format!("the state of {name}")));
+            return Err(build_violation(id, log, shard.id().partition, &format!("the state of {name}")));
         }
     }
     Ok(u64::try_from(longest).unwrap_or(u64::MAX))
 }
 
-fn violation(id: BrokerId, log: &SimLog, partition: i32, what: &str) -> RuleViolation {
+fn build_violation(id: BrokerId, log: &SimLog, partition: i32, what: &str) -> RuleViolation {
     let what = format!("{}-{partition} on broker {id}: its coordinator differs from the log in {what}", log.topic);
     RuleViolation { rule: RULE, what }
 }

@@ -36,7 +36,9 @@ pub(super) fn check_final(history: &CommittedLog, world: &World) -> Result<(), R
         }
         let is_there = image.partition(*partition).is_some();
         if !is_there
-            && !history.topic_names(partition.topic).any(|name| operator.is_some_and(|one| one.may_have_deleted(name)))
+            && !history
+                .names_of_topic(partition.topic)
+                .any(|name| operator.is_some_and(|one| one.may_have_deleted(name)))
         {
             return Err(RuleViolation {
                 rule: RULE,

@@ -35,7 +35,7 @@ impl QuorumElectionChecker {
             match event.kind {
                 EventKind::Started { .. } => _ = self.unsynced_votes.remove(&broker),
                 EventKind::Voted { epoch, candidate } => {
-                    let vote = UnsyncedVote { epoch, candidate, step: world.nodes[&broker].disk.last_step() };
+                    let vote = UnsyncedVote { epoch, candidate, step: world.nodes[&broker].disk.last_ended_step() };
                     self.unsynced_votes.entry(broker).or_default().push(vote);
                 }
                 _ => self.leaders.check_event(broker, &event.kind)?,

@@ -47,7 +47,9 @@ fn check_replica(
     leads_in: Option<i32>,
 ) -> Result<(), RuleViolation> {
     let node = &world.nodes[&id];
-    let Some(replica) = node.broker.as_ref().and_then(|broker| broker.replicas().log(partition)) else { return Ok(()) };
+    let Some(replica) = node.broker.as_ref().and_then(|broker| broker.replica_manager().log(partition)) else {
+        return Ok(());
+    };
     let Some(log) = node.disk.partition_log(partition) else { return Ok(()) };
     let cached: Vec<(i32, i64)> = replica.epochs().filter(|(_, start)| *start > log.start_offset).collect();
     let mut written: Vec<(i32, i64)> = Vec::new();
@@ -62,7 +64,7 @@ fn check_replica(
     let without_records = cached.last().filter(|(_, start)| *start == log.end_offset);
     let with_records = &cached[..cached.len() - usize::from(without_records.is_some())];
     let is_compacted =
-        history.is_compacted(partition) || log.batches.iter().any(|batch| batch.header.record_count == 0);
+        history.was_compacted(partition) || log.batches.iter().any(|batch| batch.header.record_count == 0);
     // Each batch lies in its epoch's range, also if records are missing.
     let strays = |&(epoch, start): &(i32, i64)| {
         replica.epochs().take_while(|(_, from)| *from <= start).last().map(|(epoch, _)| epoch) != Some(epoch)

@@ -18,7 +18,7 @@ pub struct ExactlyOnceChecker {
 impl ExactlyOnceChecker {
     pub(super) fn check(&mut self, client: &SimClient) -> Result<(), RuleViolation> {
         let SimClientRole::Consumer(consumer) = &client.role else { return Ok(()) };
-        if consumer.read_committed_topic().is_none() {
+        if consumer.committed_read_topic().is_none() {
             return Ok(());
         }
         let checked = self.checked.entry(client.id()).or_default();

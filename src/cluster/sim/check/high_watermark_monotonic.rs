@@ -43,6 +43,6 @@ impl SimHighWatermarkChecker {
 
 fn check_within_logs(world: &World, id: BrokerId) -> Result<(), RuleViolation> {
     let Some(broker) = &world.nodes[&id].broker else { return Ok(()) };
-    let replicas = broker.replicas().snapshot(&BrokerSnapshotScope::default());
+    let replicas = broker.replica_manager().snapshot(&BrokerSnapshotScope::default());
     replicas.iter().try_for_each(|replica| check_within_log(id, replica))
 }

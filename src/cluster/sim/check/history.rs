@@ -85,7 +85,7 @@ impl CommittedLog {
     }
 
     /// A topic's names; none if nothing was committed in it.
-    pub fn topic_names(&self, topic: TopicId) -> impl Iterator<Item = &str> {
+    pub fn names_of_topic(&self, topic: TopicId) -> impl Iterator<Item = &str> {
         self.topics.iter().filter(move |(_, ids)| ids.contains(&topic)).map(|(name, _)| name.as_str())
     }
 
@@ -97,9 +97,9 @@ impl CommittedLog {
     }
 
     /// Whether an offset of a topic with this name was committed and removed in one step.
-    pub fn was_removed_on_commit(&self, name: &str, partition: i32, offset: i64) -> bool {
+    pub fn was_committed_and_removed(&self, name: &str, partition: i32, offset: i64) -> bool {
         // A topic without other committed batches has no known name.
-        let is_named = |topic| self.topic_names(topic).next().is_none_or(|known| known == name);
+        let is_named = |topic| self.names_of_topic(topic).next().is_none_or(|known| known == name);
         self.skipped
             .iter()
             .any(|(id, offsets)| id.partition == partition && offsets.contains(&offset) && is_named(id.topic))
@@ -107,7 +107,7 @@ impl CommittedLog {
 
     /// Whether a replica has compacted a partition. Its batches then differ from the committed ones, and
     /// CompactionKeepsLast checks them.
-    pub fn is_compacted(&self, partition: PartitionId) -> bool {
+    pub fn was_compacted(&self, partition: PartitionId) -> bool {
         self.compacted.contains(&partition)
     }
 
@@ -115,7 +115,7 @@ impl CommittedLog {
     pub fn is_in_log(&self, partition: PartitionId, log: Option<&SimLog>, batch: &CommittedBatch) -> bool {
         let Some(log) = log else { return false };
         let found = log.batches.get(log.batch_index(batch.header.base_offset));
-        let is_past = || self.is_compacted(partition) && log.end_offset >= batch.header.next_offset();
+        let is_past = || self.was_compacted(partition) && log.end_offset >= batch.header.next_offset();
         found.is_some_and(|found| batch.matches(&found.header)) || is_past()
     }
 

@@ -25,7 +25,7 @@ pub(super) fn check(
     for NewlyCommittedBatches { partition, leader, .. } in new_commits {
         let Some(state) = metadata.partition(*partition) else { continue };
         let end = history.end_offset(*partition);
-        for member in state.elr.iter().filter(|member| !strong_isr.is_exempt(world, *partition, **member)) {
+        for member in state.elr.iter().filter(|member| !strong_isr.lost_power_since_join(world, *partition, **member)) {
             let own_end = world.nodes[member].disk.partition_log(*partition).map_or(0, |log| log.end_offset);
             if own_end < end {
                 let what = format!(
@@ -63,8 +63,10 @@ fn check_new_isr_members(
     for (id, _, state) in metadata.image().partitions() {
         let old = before.partition(id).map_or(&[][..], |old| &old.isr);
         let end = history.end_offset(id);
-        let joined =
-            state.isr.iter().filter(|member| !old.contains(member) && !strong_isr.is_exempt(world, id, **member));
+        let joined = state
+            .isr
+            .iter()
+            .filter(|member| !old.contains(member) && !strong_isr.lost_power_since_join(world, id, **member));
         for member in joined {
             let own_end = world.nodes[member].disk.partition_log(id).map_or(0, |log| log.end_offset);
             if own_end < end {

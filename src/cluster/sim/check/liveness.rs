@@ -25,7 +25,7 @@ pub const RULE: &str = "Liveness";
 
 /// What the cluster lacks to make progress while a broker is down; `None` if nothing. Partitions that only this broker
 /// can lead wait for it, and so do their clients.
-pub fn find_degraded_blocker(world: &World, down: BrokerId) -> Option<String> {
+pub fn find_blocker_while_down(world: &World, down: BrokerId) -> Option<String> {
     if let Some(missing) = find_metadata_blocker(world, Some(down)) {
         return Some(missing);
     }
@@ -36,7 +36,7 @@ pub fn find_degraded_blocker(world: &World, down: BrokerId) -> Option<String> {
     if let Some(missing) = find_partition_blocker(world, &image, Some(down)) {
         return Some(missing);
     }
-    if is_blocked(&image, Some(down)) || lacks_coordinators(world, &image, down) {
+    if needs_down_broker(&image, Some(down)) || lacks_coordinators(world, &image, down) {
         return None;
     }
     // An operator waits for a broker that is down, if it is a preferred leader.
@@ -45,7 +45,7 @@ pub fn find_degraded_blocker(world: &World, down: BrokerId) -> Option<String> {
 }
 
 /// Whether a partition waits for the broker that is down: its transactions, clients and groups can wait too.
-fn is_blocked(image: &MetadataImage, down: Option<BrokerId>) -> bool {
+fn needs_down_broker(image: &MetadataImage, down: Option<BrokerId>) -> bool {
     down.is_some_and(|down| image.partitions().any(|(_, _, state)| is_only_candidate(state, down)))
 }
 
@@ -122,7 +122,7 @@ fn find_metadata_blocker(world: &World, down: Option<BrokerId>) -> Option<String
 fn find_client_blocker(world: &World, is_selected: impl Fn(&SimClientRole) -> bool) -> Option<String> {
     let selected = |(_, client): &(&SimClientId, &SimClient)| is_selected(&client.role);
     world.clients.iter().filter(selected).find_map(|(id, client)| {
-        let what = client.pending_work(world.now)?;
+        let what = client.describe_pending_work(world.now)?;
         Some(format!("client {} has {what}", id.0))
     })
 }
@@ -152,7 +152,7 @@ fn find_group_blocker(world: &World) -> Option<String> {
 /// Every share group is done with all records: its stored start offset is the log end offset.
 fn find_share_group_blocker(world: &World) -> Option<String> {
     let image = any_metadata_image(world)?;
-    let staying = world.clients.values().filter(|client| client.stays_in_group());
+    let staying = world.clients.values().filter(|client| client.is_staying_in_group());
     for config in staying.filter_map(|client| Some(&client.as_share_member()?.config)) {
         let Some(topic) = image.topic_by_name(&config.topic) else {
             return Some(format!("there is no {}", config.topic));
@@ -175,7 +175,7 @@ fn find_share_group_blocker(world: &World) -> Option<String> {
 }
 
 fn find_partition_blocker(world: &World, image: &MetadataImage, down: Option<BrokerId>) -> Option<String> {
-    let may_be_open = is_blocked(image, down);
+    let may_be_open = needs_down_broker(image, down);
     for (partition, topic, state) in image.partitions() {
         if down.is_some_and(|down| is_only_candidate(state, down)) {
             continue;
@@ -204,7 +204,7 @@ fn find_partition_blocker(world: &World, image: &MetadataImage, down: Option<Bro
 
 fn find_leader_blocker(leader: &SimBroker, partition: PartitionId, name: &str, may_be_open: bool) -> Option<String> {
     let scope = BrokerSnapshotScope { partitions: Some(vec![partition]), ..BrokerSnapshotScope::default() };
-    let replica = leader.broker.as_ref()?.replicas().snapshot(&scope).pop()?;
+    let replica = leader.broker.as_ref()?.replica_manager().snapshot(&scope).pop()?;
     if replica.role != ReplicaRole::Leader {
         return Some(format!("the leader of {name} does not know yet that it is"));
     }
@@ -225,7 +225,7 @@ fn find_broker_blocker(world: &World, image: &MetadataImage) -> Option<String> {
             return Some(format!("broker {id} has logs it should not have"));
         }
         let broker = node.broker.as_ref()?;
-        let parked = broker.replicas().parked_count() + broker.share_partition_manager().parked_count();
+        let parked = broker.replica_manager().parked_count() + broker.share_partition_manager().parked_count();
         if parked > 0 {
             return Some(format!("{parked} requests wait on broker {id}"));
         }

@@ -60,7 +60,7 @@ fn compare_replicas(
     partition: PartitionId,
     last: usize,
 ) -> Result<(), RuleViolation> {
-    if history.is_compacted(partition) {
+    if history.was_compacted(partition) {
         return Ok(());
     }
     let note = data_loss::loss_key(partition);

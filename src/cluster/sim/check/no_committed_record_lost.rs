@@ -31,7 +31,7 @@ impl RecordLossChecker {
             let matches = |batch: &CommittedBatch| batch.header.crc == acked.crc;
             let (topic, partition, offset) = (&producer.config().topic, acked.partition, acked.base_offset);
             let is_known = topics.any(|id| history.batch_at(id, offset).is_some_and(matches));
-            if !is_known && !history.was_removed_on_commit(topic, partition, offset) {
+            if !is_known && !history.was_committed_and_removed(topic, partition, offset) {
                 let what =
                     format!("client {}: acknowledged at {offset} of {topic}-{partition}, never committed there", id.0);
                 return Err(RuleViolation { rule: RULE, what });

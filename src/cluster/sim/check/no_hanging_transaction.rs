@@ -22,7 +22,7 @@ pub fn find_hanging(world: &World) -> Option<String> {
         if let Some(open) = open {
             return Some(format!("{} is {} on its coordinator {id}", open.id, open.state.status.name()));
         }
-        for replica in broker.replicas().snapshot(&BrokerSnapshotScope::default()) {
+        for replica in broker.replica_manager().snapshot(&BrokerSnapshotScope::default()) {
             let stable = replica.last_stable_offset;
             if stable >= replica.high_watermark {
                 continue;

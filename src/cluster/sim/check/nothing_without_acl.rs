@@ -29,7 +29,7 @@ pub(super) fn check_final(world: &World) -> Result<(), RuleViolation> {
         if led.is_empty() {
             continue;
         }
-        let refused = count_denied(world, node, &led);
+        let refused = probe_acl_denials(world, node, &led);
         if refused < 2 * led.len() {
             let what = format!(
                 "broker {id} refuses a stranger {refused} times that reads and writes {} partitions",
@@ -43,8 +43,8 @@ pub(super) fn check_final(world: &World) -> Result<(), RuleViolation> {
 
 /// The partitions that a broker leads, with their topics' names and the offsets at which they start.
 fn led_partitions(broker: &Broker) -> Vec<(PartitionId, String, i64)> {
-    let replicas = broker.replicas().snapshot(&BrokerSnapshotScope::default());
-    let led = replicas.into_iter().filter(|replica| broker.leader_log(replica.partition).is_some());
+    let replicas = broker.replica_manager().snapshot(&BrokerSnapshotScope::default());
+    let led = replicas.into_iter().filter(|replica| broker.leader_log_status(replica.partition).is_some());
     let named = led.filter_map(|replica| {
         let topic = broker.image().topics.get(&replica.partition.topic)?;
         Some((replica.partition, topic.name.clone(), replica.log_start))
@@ -53,7 +53,7 @@ fn led_partitions(broker: &Broker) -> Vec<(PartitionId, String, i64)> {
 }
 
 /// How many requests of a client without ACLs are refused: one read and one write per partition.
-fn count_denied(world: &World, node: &SimBroker, led: &[(PartitionId, String, i64)]) -> usize {
+fn probe_acl_denials(world: &World, node: &SimBroker, led: &[(PartitionId, String, i64)]) -> usize {
     let name = |name: &str| TopicName(StrBytes::from_string(name.to_owned()));
     let records = BatchBuilder::new().with_keyless_record(1, b"a stranger's").build().expect("a batch").to_bytes();
     let read = led.iter().map(|(id, topic, start)| {
@@ -80,5 +80,5 @@ fn count_denied(world: &World, node: &SimBroker, led: &[(PartitionId, String, i6
         }
         _ => 0,
     };
-    node.unauthorized_responses(world.now, requests).into_iter().map(count).sum()
+    node.respond_without_acls(world.now, requests).into_iter().map(count).sum()
 }

@@ -35,7 +35,7 @@ fn is_confirmed_owner(world: &World, ownership: &OwnedPartitions) -> bool {
     let coordinator = group::coordinator_of(newest, ownership.group).and_then(|id| world.nodes[&id].broker.as_ref());
     let Some(coordinator) = coordinator else { return false };
     let shards = coordinator.group_coordinators().shards().filter(|shard| shard.is_active());
-    let found = shards.filter_map(|shard| shard.appended().group(ownership.group)).next();
+    let found = shards.filter_map(|shard| shard.appended_image().group(ownership.group)).next();
     found.is_some_and(|found| {
         let consumers = &found.consumer;
         consumers.member(ownership.member).is_some() && consumers.member_epoch(ownership.member) == ownership.generation

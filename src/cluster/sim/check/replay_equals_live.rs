@@ -46,7 +46,9 @@ fn check_producers(world: &World, id: BrokerId, partition: PartitionId) -> Resul
         // Nothing can be read there.
         return Ok(());
     }
-    let Some(live) = node.broker.as_ref().and_then(|broker| broker.replicas().log(partition)) else { return Ok(()) };
+    let Some(live) = node.broker.as_ref().and_then(|broker| broker.replica_manager().log(partition)) else {
+        return Ok(());
+    };
     let Some(info) = node.disk.logs().into_iter().find(|info| info.log == live.id()) else { return Ok(()) };
     let replayed = match PartitionLog::recover(&info, &node.disk, &TopicConfig::default()) {
         Ok(replayed) => replayed,

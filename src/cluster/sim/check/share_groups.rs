@@ -73,7 +73,7 @@ impl ShareGroupChecker {
     fn record_term(&mut self, world: &World, id: BrokerId, partition: PartitionId) {
         let node = &world.nodes[&id];
         let scope = BrokerSnapshotScope { partitions: Some(vec![partition]), ..BrokerSnapshotScope::default() };
-        let replica = node.broker.as_ref().and_then(|broker| broker.replicas().snapshot(&scope).pop());
+        let replica = node.broker.as_ref().and_then(|broker| broker.replica_manager().snapshot(&scope).pop());
         let Some(replica) = replica.filter(|replica| replica.role == ReplicaRole::Leader) else {
             self.terms.remove(&(id, partition));
             return;
@@ -175,7 +175,7 @@ impl ShareGroupChecker {
                     && self.is_session_open(world, other, held)
                     && self.is_from_current_leader(world, held)
             };
-            if let Some(held) = theirs.unacknowledged().iter().find(has) {
+            if let Some(held) = theirs.unacknowledged_ranges().iter().find(has) {
                 let (partition, id, first, last) = (&delivery.partition, other.id().0, held.first, held.last);
                 let what =
                     format!("client {id} has {first} to {last} of {partition}, and client {} too", client.id().0);

@@ -43,7 +43,7 @@ impl StrongIsrChecker {
             let isr = metadata.partition(*partition).map(|state| state.isr.clone()).unwrap_or_default();
             for member in isr {
                 let node = &world.nodes[&member];
-                if self.is_exempt(world, *partition, member) {
+                if self.lost_power_since_join(world, *partition, member) {
                     continue;
                 }
                 let missing = history
@@ -63,7 +63,7 @@ impl StrongIsrChecker {
     }
 
     /// Whether a broker lost power since it joined the ISR: it may have lost records.
-    pub(super) fn is_exempt(&self, world: &World, partition: PartitionId, member: BrokerId) -> bool {
+    pub(super) fn lost_power_since_join(&self, world: &World, partition: PartitionId, member: BrokerId) -> bool {
         let joined_after = self.joined_after.get(&(partition, member)).copied().unwrap_or(0);
         joined_after < world.nodes[&member].power_losses
     }

@@ -7,7 +7,7 @@ use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::observe::EventKind;
-use kafkarium_observer::rules::valid_isr_and_elr::{check, violation};
+use kafkarium_observer::rules::valid_isr_and_elr::{build_violation, check};
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeMap;
 use uuid::Uuid;
@@ -54,7 +54,7 @@ impl IsrElrChecker {
         for (id, topic, state) in image.partitions() {
             check(image, cluster, &topic.name, id, state)?;
             if let Some(wrong) = describe_unclean_member(state, &restarted) {
-                return Err(violation(&topic.name, id, state, &wrong));
+                return Err(build_violation(&topic.name, id, state, &wrong));
             }
         }
         Ok(())

@@ -7,7 +7,7 @@
 //! Not here: the network (`world/clients`), and the requests (`clients`).
 
 use kafkarium_client::address_rotation::AddressRotation;
-use kafkarium_client::{OutgoingRequest, RequestTarget, newest_version};
+use kafkarium_client::{OutgoingRequest, RequestTarget, max_request_version};
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::Response;
@@ -73,7 +73,7 @@ impl SimConnection {
     /// The newest version that both sides support, if any.
     pub fn usable_version(&self, api: ApiKey) -> Option<i16> {
         let &(min, max) = self.versions.as_ref()?.get(&api.key())?;
-        let version = max.min(newest_version(api));
+        let version = max.min(max_request_version(api));
         (version >= min.max(api.min_version())).then_some(version)
     }
 }
@@ -104,14 +104,14 @@ impl SimConnectionPool {
     pub fn route(&mut self, to: RequestTarget, is_second: bool) -> Option<SimConnectionKey> {
         let plain = if is_second { SimConnectionKind::Second } else { SimConnectionKind::Plain };
         let (broker, kind) = match to {
-            RequestTarget::Any => return self.any_broker().map(|broker| SimConnectionKey { broker, kind: plain }),
+            RequestTarget::Any => return self.next_broker().map(|broker| SimConnectionKey { broker, kind: plain }),
             RequestTarget::Broker(broker) => (broker, plain),
             RequestTarget::Coordinator(broker) => (broker, SimConnectionKind::Coordinator),
         };
         self.addresses.contains(&broker).then_some(SimConnectionKey { broker, kind })
     }
 
-    fn any_broker(&mut self) -> Option<BrokerId> {
+    fn next_broker(&mut self) -> Option<BrokerId> {
         let index = self.rotation.next_index(self.bootstrap.len() + self.addresses.len());
         let known = index.checked_sub(self.bootstrap.len()).and_then(|index| self.addresses.iter().nth(index));
         known.or(self.bootstrap.get(index)).copied()
@@ -162,7 +162,7 @@ impl SimConnectionPool {
     }
 
     /// Whether calls wait for the versions.
-    pub fn has_queued(&self) -> bool {
+    pub fn has_calls_awaiting_versions(&self) -> bool {
         self.connections.values().any(|connection| !connection.queued.is_empty())
     }
 

@@ -93,7 +93,7 @@ impl SimConsumer {
     }
 
     /// The topic whose committed records it reads, if it does that.
-    pub fn read_committed_topic(&self) -> Option<&str> {
+    pub fn committed_read_topic(&self) -> Option<&str> {
         self.committed_topic.as_deref()
     }
 
@@ -140,8 +140,8 @@ impl SimConsumer {
         }
         let since = *self.quiet_since.get_or_insert(cx.now);
         // A transaction's markers are written after the response to EndTxn.
-        let is_settled =
-            self.committed_topic.is_none() || self.client.is_stable_since(since.plus_millis(SETTLING_MS).as_millis());
+        let is_settled = self.committed_topic.is_none()
+            || self.client.is_transaction_free_since(since.plus_millis(SETTLING_MS).as_millis());
         self.is_done = has_all && is_settled && self.client.is_at_end();
     }
 }

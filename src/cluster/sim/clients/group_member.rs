@@ -166,7 +166,7 @@ impl SimGroupMember {
     }
 
     /// Whether a call is its producer's, if it processes.
-    pub(super) fn is_producer_call(call: u64) -> bool {
+    pub(super) fn is_producer_request_id(call: u64) -> bool {
         !call.is_multiple_of(2)
     }
 
@@ -198,7 +198,7 @@ impl SimGroupMember {
         }
     }
 
-    pub(super) fn take_stall(&mut self) -> Option<Duration> {
+    pub(super) fn take_stall_duration(&mut self) -> Option<Duration> {
         self.stall.take()
     }
 
@@ -222,7 +222,7 @@ impl SimGroupMember {
     }
 
     /// What it still has to do after the last write to its topics.
-    pub(super) fn pending_work(&self, now: Instant) -> Option<String> {
+    pub(super) fn describe_pending_work(&self, now: Instant) -> Option<String> {
         if self.is_retired {
             return self.worker.is_some().then(|| format!("to leave {}", self.config.group));
         }
@@ -233,7 +233,7 @@ impl SimGroupMember {
             let consumer = self.consumer()?;
             let is_in = consumer.member().valid_generation().is_some();
             let settled_ms = since.plus_millis(SETTLING_MS).as_millis();
-            let is_at_end = consumer.is_at_end() && consumer.is_stable_since(settled_ms);
+            let is_at_end = consumer.is_at_end() && consumer.is_transaction_free_since(settled_ms);
             let is_at_end = consumer.member().owned_partitions().is_empty() || is_at_end;
             let is_idle = match self.worker.as_ref()? {
                 GroupMemberClient::Consumer(consumer) => consumer.member().is_committed(),
@@ -249,10 +249,10 @@ impl SimGroupMember {
     }
 
     pub(super) fn is_done(&self, now: Instant) -> bool {
-        self.pending_work(now).is_none()
+        self.describe_pending_work(now).is_none()
     }
 
-    pub(super) fn prepare(&mut self, cx: &ClientContext) {
+    pub(super) fn feed_client(&mut self, cx: &ClientContext) {
         let now = cx.now;
         self.quiet_since = cx.is_source_quiet.then(|| self.quiet_since.unwrap_or(now));
         if self.is_retired {
@@ -311,7 +311,7 @@ impl SimGroupMember {
             .membership_ms
             .map_or(NEVER_MS, |membership_ms| self.rng.next_between(membership_ms / 2, membership_ms * 2));
         if self.worker.is_none() {
-            self.worker = Some(self.start_client());
+            self.worker = Some(self.build_client());
             self.next_change_at = now.plus_millis(membership_ms);
         } else if now < self.config.until {
             self.next_change_at = now.plus_millis(membership_ms).min(self.config.until);
@@ -328,7 +328,7 @@ impl SimGroupMember {
         }
     }
 
-    fn start_client(&mut self) -> GroupMemberClient {
+    fn build_client(&mut self) -> GroupMemberClient {
         self.starts += 1;
         let config = &self.config;
         let protocol = match config.rebalance_protocol {
@@ -400,7 +400,7 @@ impl SimGroupMember {
             GroupMemberClient::Processor(processor) => {
                 let ((events, has_lost), errors) = (processor.take_events(), processor.consumer.take_errors());
                 let must_restart = processor.collect_outcome(trace) || has_lost;
-                let taken = if can_take && !must_restart { processor.take_batch() } else { 0 };
+                let taken = if can_take && !must_restart { processor.load_batch() } else { 0 };
                 if must_restart {
                     self.next_change_at = now.plus_millis(REJOIN_DELAY_MS);
                     self.stop_client();
@@ -413,7 +413,7 @@ impl SimGroupMember {
         if let Some(error) = errors.into_iter().next() {
             self.violation.get_or_insert(format!("a member of a group got {error}"));
         }
-        self.record_events(&events, trace);
+        self.record_observed_commits(&events, trace);
         if taken > 0 {
             let work_ms = if now < self.config.until { self.config.work_ms } else { 1 };
             self.works_until = Some(now.plus_millis(work_ms.max(1)));
@@ -433,7 +433,7 @@ impl SimGroupMember {
     }
 
     /// Stores the committed offsets that it got.
-    fn record_events(&mut self, events: &[MembershipEvent], trace: &mut dyn FnMut(std::fmt::Arguments)) {
+    fn record_observed_commits(&mut self, events: &[MembershipEvent], trace: &mut dyn FnMut(std::fmt::Arguments)) {
         for event in events {
             match event {
                 MembershipEvent::Joined { generation, partitions } => {
@@ -464,11 +464,11 @@ impl SimGroupMember {
         let committed: Vec<(TopicPartition, i64)> = match &mut self.worker {
             Some(GroupMemberClient::Consumer(consumer)) => consumer
                 .member()
-                .committed()
+                .committed_offsets()
                 .map(|(partition, position)| (partition.clone(), position.offset))
                 .collect(),
             Some(GroupMemberClient::Processor(processor)) => {
-                let Some((generation, positions)) = processor.take_committed() else { return };
+                let Some((generation, positions)) = processor.take_committed_offsets() else { return };
                 let known_offsets = positions.into_iter().map(|(partition, position)| ObservedCommit {
                     partition,
                     generation,

@@ -164,7 +164,7 @@ impl SimClient {
     }
 
     /// Whether it is a member of a group and does not have to leave for good.
-    pub fn stays_in_group(&self) -> bool {
+    pub fn is_staying_in_group(&self) -> bool {
         match &self.role {
             SimClientRole::GroupMember(member) => !member.must_leave(),
             SimClientRole::ShareMember(consumer) => !consumer.must_leave(),
@@ -187,14 +187,14 @@ impl SimClient {
     }
 
     /// Whether a call is its producer's, which has connections of its own.
-    pub(super) fn is_producer_call(&self, call: u64) -> bool {
-        self.is_processor() && SimGroupMember::is_producer_call(call)
+    pub(super) fn is_producer_request_id(&self, call: u64) -> bool {
+        self.is_processor() && SimGroupMember::is_producer_request_id(call)
     }
 
     /// How long it stalls from now on, if it has just decided to.
-    pub(super) fn take_stall(&mut self) -> Option<Duration> {
+    pub(super) fn take_stall_duration(&mut self) -> Option<Duration> {
         match &mut self.role {
-            SimClientRole::GroupMember(member) => member.take_stall(),
+            SimClientRole::GroupMember(member) => member.take_stall_duration(),
             _ => None,
         }
     }
@@ -248,7 +248,7 @@ impl SimClient {
     }
 
     /// What it still has to do; `None` when it is done.
-    pub fn pending_work(&self, now: Instant) -> Option<String> {
+    pub fn describe_pending_work(&self, now: Instant) -> Option<String> {
         match &self.role {
             SimClientRole::TopicCreator(topics) => (!topics.is_done).then(|| "topics to make".to_owned()),
             SimClientRole::Producer(producer) => {
@@ -260,12 +260,12 @@ impl SimClient {
             SimClientRole::Consumer(consumer) => (!consumer.is_done).then(|| "records to read".to_owned()),
             // The command that started it ends it.
             SimClientRole::Command(_) => None,
-            SimClientRole::GroupMember(member) => member.pending_work(now),
-            SimClientRole::ShareMember(consumer) => consumer.pending_work(now),
+            SimClientRole::GroupMember(member) => member.describe_pending_work(now),
+            SimClientRole::ShareMember(consumer) => consumer.describe_pending_work(now),
             SimClientRole::OffsetCommitter(committer) => {
                 (!committer.is_done(now)).then(|| "a commit under way".to_owned())
             }
-            SimClientRole::Operator(operator) => operator.pending_work(),
+            SimClientRole::Operator(operator) => operator.describe_pending_work(),
         }
     }
 
@@ -278,7 +278,7 @@ impl SimClient {
             SimClientRole::Consumer(consumer) => consumer.is_done,
             SimClientRole::Command(commanded) => commanded.is_done(now),
             SimClientRole::GroupMember(member) => member.is_done(now),
-            SimClientRole::ShareMember(consumer) => consumer.pending_work(now).is_none(),
+            SimClientRole::ShareMember(consumer) => consumer.describe_pending_work(now).is_none(),
             SimClientRole::OffsetCommitter(committer) => committer.is_done(now),
             SimClientRole::Operator(operator) => operator.is_done(),
         }
@@ -309,19 +309,19 @@ impl SimClient {
     }
 
     /// Gives its client new work before it is polled.
-    pub(super) fn prepare(&mut self, cx: &ClientContext) {
+    pub(super) fn feed_client(&mut self, cx: &ClientContext) {
         match &mut self.role {
-            SimClientRole::TopicCreator(topics) => topics.prepare(cx.now),
+            SimClientRole::TopicCreator(topics) => topics.feed_client(cx.now),
             SimClientRole::Producer(producer) => {
-                producer.prepare(cx.now, cx.wall, self.connections.next_deadline().is_some())
+                producer.feed_client(cx.now, cx.wall, self.connections.next_deadline().is_some())
             }
-            SimClientRole::TransferProducer(transfers) => transfers.prepare(cx.now, cx.wall),
+            SimClientRole::TransferProducer(transfers) => transfers.feed_client(cx.now, cx.wall),
             SimClientRole::Consumer(_) => {}
-            SimClientRole::Command(commanded) => commanded.prepare(cx),
-            SimClientRole::GroupMember(member) => member.prepare(cx),
-            SimClientRole::ShareMember(consumer) => consumer.prepare(cx.now),
-            SimClientRole::OffsetCommitter(committer) => committer.prepare(cx.now),
-            SimClientRole::Operator(operator) => operator.prepare(cx.now),
+            SimClientRole::Command(commanded) => commanded.feed_client(cx),
+            SimClientRole::GroupMember(member) => member.feed_client(cx),
+            SimClientRole::ShareMember(consumer) => consumer.feed_client(cx.now),
+            SimClientRole::OffsetCommitter(committer) => committer.feed_client(cx.now),
+            SimClientRole::Operator(operator) => operator.feed_client(cx.now),
         }
     }
 

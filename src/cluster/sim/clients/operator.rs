@@ -109,7 +109,7 @@ impl SimAdminClient {
     }
 
     /// What it still has to do; `None` when it is done.
-    pub(super) fn pending_work(&self) -> Option<String> {
+    pub(super) fn describe_pending_work(&self) -> Option<String> {
         match &self.final_commands {
             None => Some("work to end".to_owned()),
             Some(commands) => commands.front().map(|command| format!("`{command}` to do")),
@@ -120,7 +120,7 @@ impl SimAdminClient {
         (self.admin.is_none() && !self.is_done()).then_some(self.next_at)
     }
 
-    pub(super) fn prepare(&mut self, now: Instant) {
+    pub(super) fn feed_client(&mut self, now: Instant) {
         if self.admin.is_some() || self.is_done() || now < self.next_at {
             return;
         }
@@ -162,7 +162,7 @@ impl SimAdminClient {
 
     /// Preferred leaders are elected before retention moves log start offsets: a new leader does not know those of its followers yet.
     fn build_final_commands(&mut self) -> VecDeque<Command> {
-        let mut commands = VecDeque::from([elect_preferred(Vec::new())]);
+        let mut commands = VecDeque::from([preferred_election_command(Vec::new())]);
         if let Some((topic, _)) = &self.config.expiring {
             let set = vec![KeyValueArg { key: "retention.ms".to_owned(), value: RETENTION_MS_MIN.to_string() }];
             let entity = ConfigEntity::Topic(topic.clone());
@@ -242,7 +242,7 @@ impl SimAdminClient {
     fn random_election(&mut self) -> Option<Command> {
         let partition = self.random_partition()?;
         let is_one = self.rng.chance(1, 2);
-        Some(elect_preferred(if is_one { vec![partition] } else { Vec::new() }))
+        Some(preferred_election_command(if is_one { vec![partition] } else { Vec::new() }))
     }
 
     fn random_delete_records(&mut self) -> Option<Command> {
@@ -285,7 +285,7 @@ impl SimAdminClient {
     }
 }
 
-fn elect_preferred(partitions: Vec<PartitionArg>) -> Command {
+fn preferred_election_command(partitions: Vec<PartitionArg>) -> Command {
     Command::Elect(ElectCommand::Preferred { partitions })
 }
 

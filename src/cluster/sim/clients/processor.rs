@@ -85,7 +85,7 @@ impl TransactionalProcessor {
     }
 
     /// What has just been committed: the generation, and the next offset of each partition.
-    pub(super) fn take_committed(&mut self) -> Option<(i32, BTreeMap<TopicPartition, OffsetAndEpoch>)> {
+    pub(super) fn take_committed_offsets(&mut self) -> Option<(i32, BTreeMap<TopicPartition, OffsetAndEpoch>)> {
         self.committed.take()
     }
 
@@ -129,7 +129,7 @@ impl TransactionalProcessor {
     }
 
     /// Takes records. Returns their number.
-    pub(super) fn take_batch(&mut self) -> usize {
+    pub(super) fn load_batch(&mut self) -> usize {
         if !self.is_idle() {
             return 0;
         }

@@ -112,11 +112,11 @@ impl SimProducer {
             load,
         };
         producer.schedule_restart(producer.load.from);
-        producer.register_load(ledger);
+        producer.register_in_ledger(ledger);
         producer
     }
 
-    fn register_load(&mut self, ledger: &mut Ledger) {
+    fn register_in_ledger(&mut self, ledger: &mut Ledger) {
         if std::mem::take(&mut self.is_new) && self.load.acks == Acks::All && self.load.is_tracked {
             ledger.start_workload(self.id, self.load.acks);
         }
@@ -150,7 +150,7 @@ impl SimProducer {
     }
 
     /// Writes the records that are due. `has_in_flight`: a request of its machine waits for a response.
-    pub(super) fn prepare(&mut self, now: Instant, wall: WallTime, has_in_flight: bool) {
+    pub(super) fn feed_client(&mut self, now: Instant, wall: WallTime, has_in_flight: bool) {
         if !self.is_producing(now) || now < self.next_at {
             return;
         }
@@ -193,7 +193,7 @@ impl SimProducer {
     }
 
     pub(super) fn collect_results(&mut self, ledger: &mut Ledger, trace: &mut dyn FnMut(std::fmt::Arguments)) {
-        self.register_load(ledger);
+        self.register_in_ledger(ledger);
         for delivery in self.client.take_deliveries() {
             let Some(number) = self.in_flight.remove(&delivery.record) else { continue };
             let Some(partition) = &delivery.partition else { continue };

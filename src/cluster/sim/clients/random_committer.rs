@@ -140,7 +140,7 @@ impl RandomOffsetCommitter {
         (self.next_at < self.until).then_some(self.next_at)
     }
 
-    pub(super) fn prepare(&mut self, now: Instant) {
+    pub(super) fn feed_client(&mut self, now: Instant) {
         _ = self.producer.take_outcome();
         if now < self.next_at || now >= self.until {
             return;
@@ -163,12 +163,13 @@ impl RandomOffsetCommitter {
         }
         if self.committer.pending.is_none() && self.rng.chance(1, 2) {
             let deletes = self.rng.chance(1, 6);
-            let request = if deletes { self.delete_request(partition) } else { self.commit_request(partition, offset) };
+            let request =
+                if deletes { self.build_offset_delete(partition) } else { self.build_offset_commit(partition, offset) };
             self.committer.pending = Some(request);
         }
     }
 
-    fn commit_request(&self, partition: i32, offset: i64) -> Request {
+    fn build_offset_commit(&self, partition: i32, offset: i64) -> Request {
         let part = OffsetCommitRequestPartition::default()
             .with_partition_index(partition)
             .with_committed_offset(offset)
@@ -183,7 +184,7 @@ impl RandomOffsetCommitter {
         )
     }
 
-    fn delete_request(&self, partition: i32) -> Request {
+    fn build_offset_delete(&self, partition: i32) -> Request {
         let part = OffsetDeleteRequestPartition::default().with_partition_index(partition);
         let topic =
             OffsetDeleteRequestTopic::default().with_name(to_topic_name(&self.topic)).with_partitions(vec![part]);

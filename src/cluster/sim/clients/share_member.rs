@@ -88,7 +88,7 @@ impl SimShareMember {
     }
 
     /// The records it has not acknowledged.
-    pub fn unacknowledged(&self) -> &[AcquiredOffsetRange] {
+    pub fn unacknowledged_ranges(&self) -> &[AcquiredOffsetRange] {
         self.consumer.as_ref().map_or(&[], ShareConsumer::unacknowledged_ranges)
     }
 
@@ -103,7 +103,7 @@ impl SimShareMember {
     }
 
     /// What it still has to do. Only the brokers know whether its group is done with all records.
-    pub(super) fn pending_work(&self, now: Instant) -> Option<String> {
+    pub(super) fn describe_pending_work(&self, now: Instant) -> Option<String> {
         if self.is_retired {
             return self.consumer.is_some().then(|| format!("to leave {}", self.config.group));
         }
@@ -123,7 +123,7 @@ impl SimShareMember {
         self.planned_acks.iter().map(|(at, ..)| *at).chain(change).min()
     }
 
-    pub(super) fn prepare(&mut self, now: Instant) {
+    pub(super) fn feed_client(&mut self, now: Instant) {
         if self.is_retired {
             if let Some(consumer) = &mut self.consumer {
                 consumer.leave();
@@ -193,7 +193,7 @@ impl SimShareMember {
         let now = cx.now;
         let Some(consumer) = &mut self.consumer else { return };
         let (delivered, settled, errors) =
-            (consumer.take_acquired(), consumer.take_ack_results(), consumer.take_errors());
+            (consumer.take_acquired_ranges(), consumer.take_ack_results(), consumer.take_errors());
         let has_left = consumer.has_left();
         if let Some(error) = errors.into_iter().next() {
             self.violation.get_or_insert(format!("a member of a share group got {error}"));

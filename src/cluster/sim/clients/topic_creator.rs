@@ -69,7 +69,7 @@ impl SimTopicCreator {
         RetryingRequest::new(RequestTarget::Any, request.clone(), u64::MAX)
     }
 
-    pub(super) fn prepare(&mut self, now: Instant) {
+    pub(super) fn feed_client(&mut self, now: Instant) {
         if self.retry_at.is_some_and(|at| at <= now) {
             self.retry_at = None;
             self.admin = SimTopicCreator::new_retrying_request(&self.request);

@@ -103,11 +103,11 @@ impl BankTransferProducer {
     }
 
     pub(super) fn violation(&self) -> Option<String> {
-        let error = self.producer.unexpected_error()?;
+        let error = self.producer.last_unexpected_error()?;
         Some(format!("a transactional producer that does everything right got {error}"))
     }
 
-    pub(super) fn prepare(&mut self, now: Instant, wall: WallTime) {
+    pub(super) fn feed_client(&mut self, now: Instant, wall: WallTime) {
         if self.producer.has_transaction() || !self.is_producing(now) || now < self.next_at {
             return;
         }

@@ -86,7 +86,7 @@ pub(in crate::sim) fn plan_faults(
 pub(in crate::sim) fn is_allowed(world: &World, broker: BrokerId, damage: DiskDamageKind) -> bool {
     let is_down = |node: &SimBroker| node.power == SimProcessState::Off;
     if damage == DiskDamageKind::Quorum {
-        return world.nodes.get(&broker).is_some_and(is_down) && others_have_votes(world, broker);
+        return world.nodes.get(&broker).is_some_and(is_down) && other_votes_intact(world, broker);
     }
     if damage != DiskDamageKind::Batch && !world.nodes.get(&broker).is_some_and(is_down) {
         return false;
@@ -98,7 +98,7 @@ pub(in crate::sim) fn is_allowed(world: &World, broker: BrokerId, damage: DiskDa
 }
 
 /// Whether all other voters have their votes: then one may lose its own, if another that voted returns.
-fn others_have_votes(world: &World, broker: BrokerId) -> bool {
+fn other_votes_intact(world: &World, broker: BrokerId) -> bool {
     world.nodes.iter().all(|(id, node)| {
         let has_its_disk = |voter: &DirectoryId| *voter == node.config.directory;
         *id == broker || !node.has_lost_records && node.config.initial_voters.get(id).is_none_or(has_its_disk)

@@ -19,11 +19,11 @@ pub(in crate::sim) struct FaultInjector<'a> {
 impl FaultInjector<'_> {
     /// Schedules `fault` in `at_us` microseconds, and `recovery` in `recover_ms` milliseconds.
     pub fn schedule_with_recovery(&mut self, at_us: u64, fault: SimFault, recover_ms: u64, recovery: SimFault) {
-        let at = round_to_microsecond(self.world.now, at_us);
+        let at = microsecond_time_after(self.world.now, at_us);
         if at >= self.until {
             return;
         }
-        let recover_at = round_to_microsecond(self.world.now, recover_ms * 1_000).max(at).min(self.until);
+        let recover_at = microsecond_time_after(self.world.now, recover_ms * 1_000).max(at).min(self.until);
         self.schedule(at, fault);
         self.schedule(recover_at, recovery);
     }
@@ -53,6 +53,6 @@ impl FaultInjector<'_> {
 }
 
 /// The time `after_us` microseconds after `now`, rounded to the whole microseconds that a plan file stores.
-pub(super) fn round_to_microsecond(now: Instant, after_us: u64) -> Instant {
+pub(super) fn microsecond_time_after(now: Instant, after_us: u64) -> Instant {
     Instant((now.0 / 1_000 + 1 + after_us) * 1_000)
 }

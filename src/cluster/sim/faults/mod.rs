@@ -331,7 +331,7 @@ fn apply_fault(world: &mut World, fault: &SimFault) -> SimStepOutcome {
 /// Whether a replica with all records remains without a broker for a while, although others in the ISR may have lost
 /// theirs. A broker that serves clients has registered again: its losses no longer matter.
 pub(in crate::sim) fn has_complete_replica_without(world: &mut World, broker: BrokerId) -> bool {
-    let mut without = brokers_with_lost_records(world);
+    let mut without = refresh_record_losses(world);
     without.retain(|id| *id != broker);
     // A broker that is cut off can soon leave the ISR, so the one with all records has to be connected.
     without.is_empty()
@@ -346,7 +346,7 @@ fn has_pending_metadata(world: &World) -> bool {
 
 /// Whether the others can continue without a broker after healing: none of them has lost records, or is shutting down.
 pub(in crate::sim) fn can_recover_without(world: &mut World, broker: BrokerId) -> bool {
-    let lost = brokers_with_lost_records(world);
+    let lost = refresh_record_losses(world);
     let stays = |node: &SimBroker| node.broker.as_ref().is_none_or(|broker| !broker.is_shutting_down());
     lost.iter().all(|id| *id == broker)
         && can_elect_without(world, broker)
@@ -368,7 +368,7 @@ fn has_unsynced_data(world: &World, broker: BrokerId) -> bool {
     world.nodes.get(&broker).is_some_and(|node| node.disk.has_unsynced_data())
 }
 
-fn brokers_with_lost_records(world: &mut World) -> Vec<BrokerId> {
+fn refresh_record_losses(world: &mut World) -> Vec<BrokerId> {
     for node in world.nodes.values_mut() {
         // A recovering voter is no voter yet.
         let is_back = |broker: &Broker| broker.serves_clients() && !broker.quorum().is_recovering();
@@ -380,7 +380,7 @@ fn brokers_with_lost_records(world: &mut World) -> Vec<BrokerId> {
 }
 
 fn any_lost_records(world: &mut World) -> bool {
-    !brokers_with_lost_records(world).is_empty()
+    !refresh_record_losses(world).is_empty()
 }
 
 /// Whether every broker runs, is connected and serves clients, and sees a complete ISR for every partition. (A broker

@@ -7,7 +7,7 @@
 //!
 //! Not here: the choice of brokers (`faults/mod.rs`), and sequences of several faults (`scenarios.rs`).
 
-use crate::sim::faults::injector::{FaultInjector, round_to_microsecond};
+use crate::sim::faults::injector::{FaultInjector, microsecond_time_after};
 use crate::sim::faults::scenarios::FaultScenario;
 use crate::sim::faults::{FaultPlan, SimDiskFault, SimFault};
 use crate::sim::world::disk::DiskDamageKind;
@@ -227,7 +227,7 @@ fn inject_vote_loss(injector: &mut FaultInjector, leader: BrokerId, committed: i
         injector.world.nodes.keys().copied().filter(|id| *id != leader && *id != damaged_voter).collect();
     for id in others {
         let recover_ms = if with_record.contains(&id) { late_ms } else { soon_ms };
-        let back = round_to_microsecond(injector.world.now, recover_ms * 1_000).min(injector.until);
+        let back = microsecond_time_after(injector.world.now, recover_ms * 1_000).min(injector.until);
         injector.schedule(back, SimFault::Start(id));
     }
     true
@@ -306,6 +306,6 @@ fn cut_leader_from_controller(injector: &mut FaultInjector, leader: BrokerId) {
 fn high_watermark(world: &World, broker: BrokerId, partition: PartitionId) -> i64 {
     let node = &world.nodes[&broker];
     let scope = BrokerSnapshotScope { partitions: Some(vec![partition]), ..BrokerSnapshotScope::default() };
-    let snapshot = node.broker.as_ref().and_then(|broker| broker.replicas().snapshot(&scope).pop());
+    let snapshot = node.broker.as_ref().and_then(|broker| broker.replica_manager().snapshot(&scope).pop());
     snapshot.map_or(i64::MAX, |replica| replica.high_watermark)
 }

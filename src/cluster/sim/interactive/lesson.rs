@@ -17,7 +17,7 @@ use std::time::Duration;
 /// waits.
 pub trait SimLessonDriver: Send {
     /// Whether time has to be paused.
-    fn is_waiting(&self) -> bool;
+    fn should_pause(&self) -> bool;
     /// Whether its reader is at another time, or tries something: the lesson's own state is kept.
     fn is_suspended(&self) -> bool;
     /// Whether its reader may change the cluster now.
@@ -29,7 +29,7 @@ pub trait SimLessonDriver: Send {
     /// How fast time should pass now, in thousandths of real time.
     fn speed_permille(&self, now: Instant) -> u32;
     /// Advances time up to a moment, as far as the lesson allows.
-    fn run(&mut self, due: Instant, timeline: &mut SimTimeline);
+    fn advance_to(&mut self, due: Instant, timeline: &mut SimTimeline);
     fn view(&self, now: Instant) -> LessonView;
 }
 
@@ -54,7 +54,7 @@ impl InteractiveSim {
         let Some(lesson) = &mut self.lesson else { return };
         lesson.handle_action(action, &mut self.timeline);
         if !lesson.is_suspended() {
-            self.is_paused = lesson.is_waiting();
+            self.is_paused = lesson.should_pause();
             self.target_time = self.timeline.now();
         }
         self.last_view = None;
@@ -83,8 +83,8 @@ impl InteractiveSim {
         let nanoseconds = real.as_nanos() * u128::from(permille) / u128::from(NORMAL_SPEED);
         let passed = Duration::from_nanos(u64::try_from(nanoseconds).unwrap_or(u64::MAX / 4));
         self.target_time = self.target_time.max(self.timeline.now()) + passed;
-        lesson.run(self.target_time, &mut self.timeline);
-        if lesson.is_waiting() {
+        lesson.advance_to(self.target_time, &mut self.timeline);
+        if lesson.should_pause() {
             self.pause_here();
             self.last_view = None;
         }
@@ -92,11 +92,11 @@ impl InteractiveSim {
     }
 
     /// Checks whether a command is allowed during a lesson, and leaves the lesson if the command requires it.
-    pub(super) fn check_lesson_allows(&mut self, command: &Command) -> Result<(), Reply> {
+    pub(super) fn admit_command(&mut self, command: &Command) -> Result<(), Reply> {
         let Some(lesson) = &mut self.lesson else { return Ok(()) };
         let is_clock = matches!(command, Command::Pause | Command::Speed { .. } | Command::Break { .. });
         let resumes = matches!(command, Command::Run { far: RunLimit::Unlimited });
-        if is_clock || command.is_query() || (resumes && !lesson.is_waiting()) {
+        if is_clock || command.is_query() || (resumes && !lesson.should_pause()) {
             return Ok(());
         }
         let is_time_travel =

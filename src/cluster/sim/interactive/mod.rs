@@ -137,16 +137,16 @@ impl InteractiveSim {
 
     /// Goes to the first broken rule of this branch, running it to its end to find it. False if every rule holds.
     pub fn go_to_violation(&mut self) -> bool {
-        if self.timeline.violation().is_none() {
+        if self.timeline.first_violation().is_none() {
             // In a copy, so that nothing changes if no rule is broken.
             let mut ahead = self.timeline.clone();
-            while ahead.violation().is_none() && ahead.step().is_some() {}
-            if ahead.violation().is_none() {
+            while ahead.first_violation().is_none() && ahead.step().is_some() {}
+            if ahead.first_violation().is_none() {
                 return false;
             }
             self.timeline = ahead;
         }
-        let Some(step) = self.timeline.violation().map(|violation| violation.step) else { return false };
+        let Some(step) = self.timeline.first_violation().map(|violation| violation.step) else { return false };
         self.timeline.go_to_step(step);
         self.is_paused = true;
         self.target_time = self.timeline.now();
@@ -154,9 +154,9 @@ impl InteractiveSim {
     }
 
     /// The same, and reports which rule it is.
-    pub fn show_violation(&mut self) -> bool {
+    pub fn seek_and_report_violation(&mut self) -> bool {
         let is_broken = self.go_to_violation();
-        if let Some(violation) = self.timeline.violation().filter(|_| is_broken) {
+        if let Some(violation) = self.timeline.first_violation().filter(|_| is_broken) {
             let (reason, hint) = (violation.violation.to_string(), "`rewind 1s` goes to before it".to_owned());
             self.push_reply(CommandId(0), "rewind --violation", CommandOutcome::Failed { reason, hint });
         }
@@ -199,7 +199,7 @@ impl InteractiveSim {
         } else if self.timeline.phase() == SimPhase::Interactive {
             self.timeline.run_to(due.max(self.timeline.now()));
         }
-        self.check_run_end();
+        self.pause_if_finished();
         is_behind
     }
 
@@ -216,7 +216,7 @@ impl InteractiveSim {
     /// Executes a command.
     pub fn execute(&mut self, command: Command) -> Reply {
         let command = command.redacted();
-        if let Err(error) = self.check_lesson_allows(&command) {
+        if let Err(error) = self.admit_command(&command) {
             return error;
         }
         match command {
@@ -226,9 +226,9 @@ impl InteractiveSim {
             Command::Run { far: RunLimit::Until(predicate) } => self.run_until(&predicate),
             Command::Step { count, message: Some(filter), .. } => self.step_messages(count, &filter),
             Command::Step { count, back, .. } => self.step(count, back),
-            Command::Break { api, off } => self.set_breakpoint(api, off),
+            Command::Break { api, off } => self.set_or_clear_breakpoint(api, off),
             Command::Rewind { by, to, violation, end } => self.rewind(by, to, violation, end),
-            Command::Branch => self.fork(),
+            Command::Branch => self.start_branch(),
             Command::Speed { speed } if SPEED_RANGE.contains(&speed.permille) => {
                 self.speed_permille = speed.permille;
                 Reply::done(format!("Time runs ×{speed}."))
@@ -239,7 +239,7 @@ impl InteractiveSim {
             command if command.needs_running_clock() && self.is_paused => Reply::failed("paused: `run` continues"),
             command => {
                 let reply = self.timeline.execute(command);
-                self.catch_up();
+                self.sync_target_time();
                 reply
             }
         }
@@ -278,9 +278,9 @@ impl InteractiveSim {
 
     fn run_until(&mut self, predicate: &ClusterPredicate) -> Reply {
         let end = self.timeline.now() + RUN_UNTIL_MAX;
-        let is_reached = predicate.check(self.timeline.world()).holds
-            || self.timeline.run_until(end, |world, _| predicate.check(world).holds);
-        let seen = predicate.check(self.timeline.world()).observed;
+        let is_reached = predicate.evaluate_on(self.timeline.world()).holds
+            || self.timeline.run_until(end, |world, _| predicate.evaluate_on(world).holds);
+        let seen = predicate.evaluate_on(self.timeline.world()).observed;
         let now = self.pause_here();
         if is_reached {
             return Reply::done(format!("{seen}. {now}."));
@@ -310,12 +310,16 @@ impl InteractiveSim {
     fn step_messages(&mut self, count: u64, filter: &str) -> Reply {
         let end = self.timeline.now() + RUN_UNTIL_MAX;
         for _ in 0..count {
-            let arrivals = |world: &World| world.wire.as_ref().map(MessageCaptureRing::arrival_progress);
+            let arrivals = |world: &World| world.wire.as_ref().map(MessageCaptureRing::arrival_count_and_last_id);
             let mut last = arrivals(self.timeline.world());
             let is_reached = self.timeline.run_until(end, |world, _| {
                 let arrived = arrivals(world);
                 let is_new = std::mem::replace(&mut last, arrived) != arrived;
-                is_new && world.wire.as_ref().is_some_and(|ring| ring.matches_filter(ring.arrival_progress().1, filter))
+                is_new
+                    && world
+                        .wire
+                        .as_ref()
+                        .is_some_and(|ring| ring.matches_filter(ring.arrival_count_and_last_id().1, filter))
             });
             if !is_reached {
                 let now = self.pause_here();
@@ -325,7 +329,7 @@ impl InteractiveSim {
         Reply::done(format!("{}.", self.pause_here()))
     }
 
-    fn set_breakpoint(&mut self, api: Option<MessageApiName>, off: bool) -> Reply {
+    fn set_or_clear_breakpoint(&mut self, api: Option<MessageApiName>, off: bool) -> Reply {
         match (api, off) {
             (Some(MessageApiName(api)), false) => {
                 self.breakpoints.insert(api);
@@ -342,13 +346,13 @@ impl InteractiveSim {
 
     fn rewind(&mut self, by: Option<Duration>, to: Option<Duration>, violation: bool, end: bool) -> Reply {
         if violation {
-            if self.timeline.phase() == SimPhase::Interactive && self.timeline.violation().is_none() {
+            if self.timeline.phase() == SimPhase::Interactive && self.timeline.first_violation().is_none() {
                 return Reply::failed("every rule holds so far, and this world has no end to run to");
             }
             if !self.go_to_violation() {
                 return Reply::failed("every rule holds to the end of the run");
             }
-            let broken = self.timeline.violation().expect("it was found").violation.to_string();
+            let broken = self.timeline.first_violation().expect("it was found").violation.to_string();
             return Reply::done(format!("{broken}. {}.", self.pause_here()));
         }
         let now = self.timeline.now();
@@ -368,7 +372,7 @@ impl InteractiveSim {
         Reply::done(format!("{}.", self.pause_here()))
     }
 
-    fn fork(&mut self) -> Reply {
+    fn start_branch(&mut self) -> Reply {
         if !self.timeline.start_branch() {
             return Reply::failed("nothing has come after this moment: a branch begins in the past (`rewind 5s`)");
         }
@@ -376,18 +380,18 @@ impl InteractiveSim {
     }
 
     /// Real time catches up with a command's virtual time, within [`AHEAD_MAX_MS`].
-    fn catch_up(&mut self) {
+    fn sync_target_time(&mut self) {
         let now = self.timeline.now();
         let earliest = Instant::from_millis(now.as_millis().saturating_sub(AHEAD_MAX_MS));
         self.target_time = if self.is_paused { now } else { self.target_time.max(earliest) };
     }
 
-    fn check_run_end(&mut self) {
+    fn pause_if_finished(&mut self) {
         if self.timeline.phase() != SimPhase::Done {
             self.has_reported_end = false;
         } else if !std::mem::replace(&mut self.has_reported_end, true) {
             self.is_paused = true;
-            let summary = match self.timeline.violation() {
+            let summary = match self.timeline.first_violation() {
                 None => "The run is over: every rule held.".to_owned(),
                 Some(violation) => format!("The run is over. {} was broken.", violation.violation.rule),
             };
@@ -449,7 +453,7 @@ impl InteractiveSim {
 
     /// The current state of the cluster.
     pub fn report(&self, scope: &ReportScope) -> ClusterReport {
-        self.timeline.report(self.clock_mode(), scope)
+        self.timeline.cluster_report(self.clock_mode(), scope)
     }
 
     /// The events after one, by its number.
@@ -462,7 +466,7 @@ impl ConsoleBackend for InteractiveSim {
     fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView> {
         let clock = self.clock_mode();
         self.last_view = Some((self.timeline.step_count(), self.timeline.now(), clock, self.timeline.branch_count()));
-        let mut view = self.timeline.refreshed_observer(clock, request).view(request);
+        let mut view = self.timeline.refresh_observer(clock, request).view(request);
         if let Some(request) = &request.wire {
             view.wire = self.timeline.world().wire.as_ref().map(|ring| ring.view(request, self.is_paused));
             if let Some(wire) = view.wire.as_mut().filter(|_| self.is_paused) {
@@ -537,7 +541,7 @@ impl ConsoleBackend for InteractiveSim {
         pinned.undo_command().map(|undo| undo.to_string())
     }
 
-    fn complete(&self, line: &str) -> LineCompletion {
+    fn complete_line(&self, line: &str) -> LineCompletion {
         kafkarium_command::complete(line, self.observer())
     }
 
@@ -550,7 +554,7 @@ impl ConsoleBackend for InteractiveSim {
     }
 
     /// A query is independent of a lesson, and does not wait for it.
-    fn send_query(&mut self, line: &str) {
+    fn submit_read_only(&mut self, line: &str) {
         let reply = match parse_line(line) {
             Ok(command) if command.is_query() => self.timeline.execute_query(command),
             Ok(command) => Reply::failed(format!("`{command}` is no question")),
@@ -559,7 +563,7 @@ impl ConsoleBackend for InteractiveSim {
         self.query_reply = Some((line.to_owned(), reply));
     }
 
-    fn poll_query(&mut self) -> Option<(String, Reply)> {
+    fn poll_read_only_reply(&mut self) -> Option<(String, Reply)> {
         self.query_reply.take()
     }
 

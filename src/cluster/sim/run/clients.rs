@@ -95,12 +95,12 @@ pub(in crate::sim) fn configure_cluster(world: &mut World, mut rng: Prng) {
     if rng.chance(1, 3) {
         let mut bytes = || rng.next_between(COORDINATORS_SEGMENT_MIN, COORDINATORS_SEGMENT_MAX);
         let (offsets_bytes, txn_bytes) = (bytes(), bytes());
-        world.configure(|cluster| {
+        world.configure_brokers(|cluster| {
             cluster.offsets_topic_segment_bytes = offsets_bytes;
             cluster.transaction_topic_segment_bytes = txn_bytes;
         });
     }
-    world.configure(|cluster| {
+    world.configure_brokers(|cluster| {
         cluster.transaction_topic_num_partitions = TRANSACTION_PARTITIONS;
         cluster.offsets_topic_num_partitions = GROUP_PARTITIONS;
         cluster.group_consumer_session_timeout_ms = SESSION_MS_MAX;
@@ -118,7 +118,7 @@ pub(in crate::sim) fn add_transfer_clients(world: &mut World, mut rng: Prng, unt
     if !rng.chance(1, 3) && !is_forced {
         return;
     }
-    create_topics(world, &[new_topic(ACCOUNTS_TOPIC, ACCOUNT_PARTITIONS, REPLICAS)]);
+    add_topic_creator(world, &[new_topic(ACCOUNTS_TOPIC, ACCOUNT_PARTITIONS, REPLICAS)]);
     let shares_name = rng.chance(1, 4);
     for number in 0..rng.next_between(1, 2) {
         let timeout_ms = rng.next_between(TRANSACTION_TIMEOUT_MS_MIN, TRANSACTION_TIMEOUT_MS_MAX);
@@ -153,7 +153,7 @@ pub(in crate::sim) fn add_compaction_clients(world: &mut World, mut rng: Prng, u
         ("min.cleanable.dirty.ratio", "0.01".to_owned()),
     ];
     let topic = NewTopic { configs, ..new_topic(COMPACTED_TOPIC, 1, REPLICAS) };
-    create_topics(world, &[topic]);
+    add_topic_creator(world, &[topic]);
     for _ in 0..rng.next_between(1, 2) {
         let load = SimProducerConfig {
             until,
@@ -183,7 +183,7 @@ pub(in crate::sim) fn add_group_clients(world: &mut World, mut rng: Prng, until:
     let has_churn = rng.chance(2, 3);
     let stalls_one_in = if rng.chance(1, 2) { rng.next_between(10, 60) } else { 0 };
     if processes {
-        create_topics(world, &[new_topic(OUTPUT_TOPIC, OUTPUT_PARTITIONS, REPLICAS)]);
+        add_topic_creator(world, &[new_topic(OUTPUT_TOPIC, OUTPUT_PARTITIONS, REPLICAS)]);
     }
     for number in 0..rng.next_between(2, 4) {
         let is_other = is_mixed && rng.chance(1, 2);
@@ -250,7 +250,7 @@ pub(in crate::sim) fn add_operator(world: &mut World, mut rng: Prng, until: Inst
     let mut maybe_create = |name: &str, configs: Vec<(&'static str, String)>| {
         let is_chosen = rng.chance(1, 2);
         let topic = NewTopic { configs, ..new_topic(name, PARTITIONS, REPLICAS) };
-        is_chosen.then(|| create_topics(world, &[topic]));
+        is_chosen.then(|| add_topic_creator(world, &[topic]));
         is_chosen.then(|| (name.to_owned(), PARTITIONS))
     };
     let trimmed = maybe_create(TRIMMED_TOPIC, Vec::new());
@@ -327,7 +327,7 @@ pub(in crate::sim) fn add_base_clients(world: &mut World, choices: &mut Prng, un
     let producers = choices.next_between(1, 3);
     let names: Vec<String> = (0..producers.min(2)).map(|number| format!("topic-{number}")).collect();
     let topics: Vec<NewTopic> = names.iter().map(|name| new_topic(name, PARTITIONS, REPLICAS)).collect();
-    create_topics(world, &topics);
+    add_topic_creator(world, &topics);
     for number in 0..producers {
         let interval_ms =
             if choices.chance(1, 4) { choices.next_between(300, 2_000) } else { choices.next_between(10, 60) };
@@ -364,7 +364,7 @@ fn new_topic(name: &str, partitions: i32, replication_factor: i16) -> NewTopic {
     NewTopic { name: name.to_owned(), partitions, replication_factor, configs: Vec::new() }
 }
 
-fn create_topics(world: &mut World, topics: &[NewTopic]) {
+fn add_topic_creator(world: &mut World, topics: &[NewTopic]) {
     add_client(world, SimClientRole::TopicCreator(Box::new(SimTopicCreator::new(topics))));
 }
 

@@ -43,22 +43,22 @@ pub(super) struct LogDirMovePlanner {
 
 impl LogDirMovePlanner {
     /// Gives brokers several log directories in some seeds or on request, before any of them has started.
-    pub fn random(world: &mut World, options: SimOptions) -> Option<LogDirMovePlanner> {
+    pub fn set_up_for_seed(world: &mut World, options: SimOptions) -> Option<LogDirMovePlanner> {
         let is_forced = options.has_log_dirs || options.mutant == Some(Mutant::MovedTooEarly);
         if options.seed % DIRS_ONE_IN != DIRS_REMAINDER && !is_forced {
             return None;
         }
         let mut rng = Prng::new(options.seed).fork("log dirs");
         let dirs = rng.next_between(DIRS_MIN, DIRS_MAX);
-        world.set_log_dirs(u8::try_from(dirs).expect("a few directories"));
+        world.set_log_dir_count(u8::try_from(dirs).expect("a few directories"));
         if rng.chance(1, 2) {
-            world.configure(|cluster| cluster.replica_fetch_max_bytes = SMALL_STEP_BYTES);
+            world.configure_brokers(|cluster| cluster.replica_fetch_max_bytes = SMALL_STEP_BYTES);
         }
         Some(LogDirMovePlanner { dirs, rng })
     }
 
     /// Plans moves until a moment.
-    pub fn schedule(self, world: &mut World, until: Instant) {
+    pub fn schedule_moves(self, world: &mut World, until: Instant) {
         let LogDirMovePlanner { dirs, mut rng } = self;
         let brokers: Vec<BrokerId> = world.nodes.keys().copied().collect();
         let pause_ms = rng.next_between(PAUSE_MS_MIN, PAUSE_MS_MAX);

@@ -190,26 +190,26 @@ pub struct SimRun {
 
 /// Runs a seed to its end.
 pub fn run(options: SimOptions) -> SimRunReport {
-    SimRun::new(options, None).into_report()
+    SimRun::new(options, None).run_and_report()
 }
 
 /// Draws how much a cluster handles or sends at once.
 fn randomize_sizes(world: &mut World, choices: &mut Prng, seed: u64) {
     if choices.chance(1, 3) {
         // A follower that lags gets its records in many small responses.
-        world.configure(|cluster| cluster.replica_fetch_max_bytes = SMALL_FETCH_BYTES);
+        world.configure_brokers(|cluster| cluster.replica_fetch_max_bytes = SMALL_FETCH_BYTES);
     }
     // Forked from the seed, not from `choices`, so that the seed's other choices stay the same.
     let mut snapshots = Prng::new(seed).fork("snapshots");
     if snapshots.chance(1, 3) {
         let bytes = snapshots.next_between(SNAPSHOT_BYTES_MIN, SNAPSHOT_BYTES_MAX);
-        world.configure(|cluster| cluster.metadata_snapshot_bytes = bytes);
+        world.configure_brokers(|cluster| cluster.metadata_snapshot_bytes = bytes);
     }
     let mut portions = Prng::new(seed).fork("portions");
     if portions.chance(1, 2) {
         let portion =
             usize::try_from(portions.next_between(STEP_PARTITIONS_MIN, STEP_PARTITIONS_MAX)).expect("a small number");
-        world.configure(|cluster| cluster.partitions_per_step = portion);
+        world.configure_brokers(|cluster| cluster.partitions_per_step = portion);
     }
 }
 
@@ -246,7 +246,7 @@ impl SimRun {
         if has_racks {
             world.set_racks(&clients::RACKS.parse().expect("racks"));
         }
-        let moves = LogDirMovePlanner::random(&mut world, options);
+        let moves = LogDirMovePlanner::set_up_for_seed(&mut world, options);
         let mut run = SimRun::start(world);
         run.end_of_faults = run.world.now.plus_millis(options.fault_phase_ms());
         run.phase = SimPhase::Safety;
@@ -257,7 +257,7 @@ impl SimRun {
         if repeated.retry_storms {
             clients::add_retry_storm_clients(&mut run.world, repeated_rng.fork("crowd"), run.end_of_faults);
         }
-        moves.into_iter().for_each(|moves| moves.schedule(&mut run.world, run.end_of_faults));
+        moves.into_iter().for_each(|moves| moves.schedule_moves(&mut run.world, run.end_of_faults));
         if has_racks {
             clients::add_rack_consumers(&mut run.world, racks, run.end_of_faults);
         }
@@ -300,21 +300,21 @@ impl SimRun {
 
     /// A cluster of so many brokers for commands, without load, faults or end.
     pub fn interactive(seed: u64, brokers: i32) -> SimRun {
-        SimRun::interactive_with(seed, brokers, |_| ())
+        SimRun::interactive_with_config(seed, brokers, |_| ())
     }
 
     /// The same with brokers in racks, each with so many log directories.
     pub fn interactive_in_racks(seed: u64, brokers: i32, racks: &Racks, log_dirs: u8) -> SimRun {
         let mut world = new_world(SimOptions::for_seed(seed), brokers);
-        world.set_log_dirs(log_dirs);
+        world.set_log_dir_count(log_dirs);
         world.set_racks(racks);
         SimRun::start_interactive(world)
     }
 
     /// The same with brokers that have other settings.
-    pub fn interactive_with(seed: u64, brokers: i32, configure: impl Fn(&mut ClusterConfig)) -> SimRun {
+    pub fn interactive_with_config(seed: u64, brokers: i32, configure: impl Fn(&mut ClusterConfig)) -> SimRun {
         let mut world = new_world(SimOptions::for_seed(seed), brokers);
-        world.configure(configure);
+        world.configure_brokers(configure);
         SimRun::start_interactive(world)
     }
 
@@ -387,7 +387,7 @@ impl SimRun {
     }
 
     /// Runs to the end, or to the first rule that is broken. An assertion of the engine that fails is a broken rule like any other.
-    pub fn into_report(mut self) -> SimRunReport {
+    pub fn run_and_report(mut self) -> SimRunReport {
         let ended = catch_unwind(AssertUnwindSafe(|| self.run_to_end()));
         let broken = ended.unwrap_or_else(|panic| Some(panic_violation(&*panic)));
         let world = self.world;
@@ -444,7 +444,7 @@ impl SimRun {
         down: BrokerId,
         deadline: Instant,
     ) -> Result<Option<SimStepOutcome>, RuleViolation> {
-        match liveness::find_degraded_blocker(&self.world, down) {
+        match liveness::find_blocker_while_down(&self.world, down) {
             None => {
                 self.start_all_but(None);
                 return self.check_recovery(self.world.now.plus_millis(LIVENESS_MS));

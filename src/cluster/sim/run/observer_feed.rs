@@ -98,15 +98,15 @@ impl SimObserver {
         }
         if is_due {
             self.next_snapshot = world.now.plus_millis(SNAPSHOT_INTERVAL_MS);
-            self.take_snapshots(world);
+            self.refresh_snapshots(world);
         }
     }
 
     /// Updates everything to this moment, for a view.
     pub fn refresh(&mut self, world: &World, clock: ClockMode) {
-        let moment = self.clock_reading(world);
+        let moment = self.cluster_time(world);
         self.observer.set_time(ClusterTime { clock, ..moment });
-        self.take_snapshots(world);
+        self.refresh_snapshots(world);
     }
 
     /// Reports a violated invariant.
@@ -115,12 +115,12 @@ impl SimObserver {
         self.observer.record_rule_result(Err(violation.clone()));
     }
 
-    fn clock_reading(&self, world: &World) -> ClusterTime {
+    fn cluster_time(&self, world: &World) -> ClusterTime {
         ClusterTime { at_ms: world.now.as_millis(), wall_ms: wall_time(world.now).0, clock: self.observer.time().clock }
     }
 
     fn update_time(&mut self, world: &World) {
-        self.observer.set_time(self.clock_reading(world));
+        self.observer.set_time(self.cluster_time(world));
     }
 
     fn has_process_changed(&self, world: &World) -> bool {
@@ -201,7 +201,7 @@ impl SimObserver {
     }
 
     /// Updates the brokers' reports, the faults and the ledger.
-    fn take_snapshots(&mut self, world: &World) {
+    fn refresh_snapshots(&mut self, world: &World) {
         for (id, node) in &world.nodes {
             match &node.broker {
                 Some(broker) if node.power == SimProcessState::On => {
@@ -326,7 +326,7 @@ fn broker_faults(world: &World) -> Vec<FaultDescription> {
 
 /// Faults of links, by commands or by the plan.
 fn link_faults(world: &World) -> Vec<FaultDescription> {
-    let mut found = active_faults::link_faults(&world.links);
+    let mut found = active_faults::describe_link_faults(&world.links);
     for ((from, to), link) in world.network.faulty_links() {
         let undo = format!("link heal {from} to {to}");
         found.push(if link.is_cut {

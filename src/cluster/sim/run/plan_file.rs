@@ -38,7 +38,7 @@ impl FaultPlanFile {
     pub fn from_seed(options: SimOptions) -> FaultPlanFile {
         let run = SimRun::new(options, None);
         let brokers = i32::try_from(run.world.nodes.len()).expect("a few brokers");
-        FaultPlanFile { options: SimOptions { brokers: Some(brokers), ..options }, plan: run.into_report().plan }
+        FaultPlanFile { options: SimOptions { brokers: Some(brokers), ..options }, plan: run.run_and_report().plan }
     }
 
     /// The run that it describes, at its beginning.
@@ -50,7 +50,7 @@ impl FaultPlanFile {
     ///
     /// # Panics
     /// If it is not given.
-    pub fn brokers(&self) -> i32 {
+    pub fn broker_count(&self) -> i32 {
         self.options.brokers.expect("a plan has a number of brokers")
     }
 
@@ -60,7 +60,7 @@ impl FaultPlanFile {
             self.options;
         let header = [
             Some(format!("seed {seed}")),
-            Some(format!("brokers {}", self.brokers())),
+            Some(format!("brokers {}", self.broker_count())),
             seconds.map(|seconds| format!("seconds {seconds}")),
             has_transfers.then(|| "transfers".to_owned()),
             has_shares.then(|| "shares".to_owned()),
@@ -73,7 +73,7 @@ impl FaultPlanFile {
             writeln!(text, "{line}").expect("a string takes everything");
         }
         for (at, fault) in &self.plan.faults {
-            writeln!(text, "{at} {}", format_fault(*fault, self.brokers())).expect("a string takes everything");
+            writeln!(text, "{at} {}", format_fault(*fault, self.broker_count())).expect("a string takes everything");
         }
         text
     }
@@ -217,7 +217,7 @@ fn fault_brokers(fault: SimFault) -> Vec<BrokerId> {
 }
 
 fn link_command_to_fault(command: &LinkCommand) -> Option<SimFault> {
-    let link = command.link();
+    let link = command.link_selector();
     let ends = match (link.from.as_slice(), link.to.as_slice(), link.one_way) {
         ([from], [to], true) => Some((*from, *to)),
         _ => None,
@@ -255,17 +255,17 @@ fn link_command_to_fault(command: &LinkCommand) -> Option<SimFault> {
 fn command_to_fault(command: &Command) -> Option<SimFault> {
     match command {
         Command::Kill { who: BrokerSelector::Ids(ids) } if ids.len() > 1 => Some(SimFault::KillAll),
-        Command::Kill { who: selector } => single_broker(selector).map(SimFault::Kill),
-        Command::Powerloss { who: selector } => single_broker(selector).map(SimFault::PowerLoss),
-        Command::Wipe { who: selector } => single_broker(selector).map(SimFault::Wipe),
-        Command::Stop { who: selector } => single_broker(selector).map(SimFault::Stop),
-        Command::Suspend { who: selector } => single_broker(selector).map(SimFault::Suspend),
-        Command::Resume { who: selector } => single_broker(selector).map(SimFault::Resume),
-        Command::Start { who: selector } => single_broker(selector).map(SimFault::Start),
+        Command::Kill { who: selector } => single_broker_id(selector).map(SimFault::Kill),
+        Command::Powerloss { who: selector } => single_broker_id(selector).map(SimFault::PowerLoss),
+        Command::Wipe { who: selector } => single_broker_id(selector).map(SimFault::Wipe),
+        Command::Stop { who: selector } => single_broker_id(selector).map(SimFault::Stop),
+        Command::Suspend { who: selector } => single_broker_id(selector).map(SimFault::Suspend),
+        Command::Resume { who: selector } => single_broker_id(selector).map(SimFault::Resume),
+        Command::Start { who: selector } => single_broker_id(selector).map(SimFault::Start),
         Command::Disk(disk) => disk_command_to_fault(disk),
         Command::Link(link) => link_command_to_fault(link),
         Command::Clock(ClockCommand::Skew(skew)) => {
-            Some(SimFault::Skew(single_broker(&skew.brokers)?, skew.skew.millis))
+            Some(SimFault::Skew(single_broker_id(&skew.brokers)?, skew.skew.millis))
         }
         Command::Drop(DropMessageCommand::Next { traffic, broker: Some(broker), count: 1 }) => {
             Some(SimFault::DropNext {
@@ -278,7 +278,7 @@ fn command_to_fault(command: &Command) -> Option<SimFault> {
     }
 }
 
-fn single_broker(selector: &BrokerSelector) -> Option<BrokerId> {
+fn single_broker_id(selector: &BrokerSelector) -> Option<BrokerId> {
     match selector {
         BrokerSelector::Ids(ids) if ids.len() == 1 => Some(ids[0]),
         _ => None,
@@ -294,7 +294,7 @@ fn disk_command_to_fault(command: &DiskCommand) -> Option<SimFault> {
         DiskCommand::Corrupt { .. } => return None,
         DiskCommand::Heal { who: selector } => (selector, SimDiskFault::Heal),
     };
-    Some(SimFault::Disk(single_broker(selector)?, fault))
+    Some(SimFault::Disk(single_broker_id(selector)?, fault))
 }
 
 #[cfg(test)]

@@ -5,8 +5,8 @@ use crate::sim::faults::FaultPlan;
 use crate::sim::run::{SimOptions, SimRun};
 
 /// The rule that a plan breaks, if any.
-pub fn broken_rule(options: SimOptions, plan: &FaultPlan) -> Option<&'static str> {
-    SimRun::new(options, Some(plan.clone())).into_report().failure.map(|failure| failure.violation.rule)
+pub fn find_broken_rule(options: SimOptions, plan: &FaultPlan) -> Option<&'static str> {
+    SimRun::new(options, Some(plan.clone())).run_and_report().failure.map(|failure| failure.violation.rule)
 }
 
 /// Removes faults that are not needed to fail, in so many tries at most. Returns the plan and the number of tries.

@@ -152,7 +152,7 @@ impl SimTimeline {
     ///
     /// # Panics
     /// Without an observer.
-    pub fn refreshed_observer(&mut self, clock: ClockMode, request: &ViewRequest) -> &mut Observer {
+    pub fn refresh_observer(&mut self, clock: ClockMode, request: &ViewRequest) -> &mut Observer {
         let feed = self.observer.as_mut().expect("the timeline has an observer");
         // A restored checkpoint has its own selection.
         feed.observer.select_partition(request.partition_detail.as_ref());
@@ -164,7 +164,7 @@ impl SimTimeline {
     ///
     /// # Panics
     /// Without an observer.
-    pub fn report(&self, clock: ClockMode, scope: &ReportScope) -> ClusterReport {
+    pub fn cluster_report(&self, clock: ClockMode, scope: &ReportScope) -> ClusterReport {
         let mut feed = self.observer.clone().expect("the timeline has an observer");
         feed.refresh(&self.run.world, clock);
         feed.observer.report(scope)
@@ -243,7 +243,7 @@ impl SimTimeline {
     }
 
     /// The first rule that was broken on this branch.
-    pub fn violation(&self) -> Option<&TimedViolation> {
+    pub fn first_violation(&self) -> Option<&TimedViolation> {
         self.violation.as_ref()
     }
 
@@ -521,7 +521,7 @@ impl SimTimeline {
             self.is_in_command = false;
             let undo = command.undo_command().filter(|_| !matches!(command, Command::Undo | Command::Resume { .. }));
             if reply.as_ref().is_some_and(Reply::is_success) {
-                self.undo.retain(|undo| !command.covers_undo(undo));
+                self.undo.retain(|undo| !command.supersedes_undo(undo));
                 self.undo.extend(undo);
             }
             self.update_observer();
@@ -598,7 +598,7 @@ mod tests {
         assert_eq!((timeline.step_count(), timeline.world().trace.hash()), (steps, hash));
         timeline.go_to(at(9_000));
         assert!(!timeline.is_in_the_past());
-        assert_eq!((timeline.branch_count(), timeline.violation()), (0, None));
+        assert_eq!((timeline.branch_count(), timeline.first_violation()), (0, None));
     }
 
     #[test]
@@ -616,7 +616,7 @@ mod tests {
         timeline.run.world.nodes.clear();
         assert!(!timeline.roll_back_command(1, &"a broker has an end").is_success());
         assert_eq!((timeline.step_count(), timeline.now(), timeline.world().trace.hash()), before);
-        assert_eq!(timeline.violation().expect("it is noted").violation.rule, run::ASSERTION_RULE);
+        assert_eq!(timeline.first_violation().expect("it is noted").violation.rule, run::ASSERTION_RULE);
         assert!(execute_line(&mut timeline, "start 3").is_success());
     }
 

@@ -102,7 +102,7 @@ impl<T: Clone> ChunkedList<T> {
     }
 
     /// Removes the first so many items.
-    pub fn remove_first(&mut self, count: usize) {
+    pub fn remove_prefix(&mut self, count: usize) {
         if count >= self.len() {
             return self.clear();
         }
@@ -182,7 +182,7 @@ mod tests {
                         plain.truncate(from);
                     }
                     1 => {
-                        chunks.remove_first(from);
+                        chunks.remove_prefix(from);
                         plain.drain(..from.min(plain.len()));
                     }
                     2 if from <= to && to <= plain.len() => {

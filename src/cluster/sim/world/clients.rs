@@ -9,7 +9,7 @@ use super::{SimEvent, SimProcessState, SimStepOutcome, UnansweredRequest, World,
 use crate::sim::clients::connections::{API_VERSIONS_CALL_ID, SimConnection, SimConnectionKey};
 use crate::sim::clients::{ClientContext, SimClient, SimClientId};
 use kafka_protocol::messages::ApiVersionsRequest;
-use kafkarium_client::{OutgoingRequest, RequestError, RequestResult, newest_version};
+use kafkarium_client::{OutgoingRequest, RequestError, RequestResult, max_request_version};
 use kafkarium_command::link_faults::{CLIENTS, Link};
 use kafkarium_engine::io::{Input, RequestToken};
 use kafkarium_engine::time::Instant;
@@ -131,7 +131,7 @@ impl World {
         let retired: Vec<SimClientId> = self
             .clients
             .values_mut()
-            .filter(|client| client.stays_in_group())
+            .filter(|client| client.is_staying_in_group())
             .map(|client| {
                 client.leave_permanently();
                 client.id()
@@ -144,7 +144,7 @@ impl World {
     }
 
     /// Returns whether the event's client runs. If the client is paused, this defers the event.
-    pub(super) fn admit_client_event(&mut self, event: &SimEvent) -> bool {
+    pub(super) fn admit_or_defer_event(&mut self, event: &SimEvent) -> bool {
         let Some(client) = event.client().and_then(|id| self.clients.get_mut(&id)) else { return true };
         if client.is_paused {
             self.deferred.entry(client.id()).or_default().push(event.clone());
@@ -166,17 +166,17 @@ impl World {
             .is_none_or(|node| node.incarnation != incarnation || node.power == SimProcessState::Off)
         {
             let at = Instant(self.now.0 + CONNECTION_REFUSED_NS);
-            self.record_in_ring(|ring, now| ring.record_dropped(key, now, "no listener"));
+            self.with_capture_ring(|ring, now| ring.record_dropped(key, now, "no listener"));
             self.schedule(at, SimEvent::Response { client, connection, attempt, response: None });
             return SimStepOutcome::default();
         }
         let label = request.api().name();
         if self.links.consume_drop(broker, false, label) {
             self.trace.add_line(self.now, format_args!("{broker} never gets {label}"));
-            self.record_in_ring(|ring, now| ring.record_dropped(key, now, "dropped"));
+            self.with_capture_ring(|ring, now| ring.record_dropped(key, now, "dropped"));
             return SimStepOutcome::default();
         }
-        self.record_in_ring(|ring, now| ring.record_delivered(key, now));
+        self.with_capture_ring(|ring, now| ring.record_delivered(key, now));
         let dialer = self.clients.get(&client).map(|client| &client.connections);
         if dialer.is_some_and(|dialer| dialer.has_newer_connection(broker, connection)) {
             *self.counts.entry("clients' requests overtaken").or_default() += 1;
@@ -214,23 +214,25 @@ impl World {
         self.count_response(broker, (connection, token), Some(&response));
         let key = self.record_response_sent((client, connection, attempt), broker, &header, &response);
         if self.links.consume_drop(broker, true, header.api.name()) {
-            self.record_in_ring(|ring, now| ring.record_dropped(key, now, "dropped"));
+            self.with_capture_ring(|ring, now| ring.record_dropped(key, now, "dropped"));
             return self.trace.add_line(self.now, format_args!("{broker} answers {} to nobody", header.api.name()));
         }
         let response = if self.uses_codec { response_round_trip(&header, &response) } else { response };
-        let mut at = self.random_arrival();
+        let mut at = self.random_arrival_time();
         if let Some(client) = self.clients.get(&client) {
             if client.drops_responses {
-                self.record_in_ring(|ring, now| ring.record_dropped(key, now, "client hears nothing"));
+                self.with_capture_ring(|ring, now| ring.record_dropped(key, now, "client hears nothing"));
                 return;
             }
             at = at + client.delay;
         }
         let bytes = || frame_len(codec::encode_response(&header, &response).map(|frame| frame.to_bytes().len()));
         let link = (broker, CLIENTS);
-        let at = if client == ADMIN_CLIENT { at } else { self.arrival_with_faults(link, at, bytes) };
+        let at = if client == ADMIN_CLIENT { at } else { self.arrival_time_with_faults(link, at, bytes) };
         let is_stopped = client != ADMIN_CLIENT && self.links.faults(link).is_blocked();
-        self.record_in_ring(|ring, _| if is_stopped { ring.record_held(key) } else { ring.set_arrival_time(key, at) });
+        self.with_capture_ring(
+            |ring, _| if is_stopped { ring.record_held(key) } else { ring.set_arrival_time(key, at) },
+        );
         let event = SimEvent::Response { client, connection, attempt, response: Some(Box::new(response)) };
         if client == ADMIN_CLIENT { self.schedule(at, event) } else { self.send_over_link(link, at, event) }
     }
@@ -272,7 +274,7 @@ impl World {
     }
 
     fn reset_connection(&mut self, broker: BrokerId, client: SimClientId, connection: ConnectionId) {
-        let at = self.random_arrival();
+        let at = self.random_arrival_time();
         let event = SimEvent::Response { client, connection, attempt: API_VERSIONS_CALL_ID, response: None };
         self.send_over_link((broker, CLIENTS), at, event);
     }
@@ -287,9 +289,9 @@ impl World {
     }
 
     /// When a message arrives over a link with faults that would arrive at `base_arrival` without them.
-    fn arrival_with_faults(&mut self, link: Link, base_arrival: Instant, bytes: impl FnOnce() -> u64) -> Instant {
+    fn arrival_time_with_faults(&mut self, link: Link, base_arrival: Instant, bytes: impl FnOnce() -> u64) -> Instant {
         let bytes = if self.links.faults(link).bytes_per_s.is_some() { bytes() } else { 0 };
-        let late = self.links.arrival_time(link, bytes, self.now, &mut self.rng).since(self.now);
+        let late = self.links.reserve_arrival(link, bytes, self.now, &mut self.rng).since(self.now);
         base_arrival + late
     }
 
@@ -304,7 +306,7 @@ impl World {
     }
 
     /// When a message between a client and a broker arrives.
-    fn random_arrival(&mut self) -> Instant {
+    fn random_arrival_time(&mut self) -> Instant {
         Instant(self.now.0 + self.rng.next_between(20, 200) * 1_000)
     }
 
@@ -317,7 +319,7 @@ impl World {
         response: Option<Box<Response>>,
     ) {
         let key = InFlightMessageKey::Client(connection, attempt, RpcDirection::Response);
-        self.record_in_ring(|ring, now| ring.record_delivered(key, now));
+        self.with_capture_ring(|ring, now| ring.record_delivered(key, now));
         if id == ADMIN_CLIENT {
             self.admin_responses.insert(attempt, response.map(|response| *response));
             return;
@@ -368,11 +370,11 @@ impl World {
         let is_source_quiet = self.clients.values().all(|other| other.is_processor() || other.has_stopped_writing(now));
         let ledger = if client.as_workload().is_some() { &mut self.command_ledger } else { &mut self.ledger };
         let mut cx = ClientContext { now, wall: wall_time(now), is_quiet, is_source_quiet, ledger };
-        client.prepare(&cx);
+        client.feed_client(&cx);
         let output = client.client_mut(now).map(|inner| inner.poll(now.as_millis())).unwrap_or_default();
         let trace = &mut self.trace;
         client.collect_results(&mut cx, &mut |line| trace.add_line(now, format_args!("client {} {line}", id.0)));
-        if let Some(pause) = client.take_stall() {
+        if let Some(pause) = client.take_stall_duration() {
             client.is_paused = true;
             self.schedule(now + pause, SimEvent::ClientResume { client: id });
         }
@@ -382,7 +384,7 @@ impl World {
             has_failed |= !self.dispatch_request(client, call);
         }
         // Unsent requests keep the connections open, also those without a response.
-        if client.client_mut(now).is_none() && !client.connections.has_queued() {
+        if client.client_mut(now).is_none() && !client.connections.has_calls_awaiting_versions() {
             self.close_client_connections(client);
         }
         let requested_wake = output.wake_at_ms.map(|at_ms| Instant::from_millis(at_ms.max(now.as_millis() + 1)));
@@ -403,7 +405,7 @@ impl World {
         let now = self.now;
         let route = client
             .connections
-            .route(call.to, client.is_producer_call(call.id))
+            .route(call.to, client.is_producer_request_id(call.id))
             .filter(|route| self.nodes.contains_key(&route.broker));
         let Some(route) = route else {
             client.on_result(
@@ -476,8 +478,8 @@ impl World {
         let is_end = matches!(request, Request::EndTxn(_)) && self.late_ends_one_in > 0;
         let is_late = is_end && self.rng.chance(1, self.late_ends_one_in);
         let late_ms = if is_late { self.rng.next_between(LATE_MS_MIN, LATE_MS_MAX) } else { 0 };
-        let base_arrival = self.random_arrival().plus_millis(late_ms) + client.delay;
-        let base_arrival = self.arrival_with_faults(link, base_arrival, bytes);
+        let base_arrival = self.random_arrival_time().plus_millis(late_ms) + client.delay;
+        let base_arrival = self.arrival_time_with_faults(link, base_arrival, bytes);
         let id = client.id();
         let connection = client.connections.connection(route).expect("a connection that was opened");
         let (at, incarnation) = (connection.schedule_arrival(base_arrival), connection.incarnation);
@@ -540,7 +542,7 @@ impl World {
     /// Sends a broker a request from outside. [`World::take_admin_response`] returns the response.
     pub fn send_admin_request(&mut self, broker: BrokerId, request: Request) -> u64 {
         self.last_admin_request += 1;
-        let version = newest_version(request.api());
+        let version = max_request_version(request.api());
         let (at, incarnation) =
             (Instant(self.now.0 + ADMIN_DELAY_NS), self.nodes.get(&broker).map_or(0, |node| node.incarnation));
         let (connection, attempt) = (ADMIN_CONNECTION, self.last_admin_request);

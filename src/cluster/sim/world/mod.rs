@@ -36,7 +36,7 @@ use kafkarium_protocol::codec::{RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, DirectoryId};
 use kafkarium_protocol::peer::{EventId, PeerMessage};
 use names::{event_counter_name, message_name};
-use node::broker_config;
+use node::build_broker_config;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
@@ -208,10 +208,10 @@ impl World {
             .take(if brokers == 1 { 1 } else { 3 })
             .map(|(id, directory)| (*id, *directory))
             .collect();
-        let cluster = ClusterConfig::preset(timing, "simulated", count);
+        let cluster = ClusterConfig::for_timing(timing, "simulated", count);
         let mut nodes = BTreeMap::new();
         for (broker, directory) in directories {
-            let config = broker_config(broker, directory, ids.uuid(), voters.clone(), cluster.clone());
+            let config = build_broker_config(broker, directory, ids.uuid(), voters.clone(), cluster.clone());
             let node = SimBroker::new(config, rng.fork("broker"));
             nodes.insert(broker, node);
         }
@@ -262,7 +262,7 @@ impl World {
     }
 
     /// Changes the configuration of all brokers, before any of them has started.
-    pub fn configure(&mut self, change: impl Fn(&mut ClusterConfig)) {
+    pub fn configure_brokers(&mut self, change: impl Fn(&mut ClusterConfig)) {
         self.nodes.values_mut().for_each(|node| change(&mut node.config.cluster));
     }
 
@@ -275,8 +275,8 @@ impl World {
     }
 
     /// Gives each broker several log directories, before any of them has started.
-    pub fn set_log_dirs(&mut self, log_dirs: u8) {
-        self.configure(|cluster| cluster.log_dirs = log_dirs);
+    pub fn set_log_dir_count(&mut self, log_dirs: u8) {
+        self.configure_brokers(|cluster| cluster.log_dirs = log_dirs);
         self.nodes.values_mut().for_each(|node| node.disk.set_dir_count(log_dirs));
     }
 
@@ -337,7 +337,7 @@ impl World {
             self.nodes.get_mut(&broker).expect("a broker").deferred.push((now, event));
             return SimStepOutcome::default();
         }
-        if !self.admit_client_event(&event) {
+        if !self.admit_or_defer_event(&event) {
             return SimStepOutcome::default();
         }
         match event {
@@ -524,8 +524,8 @@ impl World {
                 self.record_overtaken((from, to), at, &message);
                 self.schedule_delivery(from, to, at, message);
             }
-            LinkDelivery::Held => self.record_in_ring(|ring, _| ring.record_held(key)),
-            LinkDelivery::Lost => self.record_in_ring(|ring, now| ring.record_dropped(key, now, "lost on the link")),
+            LinkDelivery::Held => self.with_capture_ring(|ring, _| ring.record_held(key)),
+            LinkDelivery::Lost => self.with_capture_ring(|ring, now| ring.record_dropped(key, now, "lost on the link")),
         }
     }
 
@@ -541,14 +541,14 @@ impl World {
         let (power, incarnation) = (target.power, target.incarnation);
         let key = wire_capture::peer_message_key(from, to, &message);
         let Some(arrival) = self.network.reserve_arrival(from, to, self.now, &mut self.rng) else {
-            return self.record_in_ring(|ring, now| ring.record_dropped(key, now, "link is cut"));
+            return self.with_capture_ring(|ring, now| ring.record_dropped(key, now, "link is cut"));
         };
         let arrival = arrival.max(not_before);
-        self.record_in_ring(|ring, _| ring.set_arrival_time(key, arrival));
+        self.with_capture_ring(|ring, _| ring.set_arrival_time(key, arrival));
         if power == SimProcessState::Off {
             // The broker is down: the connection is refused.
             let incarnation = self.nodes[&from].incarnation;
-            self.record_in_ring(|ring, now| ring.record_dropped(key, now, "no listener"));
+            self.with_capture_ring(|ring, now| ring.record_dropped(key, now, "no listener"));
             return self.schedule(arrival, SimEvent::LinkDown { at: from, incarnation, peer: to });
         }
         self.schedule(arrival, SimEvent::Deliver { from, to, incarnation, message: Box::new(message) });
@@ -572,7 +572,7 @@ impl World {
         node.seqs = BrokerSeqCounters { persist: 0, event: node.seqs.event };
         node.planned_wake = None;
         node.config.incarnation = incarnation_id;
-        if node.disk.recover() {
+        if node.disk.recover_torn_write() {
             *self.counts.entry("torn tails").or_default() += 1;
         }
         let incarnation = node.incarnation;
@@ -610,7 +610,8 @@ impl World {
         let (voters, cluster) = (pattern.initial_voters.clone(), pattern.cluster.clone());
         let mut rng = self.rng.fork("new broker");
         let rack = Racks::least_used(self.nodes.values().map(|node| node.config.rack.as_ref()));
-        let config = BrokerConfig { rack, ..broker_config(id, DirectoryId(rng.uuid()), rng.uuid(), voters, cluster) };
+        let config =
+            BrokerConfig { rack, ..build_broker_config(id, DirectoryId(rng.uuid()), rng.uuid(), voters, cluster) };
         self.nodes.insert(id, SimBroker::new(config, rng));
         id
     }
@@ -620,7 +621,7 @@ impl World {
         self.kill_broker(id);
         self.nodes.remove(&id);
         self.queue.retain(|_, event| !event.involves_broker(id));
-        self.links.reset_broker(id);
+        self.links.reset_broker_connections(id);
     }
 
     /// The disk refused a write: the broker reports it and ends (KIP-112: its only log directory is offline).
@@ -647,14 +648,14 @@ impl World {
         self.schedule_wake(id);
     }
 
-    fn record_crash(&mut self, outcome: DiskCrashOutcome) {
+    fn count_lossy_crash(&mut self, outcome: DiskCrashOutcome) {
         if outcome.lost > 0 {
             *self.counts.entry("unsynced suffixes lost").or_default() += 1;
         }
     }
 
     /// Lets the election timers of all running voters but the leader end at a moment.
-    pub fn align_elections(&mut self, at: Instant) {
+    pub fn align_election_timers(&mut self, at: Instant) {
         let ids: Vec<BrokerId> = self.nodes.keys().copied().collect();
         for id in ids {
             let node = self.nodes.get_mut(&id).expect("a broker");
@@ -668,7 +669,7 @@ impl World {
 
     /// kill −9: the process ends, its peers' connections are reset, what was persisted stays.
     pub fn kill_broker(&mut self, id: BrokerId) {
-        self.crash_broker(id, |node, rng| node.disk.kill(rng));
+        self.crash_broker(id, |node, rng| node.disk.on_process_killed(rng));
         self.reset_peer_connections(id);
         self.reset_client_connections(id);
     }
@@ -678,7 +679,7 @@ impl World {
         self.crash_broker(id, |node, rng| {
             node.power_losses += 1;
             node.has_lost_records |= node.disk.has_unsynced_data();
-            node.disk.power_loss(rng)
+            node.disk.on_power_loss(rng)
         });
     }
 
@@ -731,7 +732,7 @@ impl World {
         node.deferred.clear();
         node.planned_wake = None;
         let outcome = disk(node, &mut self.rng);
-        self.record_crash(outcome);
+        self.count_lossy_crash(outcome);
         self.drop_requests(id);
     }
 

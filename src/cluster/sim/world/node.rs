@@ -67,7 +67,7 @@ pub struct SimBroker {
 }
 
 /// What a broker of a simulated cluster starts with.
-pub(super) fn broker_config(
+pub(super) fn build_broker_config(
     broker: BrokerId,
     directory: DirectoryId,
     incarnation: uuid::Uuid,
@@ -123,7 +123,7 @@ impl SimBroker {
 
     /// The responses of its broker to a client without ACLs, if it had an authorizer. A copy responds, so neither state
     /// nor random numbers change.
-    pub fn unauthorized_responses(&self, now: Instant, requests: Vec<(i16, Request)>) -> Vec<Response> {
+    pub fn respond_without_acls(&self, now: Instant, requests: Vec<(i16, Request)>) -> Vec<Response> {
         let mut copy = self.clone();
         let Some(mut broker) = copy.broker.take().map(Broker::with_authorizer) else { return Vec::new() };
         let mut out = Vec::new();

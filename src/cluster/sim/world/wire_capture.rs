@@ -62,7 +62,7 @@ impl World {
     /// If it is not in flight, with the reason.
     pub fn apply_message_command(&mut self, command: &MessageCommand) -> Result<String, String> {
         let (MessageCommand::Deliver { id } | MessageCommand::Drop { id } | MessageCommand::Delay { id, .. }) = command;
-        let found = self.wire.as_ref().and_then(|ring| ring.find(*id));
+        let found = self.wire.as_ref().and_then(|ring| ring.key_and_state(*id));
         let (key, state) = found.ok_or_else(|| format!("no message {id} is known: the Wire screen shows them"))?;
         let (api, route) = self.wire.as_ref().and_then(|ring| ring.api_and_route(*id)).expect("it was found");
         match state {
@@ -83,7 +83,7 @@ impl World {
             }
             MessageCommand::Drop { .. } => {
                 self.queue.remove(&planned);
-                self.record_in_ring(|ring, now| ring.record_dropped(key, now, "dropped"));
+                self.with_capture_ring(|ring, now| ring.record_dropped(key, now, "dropped"));
                 format!("{api} {route} is dropped.")
             }
             MessageCommand::Delay { by, .. } => {
@@ -112,7 +112,7 @@ impl World {
         for (planned, key) in selected {
             let event = self.queue.remove(&planned).expect("just seen");
             self.schedule(to, event);
-            self.record_in_ring(|ring, _| ring.set_arrival_time(key, to));
+            self.with_capture_ring(|ring, _| ring.set_arrival_time(key, to));
         }
     }
 
@@ -133,7 +133,7 @@ impl World {
     }
 
     /// Calls `record` with the ring of captured messages, if there is one.
-    pub(super) fn record_in_ring<R>(&mut self, record: impl FnOnce(&mut MessageCaptureRing, Instant) -> R) {
+    pub(super) fn with_capture_ring<R>(&mut self, record: impl FnOnce(&mut MessageCaptureRing, Instant) -> R) {
         let now = self.now;
         if let Some(ring) = self.wire.as_mut() {
             record(ring, now);
@@ -149,7 +149,7 @@ impl World {
     ) -> InFlightMessageKey {
         let key = peer_message_key(from, to, message);
         let body = || CapturedBody::Peer(message.clone());
-        self.record_in_ring(|ring, now| {
+        self.with_capture_ring(|ring, now| {
             ring.record_sent(now, key, NetworkEndpoint::Broker(from), NetworkEndpoint::Broker(to), body())
         });
         key
@@ -159,7 +159,7 @@ impl World {
     pub(super) fn record_peer_arrived(&mut self, key: InFlightMessageKey, to: BrokerId, incarnation: u32) {
         let is_running =
             self.nodes.get(&to).is_some_and(|node| node.incarnation == incarnation && node.broker.is_some());
-        self.record_in_ring(|ring, now| match is_running {
+        self.with_capture_ring(|ring, now| match is_running {
             true => ring.record_delivered(key, now),
             false => ring.record_dropped(key, now, "connection reset"),
         });
@@ -182,7 +182,7 @@ impl World {
         let (client, broker, key, header, request) = sent.fields_for_capture();
         let from = self.client_endpoint(client, name);
         let header = RequestHeader { client_id: name.map(str::to_owned), ..header };
-        self.record_in_ring(|ring, now| {
+        self.with_capture_ring(|ring, now| {
             ring.record_sent(
                 now,
                 key,
@@ -210,7 +210,7 @@ impl World {
             let to = self.client_endpoint(client, None);
             let header = RequestHeader { correlation_id: to_correlation_id(attempt), ..header.clone() };
             let body = CapturedBody::Response(header, response.clone());
-            self.record_in_ring(|ring, now| ring.record_sent(now, key, NetworkEndpoint::Broker(broker), to, body));
+            self.with_capture_ring(|ring, now| ring.record_sent(now, key, NetworkEndpoint::Broker(broker), to, body));
         }
         key
     }

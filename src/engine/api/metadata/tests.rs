@@ -67,7 +67,7 @@ fn sample() -> (MetadataImage, ClusterConfig) {
     for (offset, record) in (0..).zip(&records) {
         image.apply(offset, 1, record, &mut MetadataDelta::default());
     }
-    (image, ClusterConfig::preset(Timing::Kafka, "a-cluster", 3))
+    (image, ClusterConfig::for_timing(Timing::Kafka, "a-cluster", 3))
 }
 
 fn header(api: ApiKey, version: i16) -> RequestHeader {

@@ -40,7 +40,7 @@ fn invalid_request<T>(message: impl Into<String>) -> Result<T, ApiError> {
 
 impl ToErrorResponse for CreateAclsRequest {
     fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
-        create_acls_response(self.creations.iter().map(|_| Err((error, error.name().to_owned()))))
+        build_create_acls_response(self.creations.iter().map(|_| Err((error, error.name().to_owned()))))
     }
 }
 
@@ -48,11 +48,11 @@ impl ControllerHandler for CreateAclsRequest {
     fn decide(&self, context: &mut AdminContext) -> Response {
         if !context.draft.config.has_authorizer {
             let disabled = || Err((ErrorCode::SecurityDisabled, NO_AUTHORIZER.to_owned()));
-            return create_acls_response(self.creations.iter().map(|_| disabled()));
+            return build_create_acls_response(self.creations.iter().map(|_| disabled()));
         }
         // An ACL that exists or is repeated in the request counts as created.
         let mut new = BTreeSet::new();
-        create_acls_response(self.creations.iter().map(|creation| {
+        build_create_acls_response(self.creations.iter().map(|creation| {
             let acl = parse_acl(creation)?;
             if !context.draft.image.access.acls.contains(&acl) && new.insert(acl.clone()) {
                 context.draft.push_record(MetadataRecord::AccessControlEntry { acl });
@@ -62,7 +62,7 @@ impl ControllerHandler for CreateAclsRequest {
     }
 }
 
-fn create_acls_response(results: impl Iterator<Item = Result<(), ApiError>>) -> Response {
+fn build_create_acls_response(results: impl Iterator<Item = Result<(), ApiError>>) -> Response {
     let result = |result: Result<(), ApiError>| match result {
         Ok(()) => AclCreationResult::default(),
         Err((error, message)) => {
@@ -104,7 +104,7 @@ fn parse_acl(creation: &AclCreation) -> Result<Acl, ApiError> {
 
 impl ToErrorResponse for DeleteAclsRequest {
     fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
-        delete_acls_response(self.filters.iter().map(|_| Err((error, error.name().to_owned()))))
+        build_delete_acls_response(self.filters.iter().map(|_| Err((error, error.name().to_owned()))))
     }
 }
 
@@ -113,7 +113,7 @@ impl ControllerHandler for DeleteAclsRequest {
         let image = context.draft.image;
         if !context.draft.config.has_authorizer {
             let disabled = || Err((ErrorCode::SecurityDisabled, NO_AUTHORIZER.to_owned()));
-            return delete_acls_response(self.filters.iter().map(|_| disabled()));
+            return build_delete_acls_response(self.filters.iter().map(|_| disabled()));
         }
         let mut removed = BTreeSet::new();
         let results = self.filters.iter().map(|requested| {
@@ -124,13 +124,13 @@ impl ControllerHandler for DeleteAclsRequest {
             removed.extend(found.iter().copied().cloned());
             Ok(found)
         });
-        let response = delete_acls_response(results);
+        let response = build_delete_acls_response(results);
         removed.into_iter().for_each(|acl| context.draft.push_record(MetadataRecord::RemoveAccessControlEntry { acl }));
         response
     }
 }
 
-fn delete_acls_response<'a>(results: impl Iterator<Item = Result<Vec<&'a Acl>, ApiError>>) -> Response {
+fn build_delete_acls_response<'a>(results: impl Iterator<Item = Result<Vec<&'a Acl>, ApiError>>) -> Response {
     let matching_acl = |acl: &Acl| {
         DeleteAclsMatchingAcl::default()
             .with_error_message(None)
@@ -162,7 +162,7 @@ impl ToErrorResponse for AlterUserScramCredentialsRequest {
             .map(|one| one.name.as_str())
             .chain(self.upsertions.iter().map(|one| one.name.as_str()));
         let users: BTreeSet<&str> = users.collect();
-        alter_credentials_response(users.into_iter().map(|user| (user, Err((error, error.name().to_owned())))))
+        build_alter_credentials_response(users.into_iter().map(|user| (user, Err((error, error.name().to_owned())))))
     }
 }
 
@@ -173,20 +173,20 @@ impl ControllerHandler for AlterUserScramCredentialsRequest {
         let deletions = self
             .deletions
             .iter()
-            .map(|one| (one.name.as_str(), deletion_record(context.draft, &one.name, one.mechanism)));
-        let upsertions = self.upsertions.iter().map(|one| (one.name.as_str(), upsertion_record(one)));
+            .map(|one| (one.name.as_str(), build_deletion_record(context.draft, &one.name, one.mechanism)));
+        let upsertions = self.upsertions.iter().map(|one| (one.name.as_str(), build_upsertion_record(one)));
         for (user, result) in deletions.chain(upsertions) {
             let is_new = !results.contains_key(user);
             let twice = "A user credential cannot be altered twice in the same request";
             results.insert(user, if is_new { result } else { Err((ErrorCode::DuplicateResource, twice.to_owned())) });
         }
-        alter_credentials_response(
+        build_alter_credentials_response(
             results.into_iter().map(|(user, result)| (user, result.map(|record| context.draft.push_record(record)))),
         )
     }
 }
 
-fn alter_credentials_response<'a>(results: impl Iterator<Item = (&'a str, Result<(), ApiError>)>) -> Response {
+fn build_alter_credentials_response<'a>(results: impl Iterator<Item = (&'a str, Result<(), ApiError>)>) -> Response {
     let result = |(user, result): (&str, Result<(), ApiError>)| {
         let (error, message) = match result {
             Ok(()) => (ErrorCode::None, None),
@@ -205,7 +205,7 @@ fn validate_mechanism(user: &str, mechanism: i8) -> Result<SaslMechanism, ApiErr
     mechanism_from_code(mechanism).ok_or((ErrorCode::UnsupportedSaslMechanism, "Unknown SCRAM mechanism".to_owned()))
 }
 
-fn deletion_record(draft: &DecisionBuilder, user: &str, mechanism: i8) -> Result<MetadataRecord, ApiError> {
+fn build_deletion_record(draft: &DecisionBuilder, user: &str, mechanism: i8) -> Result<MetadataRecord, ApiError> {
     let mechanism = validate_mechanism(user, mechanism)?;
     if !draft.image.access.users.get(user).is_some_and(|credentials| credentials.contains_key(&mechanism)) {
         let message = "Attempt to delete a user credential that does not exist";
@@ -214,7 +214,7 @@ fn deletion_record(draft: &DecisionBuilder, user: &str, mechanism: i8) -> Result
     Ok(MetadataRecord::RemoveUserScramCredential { user: user.to_owned(), mechanism })
 }
 
-fn upsertion_record(upsertion: &ScramCredentialUpsertion) -> Result<MetadataRecord, ApiError> {
+fn build_upsertion_record(upsertion: &ScramCredentialUpsertion) -> Result<MetadataRecord, ApiError> {
     let mechanism = validate_mechanism(&upsertion.name, upsertion.mechanism)?;
     let hash = mechanism.scram_hash().expect("credentials are kept for SCRAM alone");
     let iterations = u32::try_from(upsertion.iterations).unwrap_or(0);

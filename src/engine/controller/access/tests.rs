@@ -26,7 +26,7 @@ fn acl_creation(name: &'static str, pattern: PatternType) -> AclCreation {
 
 fn create(cluster: &mut ControllerHarness, creations: Vec<AclCreation>) -> Vec<ErrorCode> {
     let request = CreateAclsRequest::default().with_creations(creations);
-    let Response::CreateAcls(response) = cluster.admin_request(ApiKey::CreateAcls, &request) else {
+    let Response::CreateAcls(response) = cluster.send_admin_request(ApiKey::CreateAcls, &request) else {
         panic!("another API's")
     };
     response.results.iter().map(|result| ErrorCode::from_code(result.error_code)).collect()
@@ -37,7 +37,7 @@ fn delete(cluster: &mut ControllerHarness, name: Option<&'static str>) -> Vec<us
     let any = any.with_principal_filter(None).with_host_filter(None).with_operation(1).with_permission_type(1);
     let filter = any.with_resource_name_filter(name.map(StrBytes::from_static_str));
     let request = DeleteAclsRequest::default().with_filters(vec![filter.clone(), filter]);
-    let Response::DeleteAcls(response) = cluster.admin_request(ApiKey::DeleteAcls, &request) else {
+    let Response::DeleteAcls(response) = cluster.send_admin_request(ApiKey::DeleteAcls, &request) else {
         panic!("another API's")
     };
     response.filter_results.iter().map(|result| result.matching_acls.len()).collect()
@@ -93,7 +93,7 @@ fn without_an_authorizer_there_are_no_acls() {
 
 fn alter(cluster: &mut ControllerHarness, request: &AlterUserScramCredentialsRequest) -> Vec<(String, ErrorCode)> {
     let Response::AlterUserScramCredentials(response) =
-        cluster.admin_request(ApiKey::AlterUserScramCredentials, request)
+        cluster.send_admin_request(ApiKey::AlterUserScramCredentials, request)
     else {
         panic!("another API's")
     };

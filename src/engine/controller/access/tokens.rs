@@ -34,7 +34,7 @@ fn token_owner(request: &CreateDelegationTokenRequest, requester: &str) -> Strin
 }
 
 /// The response without a token (`CreateDelegationTokenResponse.prepareResponse`).
-fn create_token_response(
+fn build_create_response(
     version: i16,
     error: ErrorCode,
     owner: &str,
@@ -89,7 +89,7 @@ impl ControllerHandler for CreateDelegationTokenRequest {
             expires_ms: max_ms.min(now_ms.saturating_add(renewed_ms)),
             max_ms,
         };
-        let response = create_token_response(context.version, ErrorCode::None, &token.owner, &token.requester)
+        let response = build_create_response(context.version, ErrorCode::None, &token.owner, &token.requester)
             .with_issue_timestamp_ms(token.issued_ms)
             .with_expiry_timestamp_ms(token.expires_ms)
             .with_max_timestamp_ms(token.max_ms)
@@ -111,7 +111,7 @@ fn check_owner_or_renewer(context: &AdminContext, token: &DelegationToken) -> Re
     if token.is_owner_or_renewer(context.principal) { Ok(()) } else { Err(ErrorCode::DelegationTokenOwnerMismatch) }
 }
 
-fn renew_token_response(result: Result<i64, ErrorCode>) -> Response {
+fn build_renew_response(result: Result<i64, ErrorCode>) -> Response {
     let error = result.err().unwrap_or(ErrorCode::None).code();
     let expires_ms = result.unwrap_or(ERROR_TIMESTAMP);
     RenewDelegationTokenResponse::default().with_error_code(error).with_expiry_timestamp_ms(expires_ms).into()
@@ -119,7 +119,7 @@ fn renew_token_response(result: Result<i64, ErrorCode>) -> Response {
 
 impl ToErrorResponse for RenewDelegationTokenRequest {
     fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
-        renew_token_response(Err(error))
+        build_renew_response(Err(error))
     }
 }
 
@@ -143,11 +143,11 @@ impl ControllerHandler for RenewDelegationTokenRequest {
                 .push_record(MetadataRecord::DelegationToken { token: DelegationToken { expires_ms, ..token } });
             Ok(expires_ms)
         };
-        renew_token_response(renew())
+        build_renew_response(renew())
     }
 }
 
-fn expire_token_response(result: Result<i64, ErrorCode>) -> Response {
+fn build_expire_response(result: Result<i64, ErrorCode>) -> Response {
     let error = result.err().unwrap_or(ErrorCode::None).code();
     let expires_ms = result.unwrap_or(ERROR_TIMESTAMP);
     ExpireDelegationTokenResponse::default().with_error_code(error).with_expiry_timestamp_ms(expires_ms).into()
@@ -155,7 +155,7 @@ fn expire_token_response(result: Result<i64, ErrorCode>) -> Response {
 
 impl ToErrorResponse for ExpireDelegationTokenRequest {
     fn error_response(&self, _version: i16, error: ErrorCode) -> Response {
-        expire_token_response(Err(error))
+        build_expire_response(Err(error))
     }
 }
 
@@ -181,7 +181,7 @@ impl ControllerHandler for ExpireDelegationTokenRequest {
                 .push_record(MetadataRecord::DelegationToken { token: DelegationToken { expires_ms, ..token } });
             Ok(expires_ms)
         };
-        expire_token_response(expire())
+        build_expire_response(expire())
     }
 }
 
@@ -203,7 +203,7 @@ fn validate_create_token(
         Ok((_, client)) => client,
         Err(error) => {
             let requester = caller.login.as_deref().map_or(ANONYMOUS, |client| client.principal.as_str());
-            return Some(create_token_response(version, error, &token_owner(request, requester), requester).into());
+            return Some(build_create_response(version, error, &token_owner(request, requester), requester).into());
         }
     };
     let owner = token_owner(request, &client.principal);
@@ -216,5 +216,5 @@ fn validate_create_token(
     } else {
         return None;
     };
-    Some(create_token_response(version, refused, &owner, &client.principal).into())
+    Some(build_create_response(version, refused, &owner, &client.principal).into())
 }

@@ -103,7 +103,7 @@ fn alter_resources<T>(
     validate_only: bool,
     values: impl Fn(&T, &ConfigResource, &ConfigValues) -> Result<ConfigValues, ApiError>,
 ) -> Vec<AlterConfigResult> {
-    let duplicates = duplicate_resources(requested.iter().map(|(key, _)| key.clone()));
+    let duplicates = find_duplicate_resources(requested.iter().map(|(key, _)| key.clone()));
     let mut changes = PendingConfigChanges::default();
     let mut results = Vec::with_capacity(requested.len());
     for (key, requested) in requested {
@@ -124,7 +124,7 @@ fn alter_resources<T>(
 }
 
 /// The resources that a request names more than once: it changes none of them.
-fn duplicate_resources(named: impl Iterator<Item = ConfigResourceKey>) -> BTreeSet<ConfigResourceKey> {
+fn find_duplicate_resources(named: impl Iterator<Item = ConfigResourceKey>) -> BTreeSet<ConfigResourceKey> {
     let mut seen = BTreeSet::new();
     named.filter(|key| !seen.insert(key.clone())).collect()
 }
@@ -326,7 +326,7 @@ fn clear_elr_on_min_isr_change(draft: &mut DecisionBuilder, dynamic: &DynamicCon
     let image = draft.image;
     for topic in image.topics.values() {
         let before = configs::min_insync_replicas(image, draft.config, &topic.name);
-        let after = configs::min_insync_replicas_in(dynamic, draft.config, &topic.name);
+        let after = configs::resolve_min_insync_replicas(dynamic, draft.config, &topic.name);
         if before == after {
             continue;
         }

@@ -40,7 +40,7 @@ fn alter_all(
     validate_only: bool,
 ) -> Vec<ErrorCode> {
     let request = IncrementalAlterConfigsRequest::default().with_resources(resources).with_validate_only(validate_only);
-    match cluster.admin_request(ApiKey::IncrementalAlterConfigs, &request) {
+    match cluster.send_admin_request(ApiKey::IncrementalAlterConfigs, &request) {
         Response::IncrementalAlterConfigs(response) => {
             let error = |one: &AlterConfigsResourceResponse| {
                 assert_eq!(one.error_message.is_some(), one.error_code != 0, "errors have a message");
@@ -57,7 +57,7 @@ fn alter(cluster: &mut ControllerHarness, kind: i8, name: &str, operations: &[Op
 }
 
 fn value(cluster: &ControllerHarness, key: &str) -> Option<String> {
-    cluster.image().config(&ConfigResource::Topic("orders".to_owned()), key).map(str::to_owned)
+    cluster.image().config_override(&ConfigResource::Topic("orders".to_owned()), key).map(str::to_owned)
 }
 
 fn cluster() -> ControllerHarness {
@@ -148,14 +148,14 @@ fn a_resource_named_twice_is_not_changed_but_others_are() {
     assert_eq!(errors, [ErrorCode::InvalidRequest, ErrorCode::None, ErrorCode::InvalidRequest]);
     assert_eq!(value(&cluster, "retention.ms"), None);
     let broker = ConfigResource::Broker(BrokerId(1));
-    assert_eq!(cluster.image().config(&broker, "log.retention.ms"), Some("5"));
+    assert_eq!(cluster.image().config_override(&broker, "log.retention.ms"), Some("5"));
 }
 
 #[test]
 fn unknown_names_are_stored_for_brokers_only() {
     let mut cluster = cluster();
     assert_eq!(alter(&mut cluster, BROKER, "", &[("my.plugin.key", SET, Some("x"))]), ErrorCode::None);
-    assert_eq!(cluster.image().config(&ConfigResource::Cluster, "my.plugin.key"), Some("x"));
+    assert_eq!(cluster.image().config_override(&ConfigResource::Cluster, "my.plugin.key"), Some("x"));
 }
 
 #[test]
@@ -170,7 +170,7 @@ fn legacy_alter_configs_replaces_all_values() {
         .with_resource_name(StrBytes::from_static_str("orders"))
         .with_configs(vec![config]);
     let request = AlterConfigsRequest::default().with_resources(vec![resource]);
-    cluster.admin_request(ApiKey::AlterConfigs, &request);
+    cluster.send_admin_request(ApiKey::AlterConfigs, &request);
     assert_eq!((value(&cluster, "retention.ms"), value(&cluster, "segment.ms")), (None, Some("8".to_owned())));
 }
 

@@ -119,7 +119,7 @@ impl BrokerSessions {
 
     /// The offset up to which all active brokers but one have applied the log.
     fn lowest_active_offset(&self, draft: &DecisionBuilder, except: BrokerId) -> i64 {
-        let active = self.by_broker.iter().filter(|(broker, _)| **broker != except && draft.is_active(**broker));
+        let active = self.by_broker.iter().filter(|(broker, _)| **broker != except && draft.is_broker_active(**broker));
         active.map(|(_, session)| session.metadata_offset).min().unwrap_or(i64::MAX)
     }
 }

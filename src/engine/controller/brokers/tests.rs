@@ -27,10 +27,10 @@ fn a_registration_is_fenced_and_its_epoch_is_its_records_offset() {
 fn a_broker_is_unfenced_once_it_has_applied_its_own_registration() {
     let mut cluster = ControllerHarness::new(3);
     let epoch = cluster.register(1, -1).broker_epoch;
-    let early = cluster.heartbeat(1, epoch - 1, false, false);
+    let early = cluster.send_heartbeat(1, epoch - 1, false, false);
     assert!(early.is_fenced && !early.is_caught_up);
     assert!(cluster.last_decision.records.is_empty() && cluster.last_decision.responds_at_once);
-    let caught_up = cluster.heartbeat(1, epoch, false, false);
+    let caught_up = cluster.send_heartbeat(1, epoch, false, false);
     assert!(!caught_up.is_fenced && caught_up.is_caught_up);
     assert!(!cluster.last_decision.responds_at_once, "being unfenced is promised only when it is committed");
     assert!(cluster.last_decision.events.contains(&EventKind::BrokerUnfenced { broker: BrokerId(1) }));
@@ -41,7 +41,7 @@ fn a_broker_that_wants_to_stay_fenced_stays_so() {
     let mut cluster = ControllerHarness::new(3);
     cluster.register(1, -1);
     let applied = cluster.end_offset();
-    assert!(cluster.heartbeat(1, applied, true, false).is_fenced);
+    assert!(cluster.send_heartbeat(1, applied, true, false).is_fenced);
 }
 
 #[test]
@@ -58,9 +58,9 @@ fn a_repeated_registration_of_the_same_incarnation_changes_nothing() {
         is_controller: true,
         damage: DamagedReplicas::default(),
     };
-    let first = cluster.broker_request(&ControllerRequest::Register(request.clone()));
+    let first = cluster.send_broker_request(&ControllerRequest::Register(request.clone()));
     let end = cluster.end_offset();
-    assert_eq!(cluster.broker_request(&ControllerRequest::Register(request)), first);
+    assert_eq!(cluster.send_broker_request(&ControllerRequest::Register(request)), first);
     assert_eq!(cluster.end_offset(), end);
 }
 
@@ -109,7 +109,7 @@ fn if_all_brokers_restart_they_are_fenced_at_once_with_one_change_per_partition(
             assert_eq!(cluster.register(id, epochs[id as usize - 1]).error, ErrorCode::None);
         }
         assert_eq!(cluster.partition_state(partition), &state);
-        assert!(!cluster.healthy_heartbeat(2).is_fenced);
+        assert!(!cluster.send_healthy_heartbeat(2).is_fenced);
         assert_eq!(cluster.partition_state(partition).leader, Some(BrokerId(2)), "it led last");
     }
 }
@@ -128,7 +128,7 @@ fn changes_of_many_partitions_are_spread_over_steps() {
     cluster.expire_broker(1);
     assert_eq!((cluster.last_decision.records.len(), has_1(&cluster)), (3, 7));
     assert!(!cluster.image().brokers[&BrokerId(1)].fenced, "it is in ISRs still");
-    assert!(cluster.healthy_heartbeat(1).is_fenced, "the response says that it is fenced");
+    assert!(cluster.send_healthy_heartbeat(1).is_fenced, "the response says that it is fenced");
     assert_eq!(cluster.register(1, epoch).error, ErrorCode::OperationNotAttempted);
     assert_eq!(cluster.request_isr(partition, &[1, 2, 3]).error, ErrorCode::IneligibleReplica);
     for _ in 0..3 {
@@ -152,7 +152,7 @@ fn a_new_controller_finishes_the_sweep_of_the_previous_one() {
     assert_eq!(cluster.partition_state(partition).leader, None);
     assert!(!cluster.image().brokers[&BrokerId(1)].fenced, "there was more to decide");
     cluster.replace_controller();
-    assert!(!cluster.healthy_heartbeat(1).is_fenced, "it was there all the time");
+    assert!(!cluster.send_healthy_heartbeat(1).is_fenced, "it was there all the time");
     for _ in 0..3 {
         cluster.advance(1);
     }
@@ -238,7 +238,7 @@ fn a_last_known_leader_with_a_new_disk_is_not_elected() {
     assert_eq!(cluster.partition_state(partition).elr, broker_ids(&[1]));
     let other_disk = DirectoryId(Uuid::from_u128(99));
     assert_eq!(cluster.register_with_directory(1, other_disk, epoch).error, ErrorCode::None);
-    assert!(!cluster.healthy_heartbeat(1).is_fenced);
+    assert!(!cluster.send_healthy_heartbeat(1).is_fenced);
     let state = cluster.partition_state(partition);
     assert_eq!((state.leader, &state.elr, &state.last_known_elr), (None, &vec![], &vec![]));
 }
@@ -257,7 +257,8 @@ fn requests_under_an_old_broker_epoch_are_stale() {
         want_shut_down: false,
         damaged: BTreeMap::new(),
     };
-    let PeerResponse::BrokerHeartbeat(response) = cluster.broker_request(&ControllerRequest::Heartbeat(request)) else {
+    let PeerResponse::BrokerHeartbeat(response) = cluster.send_broker_request(&ControllerRequest::Heartbeat(request))
+    else {
         panic!("a heartbeat is answered");
     };
     assert_eq!(response.error, ErrorCode::StaleBrokerEpoch);
@@ -270,22 +271,22 @@ fn controlled_shutdown_ends_when_the_other_brokers_have_applied_the_handover() {
     let mut cluster = ControllerHarness::with_brokers(3);
     let partition = cluster.create_topic("orders", &[&[1, 2, 3]]);
     let before = cluster.end_offset() - 1;
-    let first = cluster.heartbeat(1, before, false, true);
+    let first = cluster.send_heartbeat(1, before, false, true);
     assert!(!first.should_shut_down && !first.is_fenced);
     let state = cluster.partition_state(partition);
     assert_eq!((state.leader, &state.isr), (Some(BrokerId(2)), &broker_ids(&[2, 3])));
     assert!(cluster.image().brokers[&BrokerId(1)].in_controlled_shutdown);
     let must_pass = cluster.end_offset() - 1;
-    assert!(!cluster.heartbeat(1, before, false, true).should_shut_down, "no broker has applied it yet");
-    cluster.heartbeat(2, must_pass, false, false);
-    assert!(!cluster.heartbeat(1, before, false, true).should_shut_down, "3 has not");
-    cluster.heartbeat(3, must_pass, false, false);
-    let done = cluster.heartbeat(1, before, false, true);
+    assert!(!cluster.send_heartbeat(1, before, false, true).should_shut_down, "no broker has applied it yet");
+    cluster.send_heartbeat(2, must_pass, false, false);
+    assert!(!cluster.send_heartbeat(1, before, false, true).should_shut_down, "3 has not");
+    cluster.send_heartbeat(3, must_pass, false, false);
+    let done = cluster.send_heartbeat(1, before, false, true);
     assert!(done.should_shut_down && done.is_fenced);
     assert!(cluster.image().brokers[&BrokerId(1)].fenced);
     // A repeated request gets the same response, without a record.
     let end = cluster.end_offset();
-    assert!(cluster.heartbeat(1, before, false, true).should_shut_down);
+    assert!(cluster.send_heartbeat(1, before, false, true).should_shut_down);
     assert_eq!(cluster.end_offset(), end);
 }
 
@@ -293,7 +294,7 @@ fn controlled_shutdown_ends_when_the_other_brokers_have_applied_the_handover() {
 fn a_broker_that_leads_nothing_may_stop_at_once() {
     let mut cluster = ControllerHarness::with_brokers(2);
     let applied = cluster.end_offset() - 1;
-    assert!(cluster.heartbeat(2, applied, false, true).should_shut_down);
+    assert!(cluster.send_heartbeat(2, applied, false, true).should_shut_down);
 }
 
 #[test]
@@ -301,8 +302,8 @@ fn the_last_broker_of_all_can_stop_too() {
     let mut cluster = ControllerHarness::with_brokers(1);
     let partition = cluster.create_topic("orders", &[&[1]]);
     let applied = cluster.end_offset() - 1;
-    cluster.heartbeat(1, applied, false, true);
-    assert!(cluster.heartbeat(1, applied, false, true).should_shut_down);
+    cluster.send_heartbeat(1, applied, false, true);
+    assert!(cluster.send_heartbeat(1, applied, false, true).should_shut_down);
     let epoch = cluster.broker_epoch_of(1);
     cluster.start_broker(1, epoch);
     assert_eq!(cluster.partition_state(partition).leader, Some(BrokerId(1)), "it stopped cleanly and is eligible");
@@ -316,13 +317,15 @@ fn an_unregistered_broker_leaves_every_isr_and_elr() {
         let id = kafka_protocol::messages::BrokerId(id);
         UnregisterBrokerRequest::default().with_broker_id(id)
     };
-    let Response::UnregisterBroker(response) = cluster.admin_request(ApiKey::UnregisterBroker, &unregister(1)) else {
+    let Response::UnregisterBroker(response) = cluster.send_admin_request(ApiKey::UnregisterBroker, &unregister(1))
+    else {
         panic!("UnregisterBroker is answered");
     };
     assert_eq!(response.error_code, 0);
     assert_eq!(cluster.partition_state(partition).isr, broker_ids(&[2, 3]));
     assert!(!cluster.image().brokers.contains_key(&BrokerId(1)));
-    let Response::UnregisterBroker(response) = cluster.admin_request(ApiKey::UnregisterBroker, &unregister(1)) else {
+    let Response::UnregisterBroker(response) = cluster.send_admin_request(ApiKey::UnregisterBroker, &unregister(1))
+    else {
         panic!("UnregisterBroker is answered");
     };
     assert_eq!(response.error_code, ErrorCode::BrokerIdNotRegistered.code());
@@ -336,7 +339,7 @@ fn blocks_of_producer_ids_do_not_overlap_and_need_a_current_broker() {
     let epoch = cluster.broker_epoch_of(1);
     let mut allocate = |broker_epoch| {
         let request = AllocateProducerIdsRequest { broker: BrokerId(1), broker_epoch };
-        match cluster.broker_request(&ControllerRequest::AllocateProducerIds(request)) {
+        match cluster.send_broker_request(&ControllerRequest::AllocateProducerIds(request)) {
             PeerResponse::AllocateProducerIds(response) => response,
             other => panic!("AllocateProducerIds is answered, not {other:?}"),
         }

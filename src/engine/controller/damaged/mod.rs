@@ -21,14 +21,14 @@ pub(super) fn on_broker_registered(draft: &mut DecisionBuilder, broker: BrokerId
     if draft.config.has_mutant(Mutant::DamagedReplicaKeepsPlace) {
         return;
     }
-    draft.set_active(broker, false);
+    draft.set_broker_active(broker, false);
     let everything = damage.everything.then_some(-1);
     let found: Vec<(PartitionId, Option<i64>)> = draft
         .image
         .partitions()
         .filter(|(_, _, state)| state.replicas.contains(&broker))
         .map(|(id, _, state)| (id, damage.partitions.get(&id).copied().or(everything), state))
-        .filter(|(_, end_offset, state)| end_offset.is_some() || state.is_damaged(broker))
+        .filter(|(_, end_offset, state)| end_offset.is_some() || state.is_replica_damaged(broker))
         .map(|(id, end_offset, _)| (id, end_offset))
         .collect();
     for (id, end_offset) in found {
@@ -117,7 +117,7 @@ pub(crate) struct OrphanLog {
 
 /// Recreates the topics that the metadata log has lost, if their names are free: otherwise their logs would be deleted. The broker that has the logs leads them
 /// as soon as it is unfenced.
-pub(super) fn restore_topics(draft: &mut DecisionBuilder, broker: BrokerId, orphans: &[OrphanLog]) {
+pub(super) fn recreate_orphan_topics(draft: &mut DecisionBuilder, broker: BrokerId, orphans: &[OrphanLog]) {
     let mut topics: BTreeMap<TopicId, Vec<&OrphanLog>> = BTreeMap::new();
     for log in orphans.iter().filter(|log| !draft.image.topic_ids.contains_key(&log.topic)) {
         topics.entry(log.partition.topic).or_default().push(log);

@@ -39,7 +39,7 @@ fn cluster(min_insync_replicas: &str) -> (ControllerHarness, PartitionId) {
         .with_resource_name(text("orders"))
         .with_configs(vec![config]);
     let request = IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
-    cluster.admin_request(ApiKey::IncrementalAlterConfigs, &request);
+    cluster.send_admin_request(ApiKey::IncrementalAlterConfigs, &request);
     assert_eq!(cluster.partition_state(id).isr, broker_ids(&[1, 2, 3]));
     (cluster, id)
 }
@@ -51,7 +51,7 @@ fn restart_brokers(cluster: &mut ControllerHarness, id: PartitionId, order: &[i3
         let damage = found.map_or_else(DamagedReplicas::default, |(_, end_offset)| damage(id, *end_offset));
         cluster.expire_sessions();
         assert!(cluster.register_with_damage(*broker, directory_id(*broker), -1, damage).error.is_none());
-        assert!(!cluster.healthy_heartbeat(*broker).is_fenced);
+        assert!(!cluster.send_healthy_heartbeat(*broker).is_fenced);
     }
 }
 
@@ -66,7 +66,7 @@ fn an_intact_replica_leads_in_every_order_of_registration() {
                 let leader =
                     state.leader.unwrap_or_else(|| panic!("{order:?} without {damaged}, {case:?}: nobody leads"));
                 assert_ne!(leader, BrokerId(damaged), "{order:?}, {case:?}");
-                assert!(state.is_damaged(BrokerId(damaged)) && !state.isr.contains(&BrokerId(damaged)));
+                assert!(state.is_replica_damaged(BrokerId(damaged)) && !state.isr.contains(&BrokerId(damaged)));
                 assert_eq!(&cluster.replayed_image(), cluster.image());
             }
         }
@@ -95,7 +95,7 @@ fn if_all_replicas_are_damaged_the_longest_leads_and_stays_marked() {
         // The order of registration does not matter.
         let state = cluster.partition_state(id).clone();
         assert!(state.leader == Some(BrokerId(2)), "{order:?}: {state:?}");
-        assert!(state.is_damaged(BrokerId(2)), "it stays marked as damaged");
+        assert!(state.is_replica_damaged(BrokerId(2)), "it stays marked as damaged");
         assert_eq!(cluster.request_isr(id, &[2, 1]).isr, broker_ids(&[2, 1]));
         assert_eq!(cluster.partition_state(id).damaged, [DamagedReplica { broker: BrokerId(3), end_offset: -1 }]);
     }
@@ -108,7 +108,7 @@ fn the_only_replica_leads_even_without_records() {
         let id = cluster.create_topic("orders", &[&[1]]);
         restart_brokers(&mut cluster, id, &[1], &[(1, end_offset)]);
         let state = cluster.partition_state(id);
-        assert_eq!((state.leader, state.is_damaged(BrokerId(1))), (Some(BrokerId(1)), true));
+        assert_eq!((state.leader, state.is_replica_damaged(BrokerId(1))), (Some(BrokerId(1)), true));
     }
 }
 
@@ -136,7 +136,7 @@ fn after_a_clean_stop_only_damaged_replicas_leave_the_elr() {
     cluster.advance(cluster.config.broker_session_timeout_ms);
     assert_eq!(cluster.partition_state(intact).elr, broker_ids(&[2, 3]));
     cluster.register_with_damage(3, directory_id(3), epoch, damage(damaged, 4));
-    assert!(!cluster.healthy_heartbeat(3).is_fenced);
+    assert!(!cluster.send_healthy_heartbeat(3).is_fenced);
     assert_eq!(cluster.partition_state(intact).leader, Some(BrokerId(3)));
     assert_eq!(
         (cluster.partition_state(damaged).leader, &cluster.partition_state(damaged).elr),
@@ -157,7 +157,11 @@ fn a_replica_that_left_a_working_isr_is_not_complete() {
     );
     cluster.report_damage(2, BTreeMap::from([(id, 40)]));
     let state = cluster.partition_state(id);
-    assert_eq!((state.leader, state.is_damaged(BrokerId(2))), (Some(BrokerId(2)), true), "the others lack all since");
+    assert_eq!(
+        (state.leader, state.is_replica_damaged(BrokerId(2))),
+        (Some(BrokerId(2)), true),
+        "the others lack all since"
+    );
 }
 
 #[test]
@@ -166,7 +170,7 @@ fn an_election_does_not_wait_for_an_unregistered_broker() {
     restart_brokers(&mut cluster, id, &[1, 3], &[(1, 5), (3, 7)]);
     assert_eq!(cluster.partition_state(id).leader, None, "2 has everything");
     let request = kafka_protocol::messages::UnregisterBrokerRequest::default().with_broker_id(2.into());
-    cluster.admin_request(ApiKey::UnregisterBroker, &request);
+    cluster.send_admin_request(ApiKey::UnregisterBroker, &request);
     assert_eq!(cluster.partition_state(id).leader, Some(BrokerId(3)));
 }
 
@@ -177,7 +181,7 @@ fn topics_that_the_metadata_has_lost_are_restored_from_their_logs() {
     let id = |topic| PartitionId::new(TopicId(uuid::Uuid::from_u128(topic)), 0);
     let found = |topic, name: &str| OrphanLog { partition: id(topic), topic: name.to_owned(), leader_epoch: 6 };
     let logs = [found(70, "payments"), found(71, "orders"), found(72, "payments")];
-    cluster.restore_topics(1, &logs);
+    cluster.recreate_orphan_topics(1, &logs);
     let state = cluster.partition_state(id(70));
     assert_eq!((state.leader, state.leader_epoch), (None, 7));
     assert!(cluster.image().partition(id(71)).is_none(), "its name is taken");

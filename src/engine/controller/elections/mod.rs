@@ -137,7 +137,7 @@ pub(super) fn balance_leaders(draft: &mut DecisionBuilder) -> bool {
             // A preferred leader that is not in sync or not active cannot lead.
             let preferred = partition.preferred_leader();
             let can_lead =
-                preferred.is_some_and(|replica| partition.isr.contains(&replica) && draft.is_active(replica));
+                preferred.is_some_and(|replica| partition.isr.contains(&replica) && draft.is_broker_active(replica));
             if !can_lead || partition.leader == preferred {
                 continue;
             }

@@ -18,7 +18,7 @@ fn elect(cluster: &mut ControllerHarness, kind: i8, topic: &str, number: i32) ->
     let topic = TopicName(StrBytes::from_string(topic.to_owned()));
     let partitions = TopicPartitions::default().with_topic(topic).with_partitions(vec![number]);
     let request = ElectLeadersRequest::default().with_election_type(kind).with_topic_partitions(Some(vec![partitions]));
-    match cluster.admin_request(ApiKey::ElectLeaders, &request) {
+    match cluster.send_admin_request(ApiKey::ElectLeaders, &request) {
         Response::ElectLeaders(response) if response.error_code == 0 => {
             ErrorCode::from_code(response.replica_election_results[0].partition_result[0].error_code)
         }
@@ -66,7 +66,7 @@ fn unknown_partitions_and_kinds_of_election_are_refused() {
         let request = ElectLeadersRequest::default().with_election_type(7).with_topic_partitions(None);
         let header =
             RequestHeader { api: ApiKey::ElectLeaders, version, correlation_id: 1, client_id: None, client_host: None };
-        let Response::ElectLeaders(response) = cluster.admin_request_with_header(&header, &request) else {
+        let Response::ElectLeaders(response) = cluster.send_admin_with_header(&header, &request) else {
             panic!("another API")
         };
         assert_eq!(response.error_code, if version == 0 { 0 } else { ErrorCode::InvalidRequest.code() });
@@ -78,7 +78,7 @@ fn an_election_for_all_partitions_omits_those_that_need_none() {
     let (mut cluster, partition) = with_moved_leader();
     cluster.create_topic("payments", &[&[2, 3]]);
     let request = ElectLeadersRequest::default().with_topic_partitions(None);
-    let Response::ElectLeaders(response) = cluster.admin_request(ApiKey::ElectLeaders, &request) else {
+    let Response::ElectLeaders(response) = cluster.send_admin_request(ApiKey::ElectLeaders, &request) else {
         panic!("ElectLeaders is answered");
     };
     let count: usize = response.replica_election_results.iter().map(|topic| topic.partition_result.len()).sum();
@@ -91,7 +91,7 @@ fn preferred_leaders_come_back_by_themselves_after_the_interval() {
     let (mut cluster, partition) = with_moved_leader();
     for _ in 0..=cluster.config.leader_imbalance_check_interval_ms / 500 {
         for id in 1..=3 {
-            cluster.healthy_heartbeat(id);
+            cluster.send_healthy_heartbeat(id);
         }
         cluster.advance(500);
     }
@@ -144,7 +144,7 @@ fn enabling_unclean_elections_triggers_one() {
         .with_resource_name(StrBytes::from_static_str("orders"))
         .with_configs(vec![config]);
     let request = IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
-    cluster.admin_request(ApiKey::IncrementalAlterConfigs, &request);
+    cluster.send_admin_request(ApiKey::IncrementalAlterConfigs, &request);
     assert!(cluster.controller.next_wake().is_some_and(|wake| wake.at <= cluster.now));
     cluster.tick();
     assert_eq!(cluster.partition_state(partition).leader, Some(BrokerId(3)));

@@ -57,7 +57,7 @@ pub(super) fn bootstrap_cluster(draft: &mut DecisionBuilder) {
         draft.push_record(MetadataRecord::Feature { name: feature.name.to_owned(), level: feature.initial });
     }
     let key = "min.insync.replicas".to_owned();
-    let is_set = draft.image.config(&ConfigResource::Cluster, &key).is_some();
+    let is_set = draft.image.config_override(&ConfigResource::Cluster, &key).is_some();
     if !is_set {
         let value = Some(draft.config.min_insync_replicas.to_string());
         draft.push_record(MetadataRecord::Config { resource: ConfigResource::Cluster, key, value });

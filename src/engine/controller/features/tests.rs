@@ -20,7 +20,7 @@ fn update(cluster: &mut ControllerHarness, name: &str, level: i16, kind: i8) -> 
         .with_max_version_level(level)
         .with_upgrade_type(kind);
     let request = UpdateFeaturesRequest::default().with_feature_updates(vec![key]);
-    match cluster.admin_request(ApiKey::UpdateFeatures, &request) {
+    match cluster.send_admin_request(ApiKey::UpdateFeatures, &request) {
         Response::UpdateFeatures(response) => ErrorCode::from_code(response.error_code),
         other => panic!("UpdateFeatures is answered, not {other:?}"),
     }
@@ -35,7 +35,7 @@ fn a_new_cluster_has_its_features_and_its_minimum_of_in_sync_replicas() {
         assert_eq!(cluster.image().feature_level(feature.name), initial);
         assert!(feature.min <= feature.initial && feature.initial <= feature.max);
     }
-    assert_eq!(cluster.image().config(&ConfigResource::Cluster, "min.insync.replicas"), Some("2"));
+    assert_eq!(cluster.image().config_override(&ConfigResource::Cluster, "min.insync.replicas"), Some("2"));
 }
 
 #[test]
@@ -65,7 +65,7 @@ fn one_unknown_feature_fails_all_in_every_version() {
         client_id: None,
         client_host: None,
     };
-    let Response::UpdateFeatures(response) = cluster.admin_request_with_header(&header, &request) else {
+    let Response::UpdateFeatures(response) = cluster.send_admin_with_header(&header, &request) else {
         panic!("UpdateFeatures is answered");
     };
     assert_eq!(response.error_code, ErrorCode::InvalidUpdateVersion.code());

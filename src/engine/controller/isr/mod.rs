@@ -93,7 +93,7 @@ fn validate_alter_partition(
     let is_eligible = |(member, broker_epoch): &(BrokerId, i64)| {
         let registered = draft.image.brokers.get(member);
         // A leader that does not know a member's epoch sends −1: then only the state counts.
-        (draft.is_active(*member) || draft.config.has_mutant(Mutant::FencedReplicaJoinsIsr))
+        (draft.is_broker_active(*member) || draft.config.has_mutant(Mutant::FencedReplicaJoinsIsr))
             && registered.is_some_and(|broker| {
                 let is_current = *broker_epoch == -1 || *broker_epoch == broker.broker_epoch;
                 is_current || draft.config.has_mutant(Mutant::StaleBrokerEpochJoinsIsr)

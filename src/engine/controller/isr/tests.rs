@@ -99,7 +99,7 @@ fn replicas_that_are_fenced_stopping_or_of_another_incarnation_are_ineligible() 
     assert_eq!(cluster.alter_partition(1, unknown).error, ErrorCode::None, "epochs the leader does not know");
     let partition_of_3 = cluster.create_topic("payments", &[&[3, 1]]);
     let applied = cluster.end_offset() - 1;
-    cluster.heartbeat(3, applied, false, true);
+    cluster.send_heartbeat(3, applied, false, true);
     assert!(cluster.image().brokers[&BrokerId(3)].in_controlled_shutdown);
     assert_eq!(cluster.request_isr(item.partition, &[1, 2, 3]).error, ErrorCode::IneligibleReplica, "stopping");
     assert_eq!(cluster.partition_state(partition_of_3).leader, Some(BrokerId(1)));
@@ -111,7 +111,8 @@ fn replicas_that_are_fenced_stopping_or_of_another_incarnation_are_ineligible() 
 fn an_old_broker_epoch_fails_the_entire_request() {
     let (mut cluster, item) = cluster();
     let request = AlterPartitionRequest { broker: BrokerId(1), broker_epoch: 0, partitions: vec![item] };
-    let PeerResponse::AlterPartition(response) = cluster.broker_request(&ControllerRequest::AlterPartition(request))
+    let PeerResponse::AlterPartition(response) =
+        cluster.send_broker_request(&ControllerRequest::AlterPartition(request))
     else {
         panic!("AlterPartition is answered");
     };
@@ -123,7 +124,8 @@ fn one_request_may_change_a_partition_twice_only_if_the_second_knows_of_the_firs
     let (mut cluster, item) = cluster();
     let partitions = vec![item.clone(), item.clone()];
     let request = AlterPartitionRequest { broker: BrokerId(1), broker_epoch: cluster.broker_epoch_of(1), partitions };
-    let PeerResponse::AlterPartition(response) = cluster.broker_request(&ControllerRequest::AlterPartition(request))
+    let PeerResponse::AlterPartition(response) =
+        cluster.send_broker_request(&ControllerRequest::AlterPartition(request))
     else {
         panic!("AlterPartition is answered");
     };

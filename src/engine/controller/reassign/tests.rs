@@ -27,7 +27,7 @@ fn reassign(
     let request = AlterPartitionReassignmentsRequest::default()
         .with_allow_replication_factor_change(may_change)
         .with_topics(vec![topic]);
-    match cluster.admin_request(ApiKey::AlterPartitionReassignments, &request) {
+    match cluster.send_admin_request(ApiKey::AlterPartitionReassignments, &request) {
         Response::AlterPartitionReassignments(response) => {
             ErrorCode::from_code(response.responses[0].partitions[0].error_code)
         }
@@ -37,7 +37,7 @@ fn reassign(
 
 fn ongoing(cluster: &mut ControllerHarness) -> usize {
     let request = ListPartitionReassignmentsRequest::default().with_topics(None);
-    match cluster.admin_request(ApiKey::ListPartitionReassignments, &request) {
+    match cluster.send_admin_request(ApiKey::ListPartitionReassignments, &request) {
         Response::ListPartitionReassignments(response) => response.topics.len(),
         other => panic!("ListPartitionReassignments is answered, not {other:?}"),
     }

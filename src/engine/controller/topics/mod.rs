@@ -148,7 +148,7 @@ impl NewTopicPlan {
         }
         let partitions = i32::try_from(self.partitions.len()).expect("bounded");
         draft.emit(EventKind::TopicCreated { topic: self.name, id, partitions });
-        write_partitions(draft, id, 0, self.partitions);
+        push_partition_records(draft, id, 0, self.partitions);
     }
 }
 
@@ -160,7 +160,7 @@ fn config_to_wire(entry: ConfigEntry) -> CreatableTopicConfigs {
         .with_config_source(entry.source as i8)
 }
 
-fn write_partitions(draft: &mut DecisionBuilder, topic: TopicId, first: i32, partitions: Vec<PartitionState>) {
+fn push_partition_records(draft: &mut DecisionBuilder, topic: TopicId, first: i32, partitions: Vec<PartitionState>) {
     for (partition, state) in (first..).zip(partitions) {
         draft.emit(EventKind::LeaderElected {
             partition: PartitionId::new(topic, partition),
@@ -245,7 +245,7 @@ fn place_partitions(
     let mut partitions = Vec::with_capacity(count);
     for _ in 0..count {
         let replicas = placer.place(factor);
-        let isr: Vec<BrokerId> = replicas.iter().copied().filter(|replica| draft.is_active(*replica)).collect();
+        let isr: Vec<BrokerId> = replicas.iter().copied().filter(|replica| draft.is_broker_active(*replica)).collect();
         if isr.is_empty() {
             return Err(refused("All brokers are currently fenced or in controlled shutdown.".to_owned()));
         }
@@ -296,7 +296,7 @@ fn plan_manual_partition(
     number: i32,
     replicas: Vec<BrokerId>,
 ) -> Result<PartitionState, ApiError> {
-    let isr: Vec<BrokerId> = replicas.iter().copied().filter(|replica| draft.is_active(*replica)).collect();
+    let isr: Vec<BrokerId> = replicas.iter().copied().filter(|replica| draft.is_broker_active(*replica)).collect();
     if isr.is_empty() {
         let message = format!(
             "All brokers specified in the manual partition assignment for partition {number} are fenced or in \
@@ -366,7 +366,7 @@ pub(super) fn create_partitions(
         results.push(match outcome {
             Ok((topic, first, partitions)) => {
                 if !request.validate_only {
-                    write_partitions(draft, topic, first, partitions);
+                    push_partition_records(draft, topic, first, partitions);
                 }
                 result
             }

@@ -45,7 +45,7 @@ fn assigned(text: &str, partitions: &[(i32, &[i32])]) -> CreatableTopic {
 
 fn create_all(cluster: &mut ControllerHarness, topics: Vec<CreatableTopic>, only: bool) -> Vec<CreatableTopicResult> {
     let request = CreateTopicsRequest::default().with_topics(topics).with_validate_only(only);
-    match cluster.admin_request(ApiKey::CreateTopics, &request) {
+    match cluster.send_admin_request(ApiKey::CreateTopics, &request) {
         Response::CreateTopics(response) => response.topics,
         other => panic!("CreateTopics is answered, not {other:?}"),
     }
@@ -231,12 +231,12 @@ fn configurations_of_a_new_topic_are_written_with_it() {
     let requested = with_config(topic("orders", 1, 1), "retention.ms", Some("5"));
     assert_eq!(create(&mut cluster, requested).0, ErrorCode::None);
     let resource = ConfigResource::Topic("orders".to_owned());
-    assert_eq!(cluster.image().config(&resource, "retention.ms"), Some("5"));
+    assert_eq!(cluster.image().config_override(&resource, "retention.ms"), Some("5"));
 }
 
 fn add_partitions(cluster: &mut ControllerHarness, topic: CreatePartitionsTopic) -> ErrorCode {
     let request = CreatePartitionsRequest::default().with_topics(vec![topic]);
-    match cluster.admin_request(ApiKey::CreatePartitions, &request) {
+    match cluster.send_admin_request(ApiKey::CreatePartitions, &request) {
         Response::CreatePartitions(response) => ErrorCode::from_code(response.results[0].error_code),
         other => panic!("CreatePartitions is answered, not {other:?}"),
     }
@@ -275,7 +275,7 @@ fn partitions_are_added_at_the_end_with_the_topics_factor() {
 fn delete(cluster: &mut ControllerHarness, version: i16, request: DeleteTopicsRequest) -> Vec<ErrorCode> {
     let header =
         RequestHeader { api: ApiKey::DeleteTopics, version, correlation_id: 1, client_id: None, client_host: None };
-    match cluster.admin_request_with_header(&header, &request) {
+    match cluster.send_admin_with_header(&header, &request) {
         Response::DeleteTopics(response) => {
             response.responses.iter().map(|one| ErrorCode::from_code(one.error_code)).collect()
         }

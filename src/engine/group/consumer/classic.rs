@@ -54,7 +54,7 @@ pub fn join(
     has_new_topics: bool,
 ) -> Result<CurrentAssignment, ErrorCode> {
     if let Some(instance) = &join.instance {
-        match update.image().static_member(instance).cloned() {
+        match update.image().static_member_id(instance).cloned() {
             Some(holder) if join.member.is_empty() => update.replace_static_member(&holder, id),
             Some(holder) if holder != *id => return Err(ErrorCode::FencedInstanceId),
             None if !join.member.is_empty() => return Err(ErrorCode::UnknownMemberId),
@@ -110,7 +110,7 @@ pub fn find_member<'a>(
     instance: Option<&str>,
 ) -> Result<&'a ConsumerGroupMember, ErrorCode> {
     if let Some(instance) = instance {
-        let holder = image.static_member(instance).ok_or(ErrorCode::UnknownMemberId)?;
+        let holder = image.static_member_id(instance).ok_or(ErrorCode::UnknownMemberId)?;
         if **holder != *id {
             return Err(ErrorCode::FencedInstanceId);
         }

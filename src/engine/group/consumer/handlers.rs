@@ -105,7 +105,7 @@ impl GroupShard {
             return Err(GroupError::new(ErrorCode::GroupIdNotFound, message));
         }
         if !self.consumers.contains_key(id) {
-            self.replace_classic_group(&mut update, id, heartbeat)?;
+            self.upgrade_or_delete_classic(&mut update, id, heartbeat)?;
         }
         let before = rebalance_progress(update.image());
         let has_waited = self.consumers.get(id).is_some_and(|group| group.is_assignment_pending(&heartbeat.member));
@@ -117,7 +117,7 @@ impl GroupShard {
         };
         let after = rebalance_progress(update.image());
         let response = heartbeat_response(context, id, heartbeat, &result);
-        let mut outcome = GroupOutcome::with_response(update.into_records(), token, response);
+        let mut outcome = GroupOutcome::respond_after_commit(update.into_records(), token, response);
         outcome.events = after.events_since(before, id, &cause);
         if let Some(waiting) = self.classic_groups.get_mut(id).filter(|_| !outcome.records.is_empty()) {
             // The group becomes a consumer group: classic members with waiting requests have to rejoin.
@@ -130,7 +130,7 @@ impl GroupShard {
     }
 
     /// There is no consumer group yet: converts a classic group, or removes it if it is empty.
-    fn replace_classic_group(
+    fn upgrade_or_delete_classic(
         &self,
         update: &mut ConsumerGroupUpdate,
         id: &Arc<str>,
@@ -232,7 +232,7 @@ impl GroupShard {
         let mut update = self.begin_consumer_update(cx, context, id);
         let before = rebalance_progress(update.image());
         if migration::may_downgrade(update.image(), members, context.env.config) {
-            let records = migration::downgrade(id, update, members);
+            let records = migration::downgrade_records(id, update, members);
             self.apply_outcome(cx, context, GroupOutcome { records, follow_ups, ..GroupOutcome::default() });
             let cause = format!("{cause}, the last member of the consumer protocol");
             self.with_classic_group(cx, context, id, |group, at, out| group.prepare_rebalance(at, cause, out));
@@ -302,7 +302,7 @@ impl GroupShard {
         );
         if migration::may_downgrade(update.image(), &[], context.env.config) && self.has_consumer_protocol_member(id) {
             // A static member rejoined with the classic protocol, and was the last one with the consumer protocol.
-            let records = migration::downgrade(id, update, &[]);
+            let records = migration::downgrade_records(id, update, &[]);
             let follow_ups = vec![GroupPostCommit::Respond { token: join.request.token, response: response.into() }];
             self.apply_outcome(cx, context, GroupOutcome { records, follow_ups, ..GroupOutcome::default() });
             let cause = format!("{member} joined, and no member uses the consumer protocol any more");
@@ -311,7 +311,7 @@ impl GroupShard {
         }
         let after = rebalance_progress(update.image());
         let cause = format!("{member} {}", if is_new { "joined" } else { "joined again" });
-        let outcome = GroupOutcome::with_response(update.into_records(), join.request.token, response);
+        let outcome = GroupOutcome::respond_after_commit(update.into_records(), join.request.token, response);
         self.apply_outcome(cx, context, GroupOutcome { events: after.events_since(before, id, &cause), ..outcome });
         self.record_epoch_change(cx, context, id, (before.epoch, after.epoch), cause, None);
         if let Some(group) = self.consumers.get_mut(id) {
@@ -358,7 +358,7 @@ impl GroupShard {
             group.set_timer(&sync.member, MemberTimer::Session, session);
         }
         self.reschedule(id);
-        self.apply_outcome(cx, context, GroupOutcome::with_response(Vec::new(), sync.request.token, response));
+        self.apply_outcome(cx, context, GroupOutcome::respond_after_commit(Vec::new(), sync.request.token, response));
         Ok(())
     }
 
@@ -410,7 +410,7 @@ impl GroupShard {
         for (member, instance) in members {
             let found = self.consumer_group(id).ok_or(ErrorCode::UnknownMemberId).and_then(|image| {
                 let holder = instance.as_deref().filter(|_| member.is_empty());
-                let named = holder.and_then(|instance| image.static_member(instance)).unwrap_or(member);
+                let named = holder.and_then(|instance| image.static_member_id(instance)).unwrap_or(member);
                 classic::find_member(image, named, instance.as_deref()).map(|_| Arc::clone(named))
             });
             errors.push(found.as_ref().err().copied().unwrap_or(ErrorCode::None));

@@ -93,7 +93,7 @@ fn validate_member(update: &mut ConsumerGroupUpdate, heartbeat: &ConsumerHeartbe
             heartbeat.owned.as_ref(),
         );
     };
-    let holder = update.image().static_member(instance).cloned();
+    let holder = update.image().static_member_id(instance).cloned();
     match holder {
         None if joins => Ok(()),
         None => Err(unknown_instance_error(instance)),
@@ -112,7 +112,7 @@ fn validate_member(update: &mut ConsumerGroupUpdate, heartbeat: &ConsumerHeartbe
             Ok(())
         }
         Some(holder) => {
-            check_instance(&holder, &heartbeat.member, instance)?;
+            check_instance_owner(&holder, &heartbeat.member, instance)?;
             check_epoch(&update.image().current_assignment(&holder), heartbeat.epoch, heartbeat.owned.as_ref())
         }
     }
@@ -131,7 +131,7 @@ fn unknown_instance_error(instance: &str) -> GroupError {
     GroupError::new(ErrorCode::UnknownMemberId, format!("Instance id {instance} is unknown."))
 }
 
-fn check_instance(holder: &Arc<str>, member: &Arc<str>, instance: &str) -> Result<(), GroupError> {
+fn check_instance_owner(holder: &Arc<str>, member: &Arc<str>, instance: &str) -> Result<(), GroupError> {
     if holder == member {
         return Ok(());
     }
@@ -201,8 +201,8 @@ pub fn leaving_member(image: &ConsumerGroupImage, heartbeat: &ConsumerHeartbeat)
         None if image.member(&heartbeat.member).is_some() => Ok(Arc::clone(&heartbeat.member)),
         None => Err(unknown_member_error(&heartbeat.member)),
         Some(instance) => {
-            let holder = image.static_member(instance).ok_or_else(|| unknown_instance_error(instance))?;
-            check_instance(holder, &heartbeat.member, instance)?;
+            let holder = image.static_member_id(instance).ok_or_else(|| unknown_instance_error(instance))?;
+            check_instance_owner(holder, &heartbeat.member, instance)?;
             Ok(Arc::clone(holder))
         }
     }

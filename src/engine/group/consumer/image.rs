@@ -4,11 +4,11 @@
 //! Invariant: `owners` follows from the current assignments; while a compacted log is read, the last assignment of a
 //! partition counts. In an image from decisions no partition has two owners.
 
-use crate::group::apply_entry;
 use crate::group::consumer::record::{
     ConsumerGroupMember, ConsumerGroupRecord, CurrentAssignment, GroupEpoch, MemberState, PartitionSet, ResolvedRegex,
     iter_partitions,
 };
+use crate::group::insert_or_remove;
 use kafkarium_protocol::ids::TopicId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -94,7 +94,7 @@ impl ConsumerGroupImage {
     }
 
     /// The static member of a `group.instance.id`.
-    pub fn static_member(&self, instance: &str) -> Option<&Arc<str>> {
+    pub fn static_member_id(&self, instance: &str) -> Option<&Arc<str>> {
         let found = self.members.iter().find(|(_, member)| member.instance.as_deref() == Some(instance));
         found.map(|(id, _)| id)
     }
@@ -119,7 +119,7 @@ impl ConsumerGroupImage {
     }
 
     /// The epoch in which a member got a partition that it owns or has to revoke.
-    pub fn assignment_epoch(&self, member: &str, partition: (TopicId, i32)) -> Option<i32> {
+    pub fn partition_assignment_epoch(&self, member: &str, partition: (TopicId, i32)) -> Option<i32> {
         self.assignments.get(member)?.assignment_epochs.get(&partition).copied()
     }
 
@@ -129,7 +129,7 @@ impl ConsumerGroupImage {
     }
 
     /// The regular expressions that members subscribe to, and their topics.
-    pub fn regexes(&self) -> impl Iterator<Item = (&Arc<str>, &Arc<ResolvedRegex>)> {
+    pub fn resolved_regexes(&self) -> impl Iterator<Item = (&Arc<str>, &Arc<ResolvedRegex>)> {
         self.regexes.iter()
     }
 
@@ -192,9 +192,9 @@ impl ConsumerGroupImage {
             ConsumerGroupRecord::Epoch(epoch) => self.epoch = *epoch,
             ConsumerGroupRecord::TopicPartitions => {}
             ConsumerGroupRecord::TargetEpoch(epoch) => self.target_epoch = *epoch,
-            ConsumerGroupRecord::Member(member, value) => apply_entry(&mut self.members, member, value.as_ref()),
-            ConsumerGroupRecord::Target(member, value) => apply_entry(&mut self.targets, member, value.as_ref()),
-            ConsumerGroupRecord::Regex(regex, value) => apply_entry(&mut self.regexes, regex, value.as_ref()),
+            ConsumerGroupRecord::Member(member, value) => insert_or_remove(&mut self.members, member, value.as_ref()),
+            ConsumerGroupRecord::Target(member, value) => insert_or_remove(&mut self.targets, member, value.as_ref()),
+            ConsumerGroupRecord::Regex(regex, value) => insert_or_remove(&mut self.regexes, regex, value.as_ref()),
             ConsumerGroupRecord::Current(member, value) => {
                 let before = self.assignments.get(member).cloned();
                 for key in before.iter().flat_map(|current| held_partitions(current)) {
@@ -206,7 +206,7 @@ impl ConsumerGroupImage {
                 for key in value.iter().flat_map(held_partitions) {
                     self.owners.insert(key, Arc::clone(member));
                 }
-                apply_entry(&mut self.assignments, member, value.as_ref());
+                insert_or_remove(&mut self.assignments, member, value.as_ref());
             }
         }
     }

@@ -64,7 +64,7 @@ pub fn upgrade(update: &mut ConsumerGroupUpdate, group: &ClassicGroup) -> Result
         assignments.flat_map(|assignments| iter_partitions(&assignments).collect::<Vec<_>>()).collect();
     for member in group.members() {
         let metadata =
-            group.protocol().map(|protocol| member.subscription(protocol)).filter(|metadata| !metadata.is_empty());
+            group.protocol().map(|protocol| member.protocol_metadata(protocol)).filter(|metadata| !metadata.is_empty());
         let metadata =
             metadata.or_else(|| member.protocols.first().map(|(_, metadata)| metadata.clone())).unwrap_or_default();
         let subscription = decode_subscription(metadata).ok_or_else(|| {
@@ -99,7 +99,7 @@ pub fn upgrade(update: &mut ConsumerGroupUpdate, group: &ClassicGroup) -> Result
             regex: None,
             rebalance_timeout_ms: clamp_to_i32(member.rebalance_timeout_ms),
             assignor: None,
-            classic: Some(to_classic_member(member)),
+            classic: Some(classic_member_metadata(member)),
         };
         update.push(ConsumerGroupRecord::Member(Arc::clone(&member.id), Some(converted)));
         update.push(ConsumerGroupRecord::Target(Arc::clone(&member.id), Some(assigned)));
@@ -113,7 +113,7 @@ fn clamp_to_i32(milliseconds: u64) -> i32 {
     i32::try_from(milliseconds).unwrap_or(i32::MAX)
 }
 
-fn to_classic_member(member: &ClassicGroupMember) -> ClassicMemberMetadata {
+fn classic_member_metadata(member: &ClassicGroupMember) -> ClassicMemberMetadata {
     ClassicMemberMetadata {
         session_timeout_ms: clamp_to_i32(member.session_timeout_ms),
         protocols: member.protocols.clone(),
@@ -133,7 +133,7 @@ pub fn may_downgrade(image: &ConsumerGroupImage, without: &[Arc<str>], config: &
 }
 
 /// The records that convert a consumer group to a classic group of the remaining members.
-pub fn downgrade(group: &Arc<str>, update: ConsumerGroupUpdate, without: &[Arc<str>]) -> Vec<GroupRecord> {
+pub fn downgrade_records(group: &Arc<str>, update: ConsumerGroupUpdate, without: &[Arc<str>]) -> Vec<GroupRecord> {
     let (image, env) = (update.image().clone(), update.env());
     let mut records = update.into_records();
     let consumer = |record| GroupRecord::Consumer { group: Arc::clone(group), record };

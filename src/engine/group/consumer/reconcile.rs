@@ -21,7 +21,7 @@ pub struct AssignmentReconciler<'a> {
 
 impl AssignmentReconciler<'_> {
     /// The member's state after the step; unchanged if it has to wait.
-    pub fn apply(&self, current: &CurrentAssignment) -> CurrentAssignment {
+    pub fn reconcile(&self, current: &CurrentAssignment) -> CurrentAssignment {
         match current.state {
             MemberState::Stable if current.epoch == self.target_epoch => current.clone(),
             MemberState::UnrevokedPartitions if self.still_owns(&current.pending_revocation) => current.clone(),
@@ -156,7 +156,8 @@ mod tests {
         let owned = owned.map(partition_set);
         let is_held = |_: TopicId, number: i32| held.contains(&number);
         let target = partition_set(target);
-        AssignmentReconciler { target_epoch, target: &target, owned: owned.as_ref(), is_held: &is_held }.apply(current)
+        AssignmentReconciler { target_epoch, target: &target, owned: owned.as_ref(), is_held: &is_held }
+            .reconcile(current)
     }
 
     #[test]

@@ -156,7 +156,7 @@ impl ConsumerGroupRecord {
     pub const KINDS: [i16; 7] =
         [EPOCH_KEY, PARTITIONS_KEY, MEMBER_KEY, TARGET_EPOCH_KEY, TARGET_KEY, CURRENT_KEY, REGEX_KEY];
 
-    pub fn key(&self, group: &str) -> Bytes {
+    pub fn encode_key(&self, group: &str) -> Bytes {
         let (kind, name) = match self {
             ConsumerGroupRecord::Epoch(_) => (EPOCH_KEY, None),
             ConsumerGroupRecord::TopicPartitions => (PARTITIONS_KEY, None),
@@ -170,7 +170,7 @@ impl ConsumerGroupRecord {
     }
 
     /// The record's value; `None` for a tombstone.
-    pub fn value(&self) -> Option<Bytes> {
+    pub fn encode_value(&self) -> Option<Bytes> {
         let mut to = BytesMut::with_capacity(128);
         to.put_i16(VALUE_VERSION);
         match self {
@@ -211,11 +211,13 @@ impl ConsumerGroupRecord {
         Ok(match kind {
             EPOCH_KEY => ConsumerGroupRecord::Epoch(from.map(read_epoch).transpose()?),
             PARTITIONS_KEY => ConsumerGroupRecord::TopicPartitions,
-            MEMBER_KEY => ConsumerGroupRecord::Member(key.string()?, from.map(read_member).transpose()?),
+            MEMBER_KEY => ConsumerGroupRecord::Member(key.read_string()?, from.map(read_member).transpose()?),
             TARGET_EPOCH_KEY => ConsumerGroupRecord::TargetEpoch(from.map(read_target_epoch).transpose()?),
-            TARGET_KEY => ConsumerGroupRecord::Target(key.string()?, from.map(read_target).transpose()?),
-            CURRENT_KEY => ConsumerGroupRecord::Current(key.string()?, from.map(read_current_assignment).transpose()?),
-            REGEX_KEY => ConsumerGroupRecord::Regex(key.string()?, from.map(read_regex).transpose()?),
+            TARGET_KEY => ConsumerGroupRecord::Target(key.read_string()?, from.map(read_target).transpose()?),
+            CURRENT_KEY => {
+                ConsumerGroupRecord::Current(key.read_string()?, from.map(read_current_assignment).transpose()?)
+            }
+            REGEX_KEY => ConsumerGroupRecord::Regex(key.read_string()?, from.map(read_regex).transpose()?),
             _ => return Err(MalformedRecordError),
         })
     }
@@ -309,33 +311,33 @@ fn write_current_assignment(to: &mut BytesMut, value: &CurrentAssignment) {
 }
 
 fn read_epoch(from: &mut RecordFieldReader) -> Result<GroupEpoch, MalformedRecordError> {
-    let epoch = from.int32()?;
+    let epoch = from.read_i32()?;
     let mut metadata_hash = 0;
-    for (tag, bytes) in from.tagged_fields()? {
+    for (tag, bytes) in from.read_tagged_fields()? {
         if tag == 0 {
-            metadata_hash = RecordFieldReader::for_tagged_field(bytes).int64()?;
+            metadata_hash = RecordFieldReader::for_tagged_field(bytes).read_i64()?;
         }
     }
     Ok(GroupEpoch { epoch, metadata_hash })
 }
 
 pub(in crate::group) fn read_names(from: &mut RecordFieldReader) -> Result<BTreeSet<Arc<str>>, MalformedRecordError> {
-    (0..from.array_length()?.ok_or(MalformedRecordError)?).map(|_| from.string()).collect()
+    (0..from.read_array_length()?.ok_or(MalformedRecordError)?).map(|_| from.read_string()).collect()
 }
 
 fn read_member(from: &mut RecordFieldReader) -> Result<ConsumerGroupMember, MalformedRecordError> {
     let mut member = ConsumerGroupMember {
-        instance: from.nullable_string()?,
-        rack: from.nullable_string()?,
-        client_id: from.string()?,
-        client_host: from.string()?,
+        instance: from.read_nullable_string()?,
+        rack: from.read_nullable_string()?,
+        client_id: from.read_string()?,
+        client_host: from.read_string()?,
         topics: read_names(from)?,
-        regex: from.nullable_string()?,
-        rebalance_timeout_ms: from.int32()?,
-        assignor: from.nullable_string()?,
+        regex: from.read_nullable_string()?,
+        rebalance_timeout_ms: from.read_i32()?,
+        assignor: from.read_nullable_string()?,
         classic: None,
     };
-    for (tag, bytes) in from.tagged_fields()? {
+    for (tag, bytes) in from.read_tagged_fields()? {
         if tag == 0 {
             member.classic = read_classic_metadata(&mut RecordFieldReader::for_tagged_field(bytes))?;
         }
@@ -344,13 +346,13 @@ fn read_member(from: &mut RecordFieldReader) -> Result<ConsumerGroupMember, Malf
 }
 
 fn read_classic_metadata(from: &mut RecordFieldReader) -> Result<Option<ClassicMemberMetadata>, MalformedRecordError> {
-    if from.int8()? != 1 {
+    if from.read_i8()? != 1 {
         return Ok(None);
     }
-    let session_timeout_ms = from.int32()?;
+    let session_timeout_ms = from.read_i32()?;
     let mut protocols = Vec::new();
-    for _ in 0..from.array_length()?.ok_or(MalformedRecordError)? {
-        protocols.push((from.string()?, from.bytes()?));
+    for _ in 0..from.read_array_length()?.ok_or(MalformedRecordError)? {
+        protocols.push((from.read_string()?, from.read_bytes()?));
         from.skip_tagged_fields()?;
     }
     from.skip_tagged_fields()?;
@@ -363,10 +365,10 @@ pub(in crate::group) fn read_partitions(
     assignment_epochs: &mut AssignmentEpochs,
 ) -> Result<PartitionSet, MalformedRecordError> {
     let mut partitions = PartitionSet::new();
-    for _ in 0..from.array_length()?.ok_or(MalformedRecordError)? {
+    for _ in 0..from.read_array_length()?.ok_or(MalformedRecordError)? {
         let id = TopicId(Uuid::from_slice(from.take_slice(16)?).map_err(|_| MalformedRecordError)?);
         let numbers = read_numbers(from)?;
-        for (tag, bytes) in from.tagged_fields()? {
+        for (tag, bytes) in from.read_tagged_fields()? {
             if tag == 0 {
                 let epochs = read_numbers(&mut RecordFieldReader::for_tagged_field(bytes))?;
                 if epochs.len() == numbers.len() {
@@ -382,11 +384,11 @@ pub(in crate::group) fn read_partitions(
 }
 
 pub(in crate::group) fn read_numbers(from: &mut RecordFieldReader) -> Result<Vec<i32>, MalformedRecordError> {
-    (0..from.array_length()?.ok_or(MalformedRecordError)?).map(|_| from.int32()).collect()
+    (0..from.read_array_length()?.ok_or(MalformedRecordError)?).map(|_| from.read_i32()).collect()
 }
 
 fn read_target_epoch(from: &mut RecordFieldReader) -> Result<i32, MalformedRecordError> {
-    let epoch = from.int32()?;
+    let epoch = from.read_i32()?;
     from.skip_tagged_fields()?;
     Ok(epoch)
 }
@@ -400,9 +402,9 @@ fn read_target(from: &mut RecordFieldReader) -> Result<PartitionSet, MalformedRe
 fn read_current_assignment(from: &mut RecordFieldReader) -> Result<CurrentAssignment, MalformedRecordError> {
     let mut assignment_epochs = AssignmentEpochs::new();
     let mut current = CurrentAssignment {
-        epoch: from.int32()?,
-        previous_epoch: from.int32()?,
-        state: MemberState::from_code(from.int8()?.cast_unsigned()),
+        epoch: from.read_i32()?,
+        previous_epoch: from.read_i32()?,
+        state: MemberState::from_code(from.read_i8()?.cast_unsigned()),
         assigned: read_partitions(from, &mut assignment_epochs)?,
         pending_revocation: read_partitions(from, &mut assignment_epochs)?,
         assignment_epochs,
@@ -416,7 +418,7 @@ fn read_current_assignment(from: &mut RecordFieldReader) -> Result<CurrentAssign
 }
 
 fn read_regex(from: &mut RecordFieldReader) -> Result<ResolvedRegex, MalformedRecordError> {
-    let regex = ResolvedRegex { topics: read_names(from)?, version: from.int64()?, at_ms: from.int64()? };
+    let regex = ResolvedRegex { topics: read_names(from)?, version: from.read_i64()?, at_ms: from.read_i64()? };
     from.skip_tagged_fields()?;
     Ok(regex)
 }
@@ -485,7 +487,7 @@ mod tests {
     fn every_record_round_trips_and_every_truncation_is_rejected() {
         for record in sample_records() {
             let record = GroupRecord::Consumer { group: Arc::from("g"), record };
-            let (key, value) = (record.key(), record.value());
+            let (key, value) = (record.encode_key(), record.encode_value());
             assert_eq!(GroupRecord::read(&key, value.as_deref()), Ok(Some(record.clone())));
             for cut in 0..key.len() {
                 assert_eq!(
@@ -504,20 +506,20 @@ mod tests {
     #[test]
     fn the_bytes_are_kafkas() {
         let epoch = ConsumerGroupRecord::Epoch(Some(GroupEpoch { epoch: 10, metadata_hash: 2 }));
-        assert_eq!(epoch.key("g")[..], [0, 3, 0, 1, b'g']);
-        assert_eq!(epoch.value().expect("a value")[..], [0, 0, 0, 0, 0, 10, 1, 0, 8, 0, 0, 0, 0, 0, 0, 0, 2]);
+        assert_eq!(epoch.encode_key("g")[..], [0, 3, 0, 1, b'g']);
+        assert_eq!(epoch.encode_value().expect("a value")[..], [0, 0, 0, 0, 0, 10, 1, 0, 8, 0, 0, 0, 0, 0, 0, 0, 2]);
         let target = ConsumerGroupRecord::Target(Arc::from("m"), Some(partitions()));
-        assert_eq!(target.key("g")[..], [0, 7, 0, 1, b'g', 0, 1, b'm']);
+        assert_eq!(target.encode_key("g")[..], [0, 7, 0, 1, b'g', 0, 1, b'm']);
         let mut value = vec![0, 0, 2];
         value.extend([0; 15]);
         value.extend([7, 3, 0, 0, 0, 1, 0, 0, 1, 44, 0, 0]);
-        assert_eq!(target.value().expect("a value")[..], value);
+        assert_eq!(target.encode_value().expect("a value")[..], value);
         let current = ConsumerGroupRecord::Current(
             Arc::from("m"),
             Some(CurrentAssignment { epoch: -2, ..CurrentAssignment::default() }),
         );
-        assert_eq!(current.key("g")[..2], [0, 8]);
-        assert_eq!(current.value().expect("a value")[..], [0, 0, 255, 255, 255, 254, 0, 0, 0, 0, 0, 1, 1, 0]);
+        assert_eq!(current.encode_key("g")[..2], [0, 8]);
+        assert_eq!(current.encode_value().expect("a value")[..], [0, 0, 255, 255, 255, 254, 0, 0, 0, 0, 0, 1, 1, 0]);
         let topic = TopicId(Uuid::from_u128(7));
         let with_epochs = CurrentAssignment {
             epoch: 5,
@@ -530,14 +532,14 @@ mod tests {
         let without_epochs = [&value[..], &[2, 0, 0, 0, 2, 0, 1, 0]].concat();
         value.extend([2, 0, 0, 0, 2, 1, 0, 5, 2, 0, 0, 0, 3, 1, 0]);
         let with_epochs = ConsumerGroupRecord::Current(Arc::from("m"), Some(with_epochs));
-        assert_eq!(with_epochs.value().expect("a value")[..], value);
+        assert_eq!(with_epochs.encode_value().expect("a value")[..], value);
         // Releases before 4.3 have no assignment epochs: the member's epoch counts.
-        let read = GroupRecord::read(&with_epochs.key("g"), Some(&without_epochs));
+        let read = GroupRecord::read(&with_epochs.encode_key("g"), Some(&without_epochs));
         let Ok(Some(GroupRecord::Consumer { record: ConsumerGroupRecord::Current(_, Some(read)), .. })) = read else {
             panic!("{read:?}")
         };
         assert_eq!(read.assignment_epochs, AssignmentEpochs::from([((topic, 2), 5)]));
-        let value = ConsumerGroupRecord::Member(Arc::from("m"), Some(member(None))).value().expect("a value");
+        let value = ConsumerGroupRecord::Member(Arc::from("m"), Some(member(None))).encode_value().expect("a value");
         let mut expected = vec![0, 0, 2, b'i', 0, 2, b'c', 3, b'/', b'h', 3, 2, b'a', 2, b'b', 4, b'x', b'.', b'*'];
         expected.extend(300_000_i32.to_be_bytes());
         expected.extend([0, 0]);

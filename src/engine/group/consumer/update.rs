@@ -187,8 +187,13 @@ impl<'a> ConsumerGroupUpdate<'a> {
     fn resolve_regexes(&mut self, heartbeat: Option<&ConsumerHeartbeat>) -> Result<(), GroupError> {
         let used: BTreeSet<Arc<str>> =
             self.image.members().filter_map(|(_, member)| member.regex.as_ref()).map(Arc::clone).collect();
-        let unused: Vec<Arc<str>> =
-            self.image.regexes().map(|(regex, _)| regex).filter(|regex| !used.contains(*regex)).cloned().collect();
+        let unused: Vec<Arc<str>> = self
+            .image
+            .resolved_regexes()
+            .map(|(regex, _)| regex)
+            .filter(|regex| !used.contains(*regex))
+            .cloned()
+            .collect();
         for regex in unused {
             self.push(ConsumerGroupRecord::Regex(regex, None));
         }
@@ -273,7 +278,7 @@ impl<'a> ConsumerGroupUpdate<'a> {
         let is_held = |topic, number| self.image.partition_owner(topic, number).is_some() && !gives_at_once;
         let step =
             AssignmentReconciler { target_epoch: self.image.target_epoch(), target: &target, owned, is_held: &is_held };
-        let after = step.apply(&before);
+        let after = step.reconcile(&before);
         if after != before {
             self.push(ConsumerGroupRecord::Current(Arc::clone(id), Some(after.clone())));
         }

@@ -99,7 +99,7 @@ impl GroupShard {
             .with_member_epoch(current.epoch)
             .with_heartbeat_interval_ms(heartbeat_ms)
             .with_assignment(sends_assignment.then(|| assignment_to_wire(&current.assigned)));
-        let outcome = GroupOutcome::with_response(update.into_records(), token, response);
+        let outcome = GroupOutcome::respond_after_commit(update.into_records(), token, response);
         self.apply_outcome(cx, context, GroupOutcome { events: after.events_since(before, id, &cause), ..outcome });
         self.record_share_rebalance(cx, id, (before.epoch, after.epoch), cause);
         self.initialize_share_states(cx, context, id, missing);

@@ -1,8 +1,8 @@
 //! The state of a share group in its records: its epoch, its members with their partitions, and the partitions with a
 //! state. Only [`ShareGroupImage::apply`] changes it.
 
-use crate::group::apply_entry;
 use crate::group::consumer::record::{GroupEpoch, PartitionSet};
+use crate::group::insert_or_remove;
 use crate::group::share::record::{ShareAssignment, ShareGroupRecord, ShareMember, ShareStateMetadata};
 use kafkarium_protocol::ids::PartitionId;
 use std::collections::BTreeMap;
@@ -70,7 +70,7 @@ impl ShareGroupImage {
     }
 
     /// All partitions of which there is a state, or may be one.
-    pub fn state_partitions(&self) -> Vec<PartitionId> {
+    pub fn partitions_with_state(&self) -> Vec<PartitionId> {
         let Some(states) = &self.state_metadata else { return Vec::new() };
         let topics = states.initialized.iter().chain(&states.initializing);
         let mut all: Vec<PartitionId> =
@@ -102,11 +102,11 @@ impl ShareGroupImage {
     /// Applies a record.
     pub fn apply(&mut self, record: &ShareGroupRecord) {
         match record {
-            ShareGroupRecord::Member(member, value) => apply_entry(&mut self.members, member, value.as_ref()),
+            ShareGroupRecord::Member(member, value) => insert_or_remove(&mut self.members, member, value.as_ref()),
             ShareGroupRecord::Epoch(epoch) => self.epoch = *epoch,
             ShareGroupRecord::TargetEpoch(epoch) => self.target_epoch = *epoch,
-            ShareGroupRecord::Target(member, value) => apply_entry(&mut self.targets, member, value.as_ref()),
-            ShareGroupRecord::Current(member, value) => apply_entry(&mut self.assignments, member, value.as_ref()),
+            ShareGroupRecord::Target(member, value) => insert_or_remove(&mut self.targets, member, value.as_ref()),
+            ShareGroupRecord::Current(member, value) => insert_or_remove(&mut self.assignments, member, value.as_ref()),
             ShareGroupRecord::States(states) => self.state_metadata = states.clone().map(Arc::new),
         }
     }

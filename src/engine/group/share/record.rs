@@ -85,7 +85,7 @@ impl ShareGroupRecord {
     /// The record types, with which keys begin.
     pub const KINDS: [i16; 6] = [MEMBER_KEY, EPOCH_KEY, TARGET_EPOCH_KEY, TARGET_KEY, CURRENT_KEY, STATES_KEY];
 
-    pub fn key(&self, group: &str) -> Bytes {
+    pub fn encode_key(&self, group: &str) -> Bytes {
         let (kind, member) = match self {
             ShareGroupRecord::Member(member, _) => (MEMBER_KEY, Some(member)),
             ShareGroupRecord::Epoch(_) => (EPOCH_KEY, None),
@@ -98,7 +98,7 @@ impl ShareGroupRecord {
     }
 
     /// The record's value; `None` for a tombstone.
-    pub fn value(&self) -> Option<Bytes> {
+    pub fn encode_value(&self) -> Option<Bytes> {
         let mut to = BytesMut::with_capacity(128);
         to.put_i16(VALUE_VERSION);
         match self {
@@ -151,14 +151,16 @@ impl ShareGroupRecord {
         let mut value = value.map(|bytes| RecordFieldReader::for_value(bytes, 0)).transpose()?.map(|(_, from)| from);
         let from = value.as_mut();
         let record = match kind {
-            MEMBER_KEY => ShareGroupRecord::Member(key.string()?, from.map(read_member).transpose()?),
+            MEMBER_KEY => ShareGroupRecord::Member(key.read_string()?, from.map(read_member).transpose()?),
             EPOCH_KEY => ShareGroupRecord::Epoch(from.map(read_epoch).transpose()?),
-            TARGET_EPOCH_KEY => ShareGroupRecord::TargetEpoch(from.map(RecordFieldReader::int32).transpose()?),
+            TARGET_EPOCH_KEY => ShareGroupRecord::TargetEpoch(from.map(RecordFieldReader::read_i32).transpose()?),
             TARGET_KEY => {
-                ShareGroupRecord::Target(key.string()?, from.map(read_partitions_without_epochs).transpose()?)
+                ShareGroupRecord::Target(key.read_string()?, from.map(read_partitions_without_epochs).transpose()?)
             }
-            CURRENT_KEY => ShareGroupRecord::Current(key.string()?, from.map(read_current_assignment).transpose()?),
-            STATES_KEY => ShareGroupRecord::States(from.map(read_states).transpose()?),
+            CURRENT_KEY => {
+                ShareGroupRecord::Current(key.read_string()?, from.map(read_current_assignment).transpose()?)
+            }
+            STATES_KEY => ShareGroupRecord::States(from.map(read_state_metadata).transpose()?),
             _ => return Err(MalformedRecordError),
         };
         if let Some(from) = &mut value {
@@ -183,15 +185,15 @@ fn write_topics(to: &mut BytesMut, topics: &ShareStateTopics) {
 
 fn read_member(from: &mut RecordFieldReader) -> Result<ShareMember, MalformedRecordError> {
     Ok(ShareMember {
-        rack: from.nullable_string()?,
-        client_id: from.string()?,
-        client_host: from.string()?,
+        rack: from.read_nullable_string()?,
+        client_id: from.read_string()?,
+        client_host: from.read_string()?,
         topics: read_names(from)?,
     })
 }
 
 fn read_epoch(from: &mut RecordFieldReader) -> Result<GroupEpoch, MalformedRecordError> {
-    Ok(GroupEpoch { epoch: from.int32()?, metadata_hash: from.int64()? })
+    Ok(GroupEpoch { epoch: from.read_i32()?, metadata_hash: from.read_i64()? })
 }
 
 fn read_partitions_without_epochs(from: &mut RecordFieldReader) -> Result<PartitionSet, MalformedRecordError> {
@@ -199,8 +201,8 @@ fn read_partitions_without_epochs(from: &mut RecordFieldReader) -> Result<Partit
 }
 
 fn read_current_assignment(from: &mut RecordFieldReader) -> Result<ShareAssignment, MalformedRecordError> {
-    let (epoch, previous_epoch) = (from.int32()?, from.int32()?);
-    from.int8()?;
+    let (epoch, previous_epoch) = (from.read_i32()?, from.read_i32()?);
+    from.read_i8()?;
     Ok(ShareAssignment { epoch, previous_epoch, assigned: read_partitions_without_epochs(from)? })
 }
 
@@ -210,8 +212,8 @@ fn read_topic_id(from: &mut RecordFieldReader) -> Result<TopicId, MalformedRecor
 
 fn read_topics(from: &mut RecordFieldReader) -> Result<ShareStateTopics, MalformedRecordError> {
     let mut topics = ShareStateTopics::new();
-    for _ in 0..from.array_length()?.ok_or(MalformedRecordError)? {
-        let (id, name) = (read_topic_id(from)?, from.string()?);
+    for _ in 0..from.read_array_length()?.ok_or(MalformedRecordError)? {
+        let (id, name) = (read_topic_id(from)?, from.read_string()?);
         let partitions = read_numbers(from)?.into_iter().collect();
         from.skip_tagged_fields()?;
         topics.insert(id, ShareStateTopic { name, partitions });
@@ -219,11 +221,11 @@ fn read_topics(from: &mut RecordFieldReader) -> Result<ShareStateTopics, Malform
     Ok(topics)
 }
 
-fn read_states(from: &mut RecordFieldReader) -> Result<ShareStateMetadata, MalformedRecordError> {
+fn read_state_metadata(from: &mut RecordFieldReader) -> Result<ShareStateMetadata, MalformedRecordError> {
     let (initializing, initialized) = (read_topics(from)?, read_topics(from)?);
     let mut deleting = BTreeMap::new();
-    for _ in 0..from.array_length()?.ok_or(MalformedRecordError)? {
-        let (id, name) = (read_topic_id(from)?, from.string()?);
+    for _ in 0..from.read_array_length()?.ok_or(MalformedRecordError)? {
+        let (id, name) = (read_topic_id(from)?, from.read_string()?);
         from.skip_tagged_fields()?;
         deleting.insert(id, name);
     }
@@ -265,10 +267,10 @@ mod tests {
     #[test]
     fn a_members_bytes_are_kafkas() {
         let record = &sample_records()[0];
-        assert_eq!(record.key("g")[..], [0, 10, 0, 1, b'g', 0, 1, b'm']);
+        assert_eq!(record.encode_key("g")[..], [0, 10, 0, 1, b'g', 0, 1, b'm']);
         let value = [0, 0, 0, 2, b'c', 3, b'/', b'h', 2, 2, b't', 0];
-        assert_eq!(record.value().expect("a value")[..], value);
-        let epoch = sample_records()[1].value().expect("a value");
+        assert_eq!(record.encode_value().expect("a value")[..], value);
+        let epoch = sample_records()[1].encode_value().expect("a value");
         assert_eq!(epoch[..], [0, 0, 0, 0, 0, 3, 0, 0, 0, 0, 0, 0, 0, 9, 0]);
     }
 
@@ -276,7 +278,7 @@ mod tests {
     fn every_record_round_trips_and_every_truncation_is_rejected() {
         for record in sample_records() {
             let record = GroupRecord::Share { group: Arc::from("g"), record };
-            let (key, value) = (record.key(), record.value().expect("a value"));
+            let (key, value) = (record.encode_key(), record.encode_value().expect("a value"));
             assert_eq!(GroupRecord::read(&key, Some(&value)), Ok(Some(record)));
             for cut in 0..value.len() {
                 assert_eq!(

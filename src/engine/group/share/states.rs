@@ -50,7 +50,7 @@ impl GroupShard {
         let Some(group) = self.shares.get_mut(id).filter(|_| !missing.is_empty()) else { return };
         group.is_initializing = true;
         let op = ShareStateOperation::Initialize { state_epoch, start_offset: NO_START_OFFSET };
-        let requests = missing.into_iter().map(|partition| state_request(id, partition, op.clone())).collect();
+        let requests = missing.into_iter().map(|partition| share_state_request(id, partition, op.clone())).collect();
         let kind = MultiShareStateOpKind::Initialize { group: Arc::clone(id) };
         self.queue_share_operation(cx, context, Vec::new(), MultiShareStateOp { kind, requests });
     }
@@ -154,7 +154,11 @@ impl GroupShard {
         update.remove_members(&[]);
         let state_epoch = update.image().epoch();
         let op = |(partition, start_offset): &(PartitionId, i64)| {
-            state_request(id, *partition, ShareStateOperation::Initialize { state_epoch, start_offset: *start_offset })
+            share_state_request(
+                id,
+                *partition,
+                ShareStateOperation::Initialize { state_epoch, start_offset: *start_offset },
+            )
         };
         let requests = offsets.iter().map(op).collect();
         self.queue_share_operation(cx, context, update.into_records(), MultiShareStateOp { kind, requests });
@@ -171,9 +175,9 @@ impl GroupShard {
         kind: MultiShareStateOpKind,
     ) {
         let Some(image) = self.share_group(id) else { return };
-        let states = image.state_partitions().into_iter().filter(|state| is_selected(state.topic));
+        let states = image.partitions_with_state().into_iter().filter(|state| is_selected(state.topic));
         let requests: Vec<ShareStateRequest> =
-            states.map(|state| state_request(id, state, ShareStateOperation::Delete)).collect();
+            states.map(|state| share_state_request(id, state, ShareStateOperation::Delete)).collect();
         let record = ShareGroupRecord::States(Some(image.state_metadata()));
         let record = (!requests.is_empty()).then(|| GroupRecord::Share { group: Arc::clone(id), record });
         self.queue_share_operation(cx, context, record.into_iter().collect(), MultiShareStateOp { kind, requests });
@@ -220,6 +224,6 @@ impl GroupShard {
     }
 }
 
-fn state_request(group: &Arc<str>, partition: PartitionId, op: ShareStateOperation) -> ShareStateRequest {
+fn share_state_request(group: &Arc<str>, partition: PartitionId, op: ShareStateOperation) -> ShareStateRequest {
     ShareStateRequest { group: Arc::clone(group), partition, op }
 }

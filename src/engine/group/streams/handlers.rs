@@ -148,7 +148,7 @@ impl GroupShard {
         let after = rebalance_progress(update.image());
         let settings = group_settings(context, id);
         let response = self.streams_response(&settings, id, heartbeat, &result, update.image());
-        let outcome = GroupOutcome::with_response(update.into_records(), token, response);
+        let outcome = GroupOutcome::respond_after_commit(update.into_records(), token, response);
         let events = after.events_since(before, id, &format!("{} showed itself", heartbeat.member));
         self.apply_outcome(cx, context, GroupOutcome { events, ..outcome });
         let is_written = self.streams_group(id).is_some_and(|image| image.epoch() == after.epoch);

@@ -1,8 +1,8 @@
 //! The state of a Streams group in its records (KIP-1071): its epoch, its topology, its members, their target and
 //! current tasks. Only [`StreamsGroupImage::apply`] changes it.
 
-use crate::group::apply_entry;
 use crate::group::consumer::record::MemberState;
+use crate::group::insert_or_remove;
 use crate::group::streams::record::{
     NOT_VALIDATED, StreamsAssignment, StreamsGroupEpoch, StreamsGroupRecord, StreamsMember, TasksByRole,
 };
@@ -154,10 +154,10 @@ impl StreamsGroupImage {
             StreamsGroupRecord::Epoch(epoch) => self.epoch = epoch.clone().map(Arc::new),
             StreamsGroupRecord::TargetEpoch(epoch) => self.target_epoch = *epoch,
             StreamsGroupRecord::Topology(topology) => self.topology = topology.clone().map(Arc::new),
-            StreamsGroupRecord::Member(member, value) => apply_entry(&mut self.members, member, value.as_ref()),
-            StreamsGroupRecord::Target(member, value) => apply_entry(&mut self.targets, member, value.as_ref()),
+            StreamsGroupRecord::Member(member, value) => insert_or_remove(&mut self.members, member, value.as_ref()),
+            StreamsGroupRecord::Target(member, value) => insert_or_remove(&mut self.targets, member, value.as_ref()),
             StreamsGroupRecord::Current(member, value) => {
-                apply_entry(&mut self.current_assignments, member, value.as_ref())
+                insert_or_remove(&mut self.current_assignments, member, value.as_ref())
             }
         }
     }

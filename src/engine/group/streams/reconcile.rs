@@ -28,14 +28,14 @@ impl OtherMembersTasks {
             for set in [&current.assigned, &current.pending_revocation] {
                 others.active.extend(iter_tasks(&set.active));
                 if is_same_process {
-                    others.same_process.extend(TaskRole::ALL.iter().flat_map(|role| iter_tasks(set.by_role(*role))));
+                    others.same_process.extend(TaskRole::ALL.iter().flat_map(|role| iter_tasks(set.tasks_for(*role))));
                 }
             }
         }
         others
     }
 
-    fn blocks(&self, role: TaskRole, task: &(Arc<str>, i32)) -> bool {
+    fn conflicts_with(&self, role: TaskRole, task: &(Arc<str>, i32)) -> bool {
         self.same_process.contains(task) || (role == TaskRole::Active && self.active.contains(task))
     }
 }
@@ -61,7 +61,7 @@ fn contains_task(tasks: &SubtopologyTasks, id: &str, number: i32) -> bool {
 fn still_owns(owned: Option<&TasksByRole>, tasks: &TasksByRole) -> bool {
     let Some(owned) = owned else { return true };
     TaskRole::ALL.iter().any(|role| {
-        iter_tasks(tasks.by_role(*role)).any(|(id, number)| contains_task(owned.by_role(*role), &id, number))
+        iter_tasks(tasks.tasks_for(*role)).any(|(id, number)| contains_task(owned.tasks_for(*role), &id, number))
     })
 }
 
@@ -79,10 +79,10 @@ pub fn reconcile_step(
         _ => {}
     }
     let retained = TasksByRole::from_fn(|role| {
-        filter_tasks(current.assigned.by_role(role), |id, number| contains_task(target.by_role(role), id, number))
+        filter_tasks(current.assigned.tasks_for(role), |id, number| contains_task(target.tasks_for(role), id, number))
     });
     let to_revoke = TasksByRole::from_fn(|role| {
-        filter_tasks(current.assigned.by_role(role), |id, number| !contains_task(target.by_role(role), id, number))
+        filter_tasks(current.assigned.tasks_for(role), |id, number| !contains_task(target.tasks_for(role), id, number))
     });
     let assignment_epochs = |set: &[&TasksByRole]| -> BTreeMap<(Arc<str>, i32), i32> {
         let task_ids = set.iter().flat_map(|set| iter_tasks(&set.active));
@@ -107,10 +107,11 @@ pub fn reconcile_step(
     }
     let mut is_waiting = false;
     let assigned = TasksByRole::from_fn(|role| {
-        let available = filter_tasks(target.by_role(role), |id, number| {
-            contains_task(retained.by_role(role), id, number) || !others.blocks(role, &(Arc::clone(id), number))
+        let available = filter_tasks(target.tasks_for(role), |id, number| {
+            contains_task(retained.tasks_for(role), id, number)
+                || !others.conflicts_with(role, &(Arc::clone(id), number))
         });
-        is_waiting |= available != *target.by_role(role);
+        is_waiting |= available != *target.tasks_for(role);
         available
     });
     StreamsAssignment {

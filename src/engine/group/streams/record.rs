@@ -52,7 +52,7 @@ pub struct TasksByRole {
 }
 
 impl TasksByRole {
-    pub fn by_role(&self, role: TaskRole) -> &SubtopologyTasks {
+    pub fn tasks_for(&self, role: TaskRole) -> &SubtopologyTasks {
         match role {
             TaskRole::Active => &self.active,
             TaskRole::Standby => &self.standby,
@@ -70,7 +70,7 @@ impl TasksByRole {
     }
 
     pub fn is_empty(&self) -> bool {
-        TaskRole::ALL.iter().all(|role| self.by_role(*role).is_empty())
+        TaskRole::ALL.iter().all(|role| self.tasks_for(*role).is_empty())
     }
 }
 
@@ -141,7 +141,7 @@ impl StreamsGroupRecord {
     /// The record types, with which keys begin.
     pub const KINDS: [i16; 6] = [EPOCH_KEY, MEMBER_KEY, TARGET_EPOCH_KEY, TARGET_KEY, CURRENT_KEY, TOPOLOGY_KEY];
 
-    pub fn key(&self, group: &str) -> Bytes {
+    pub fn encode_key(&self, group: &str) -> Bytes {
         let (kind, member) = match self {
             StreamsGroupRecord::Epoch(_) => (EPOCH_KEY, None),
             StreamsGroupRecord::Member(member, _) => (MEMBER_KEY, Some(member)),
@@ -154,7 +154,7 @@ impl StreamsGroupRecord {
     }
 
     /// The record's value; `None` for a tombstone.
-    pub fn value(&self) -> Option<Bytes> {
+    pub fn encode_value(&self) -> Option<Bytes> {
         let mut to = BytesMut::with_capacity(128);
         to.put_i16(VALUE_VERSION);
         match self {
@@ -194,13 +194,15 @@ impl StreamsGroupRecord {
         let from = value.as_mut();
         Ok(match kind {
             EPOCH_KEY => StreamsGroupRecord::Epoch(from.map(read_epoch).transpose()?),
-            MEMBER_KEY => StreamsGroupRecord::Member(key.string()?, from.map(read_member).transpose()?),
-            TARGET_EPOCH_KEY => StreamsGroupRecord::TargetEpoch(from.map(RecordFieldReader::int32).transpose()?),
+            MEMBER_KEY => StreamsGroupRecord::Member(key.read_string()?, from.map(read_member).transpose()?),
+            TARGET_EPOCH_KEY => StreamsGroupRecord::TargetEpoch(from.map(RecordFieldReader::read_i32).transpose()?),
             TARGET_KEY => {
                 let read = |from: &mut RecordFieldReader| read_tasks(from, &mut BTreeMap::new());
-                StreamsGroupRecord::Target(key.string()?, from.map(read).transpose()?)
+                StreamsGroupRecord::Target(key.read_string()?, from.map(read).transpose()?)
             }
-            CURRENT_KEY => StreamsGroupRecord::Current(key.string()?, from.map(read_current_assignment).transpose()?),
+            CURRENT_KEY => {
+                StreamsGroupRecord::Current(key.read_string()?, from.map(read_current_assignment).transpose()?)
+            }
             _ => return Err(MalformedRecordError),
         })
     }
@@ -217,8 +219,8 @@ fn write_pairs(to: &mut BytesMut, pairs: &BTreeMap<Arc<str>, Arc<str>>) {
 
 fn read_pairs(from: &mut RecordFieldReader) -> Result<BTreeMap<Arc<str>, Arc<str>>, MalformedRecordError> {
     let mut pairs = BTreeMap::new();
-    for _ in 0..from.array_length()?.unwrap_or(0) {
-        pairs.insert(from.string()?, from.string()?);
+    for _ in 0..from.read_array_length()?.unwrap_or(0) {
+        pairs.insert(from.read_string()?, from.read_string()?);
         from.skip_tagged_fields()?;
     }
     Ok(pairs)
@@ -241,11 +243,11 @@ fn write_epoch(to: &mut BytesMut, value: &StreamsGroupEpoch) {
 }
 
 fn read_epoch(from: &mut RecordFieldReader) -> Result<StreamsGroupEpoch, MalformedRecordError> {
-    let (epoch, metadata_hash) = (from.int32()?, from.int64()?);
+    let (epoch, metadata_hash) = (from.read_i32()?, from.read_i64()?);
     let (mut validated_topology_epoch, mut configs) = (NOT_VALIDATED, BTreeMap::new());
-    for (tag, bytes) in from.tagged_fields()? {
+    for (tag, bytes) in from.read_tagged_fields()? {
         match tag {
-            0 => validated_topology_epoch = RecordFieldReader::for_tagged_field(bytes).int32()?,
+            0 => validated_topology_epoch = RecordFieldReader::for_tagged_field(bytes).read_i32()?,
             1 => configs = read_pairs(&mut RecordFieldReader::for_tagged_field(bytes))?,
             _ => {}
         }
@@ -276,17 +278,17 @@ fn write_member(to: &mut BytesMut, member: &StreamsMember) {
 
 fn read_member(from: &mut RecordFieldReader) -> Result<StreamsMember, MalformedRecordError> {
     let mut member = StreamsMember {
-        instance: from.nullable_string()?,
-        rack: from.nullable_string()?,
-        client_id: from.string()?,
-        client_host: from.string()?,
-        rebalance_timeout_ms: from.int32()?,
-        topology_epoch: from.int32()?,
-        process: from.string()?,
+        instance: from.read_nullable_string()?,
+        rack: from.read_nullable_string()?,
+        client_id: from.read_string()?,
+        client_host: from.read_string()?,
+        rebalance_timeout_ms: from.read_i32()?,
+        topology_epoch: from.read_i32()?,
+        process: from.read_string()?,
         ..StreamsMember::default()
     };
-    if from.int8()? >= 0 {
-        member.endpoint = Some((from.string()?, from.int16()?.cast_unsigned()));
+    if from.read_i8()? >= 0 {
+        member.endpoint = Some((from.read_string()?, from.read_i16()?.cast_unsigned()));
         from.skip_tagged_fields()?;
     }
     member.tags = read_pairs(from)?;
@@ -297,8 +299,8 @@ fn read_member(from: &mut RecordFieldReader) -> Result<StreamsMember, MalformedR
 /// Writes the tasks of each role. Active ones have their assignment epochs if the record has them.
 fn write_tasks(to: &mut BytesMut, tasks: &TasksByRole, assignment_epochs: Option<&BTreeMap<(Arc<str>, i32), i32>>) {
     for role in TaskRole::ALL {
-        put_length(to, tasks.by_role(role).len());
-        for (subtopology, numbers) in tasks.by_role(role) {
+        put_length(to, tasks.tasks_for(role).len());
+        for (subtopology, numbers) in tasks.tasks_for(role) {
             put_string(to, subtopology);
             put_length(to, numbers.len());
             numbers.iter().for_each(|number| to.put_i32(*number));
@@ -324,9 +326,9 @@ fn read_tasks(
 ) -> Result<TasksByRole, MalformedRecordError> {
     let mut read = || {
         let mut tasks = SubtopologyTasks::new();
-        for _ in 0..from.array_length()?.ok_or(MalformedRecordError)? {
-            let (subtopology, numbers) = (from.string()?, read_numbers(from)?);
-            for (tag, bytes) in from.tagged_fields()? {
+        for _ in 0..from.read_array_length()?.ok_or(MalformedRecordError)? {
+            let (subtopology, numbers) = (from.read_string()?, read_numbers(from)?);
+            for (tag, bytes) in from.read_tagged_fields()? {
                 if tag == 0 {
                     let epochs = read_numbers(&mut RecordFieldReader::for_tagged_field(bytes))?;
                     let task_ids = numbers.iter().map(|number| (Arc::clone(&subtopology), *number));
@@ -354,9 +356,9 @@ fn write_current_assignment(to: &mut BytesMut, value: &StreamsAssignment) {
 fn read_current_assignment(from: &mut RecordFieldReader) -> Result<StreamsAssignment, MalformedRecordError> {
     let mut assignment_epochs = BTreeMap::new();
     let current = StreamsAssignment {
-        epoch: from.int32()?,
-        previous_epoch: from.int32()?,
-        state: MemberState::from_code(from.int8()?.cast_unsigned()),
+        epoch: from.read_i32()?,
+        previous_epoch: from.read_i32()?,
+        state: MemberState::from_code(from.read_i8()?.cast_unsigned()),
         assigned: read_tasks(from, &mut assignment_epochs)?,
         pending_revocation: read_tasks(from, &mut assignment_epochs)?,
         assignment_epochs,
@@ -428,7 +430,7 @@ pub(in crate::group) mod tests {
         ];
         for record in records.into_iter().flat_map(|(record, end)| [record, end]) {
             let record = GroupRecord::Streams { group: Arc::clone(&group), record };
-            let read = GroupRecord::read(&record.key(), record.value().as_deref());
+            let read = GroupRecord::read(&record.encode_key(), record.encode_value().as_deref());
             assert_eq!(read, Ok(Some(record)));
         }
     }

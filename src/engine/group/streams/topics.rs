@@ -115,7 +115,7 @@ pub fn configure_topics(topology: &Topology, metadata: &MetadataImage) -> Result
         let status = Some(TopologyProblem::MissingSources(format!("Source topics {names} are missing.")));
         return Ok(ConfiguredTopology { status, metadata_hash, ..ConfiguredTopology::default() });
     }
-    let mut decided = repartition_counts(all, &existing)?;
+    let mut decided = repartition_partition_counts(all, &existing)?;
     if let Err(detail) = enforce_copartitioning(all, &existing, &mut decided) {
         let status = Some(TopologyProblem::IncorrectlyPartitioned(detail));
         return Ok(ConfiguredTopology { status, metadata_hash, ..ConfiguredTopology::default() });
@@ -179,7 +179,7 @@ fn creatable_topic(info: &TopicInfo, partitions: i32) -> CreatableTopic {
 }
 
 /// The numbers of partitions of repartition topics: from the topology, or derived from these, one subtopology after another.
-fn repartition_counts(
+fn repartition_partition_counts(
     all: &[Subtopology],
     existing: &impl Fn(&str) -> Option<i32>,
 ) -> Result<BTreeMap<Arc<str>, i32>, String> {

@@ -145,7 +145,7 @@ impl<'a> StreamsGroupUpdate<'a> {
         };
         self.check_tasks(heartbeat, &topology)?;
         rises |= is_new_topology;
-        self.raise_epoch(rises, &topology);
+        self.raise_epoch_if_changed(rises, &topology);
         self.update_target_assignment(&topology);
         let current = self.reconcile(&heartbeat.member, heartbeat.owned.as_ref());
         let newest = self.image.topology().map_or(0, |topology| topology.epoch);
@@ -183,8 +183,8 @@ impl<'a> StreamsGroupUpdate<'a> {
         let current = self.image.current_assignment(&heartbeat.member);
         let has_lost_response = || {
             let has_it = |owned: &TasksByRole, role: TaskRole| {
-                iter_tasks(owned.by_role(role)).all(|(id, number)| {
-                    current.assigned.by_role(role).get(&id).is_some_and(|numbers| numbers.contains(&number))
+                iter_tasks(owned.tasks_for(role)).all(|(id, number)| {
+                    current.assigned.tasks_for(role).get(&id).is_some_and(|numbers| numbers.contains(&number))
                 })
             };
             let owned = heartbeat.owned.as_ref();
@@ -240,7 +240,7 @@ impl<'a> StreamsGroupUpdate<'a> {
     /// Checks that the tasks that a member reports exist.
     fn check_tasks(&self, heartbeat: &StreamsHeartbeat, topology: &ConfiguredTopology) -> Result<(), GroupError> {
         let Some(owned) = heartbeat.owned.as_ref().filter(|_| topology.is_ready()) else { return Ok(()) };
-        for (id, number) in TaskRole::ALL.iter().flat_map(|role| iter_tasks(owned.by_role(*role))) {
+        for (id, number) in TaskRole::ALL.iter().flat_map(|role| iter_tasks(owned.tasks_for(*role))) {
             let message = match topology.tasks.get(&id) {
                 None => format!("Subtopology {id} does not exist in the topology."),
                 Some(count) if !(0..*count).contains(&number) => format!(
@@ -254,7 +254,7 @@ impl<'a> StreamsGroupUpdate<'a> {
     }
 
     /// Raises the group epoch if the group, its topology, topics or settings have changed.
-    fn raise_epoch(&mut self, has_changed: bool, topology: &ConfiguredTopology) {
+    fn raise_epoch_if_changed(&mut self, has_changed: bool, topology: &ConfiguredTopology) {
         let newest = self.image.topology().map_or(0, |topology| topology.epoch);
         let epoch_metadata = StreamsGroupEpoch {
             epoch: self.image.epoch(),

@@ -230,7 +230,7 @@ fn invalid_heartbeats_are_rejected() {
     assert_eq!(expression, ErrorCode::InvalidRegularExpression);
     assert_eq!(error_for(&|request| request.member_epoch = 1), ErrorCode::GroupIdNotFound);
     assert_eq!(error_for(&|request| request.member_epoch = -1), ErrorCode::GroupIdNotFound);
-    assert!(cluster.shards().all(|shard| shard.appended().group(GROUP).is_none()), "nothing came of it");
+    assert!(cluster.shards().all(|shard| shard.appended_image().group(GROUP).is_none()), "nothing came of it");
     let mut first = TestConsumer::new("").request();
     first.subscribed_topic_regex = None;
     let old = call!(cluster, ConsumerGroupHeartbeat, 0, first);
@@ -368,8 +368,8 @@ fn a_regex_is_resolved_and_follows_the_topics() {
     settle(&mut cluster, &mut [&mut a]);
     assert_eq!(a.partitions(), [0]);
     let cluster = cluster.assert_replay_equals_live();
-    let image = cluster.shards().find_map(|shard| shard.appended().group(GROUP)).expect("the group");
-    assert_eq!(image.consumer.regexes().count(), 0, "no member uses it any more");
+    let image = cluster.shards().find_map(|shard| shard.appended_image().group(GROUP)).expect("the group");
+    assert_eq!(image.consumer.resolved_regexes().count(), 0, "no member uses it any more");
 }
 
 #[test]
@@ -581,7 +581,7 @@ fn a_consumer_group_is_listed_described_and_deleted_by_its_type() {
     assert_eq!(delete(), ErrorCode::None);
     assert_eq!(delete(), ErrorCode::GroupIdNotFound);
     let cluster = cluster.assert_replay_equals_live();
-    assert!(cluster.shards().all(|shard| shard.appended().group(GROUP).is_none()));
+    assert!(cluster.shards().all(|shard| shard.appended_image().group(GROUP).is_none()));
 }
 
 #[test]

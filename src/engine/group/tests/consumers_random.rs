@@ -15,7 +15,7 @@ use kafkarium_protocol::ids::TopicId;
 use std::collections::{BTreeMap, BTreeSet};
 
 fn image(cluster: &Cluster) -> Option<ConsumerGroupImage> {
-    cluster.shards().find_map(|shard| shard.appended().group(GROUP)).map(|group| group.consumer.clone())
+    cluster.shards().find_map(|shard| shard.appended_image().group(GROUP)).map(|group| group.consumer.clone())
 }
 
 /// Checks the coordinator's state against the partitions of clients with valid epochs.

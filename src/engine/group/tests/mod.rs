@@ -120,10 +120,10 @@ impl Cluster {
 
     /// A replay of the log results in exactly the coordinator's state.
     fn assert_replay_equals_live(self) -> Cluster {
-        let before: Vec<_> = self.shards().map(|shard| (shard.id(), shard.committed().clone())).collect();
-        assert!(self.shards().all(|shard| shard.committed() == shard.appended()), "nothing is in flight");
+        let before: Vec<_> = self.shards().map(|shard| (shard.id(), shard.committed_image().clone())).collect();
+        assert!(self.shards().all(|shard| shard.committed_image() == shard.appended_image()), "nothing is in flight");
         let after = self.restart();
-        let found: Vec<_> = after.shards().map(|shard| (shard.id(), shard.committed().clone())).collect();
+        let found: Vec<_> = after.shards().map(|shard| (shard.id(), shard.committed_image().clone())).collect();
         assert_eq!(before, found);
         after
     }
@@ -220,13 +220,13 @@ fn subscription(topics: &[&str]) -> Bytes {
 
 #[test]
 fn a_groups_partition_matches_javas_hash_code() {
-    assert_eq!(super::partition_for("", 50), 0);
-    assert_eq!(super::partition_for("a", 50), 97 % 50);
-    assert_eq!(super::partition_for("ab", 50), (97 * 31 + 98) % 50);
+    assert_eq!(super::hash_to_partition("", 50), 0);
+    assert_eq!(super::hash_to_partition("a", 50), 97 % 50);
+    assert_eq!(super::hash_to_partition("ab", 50), (97 * 31 + 98) % 50);
     // The absolute value of the smallest number overflows.
-    assert_eq!(super::partition_for("polygenelubricants", 50), 0);
+    assert_eq!(super::hash_to_partition("polygenelubricants", 50), 0);
     // Characters above U+FFFF count as two.
-    assert_eq!(super::partition_for("\u{1F600}", 1_000_000), (0xD83D * 31 + 0xDE00) % 1_000_000);
+    assert_eq!(super::hash_to_partition("\u{1F600}", 1_000_000), (0xD83D * 31 + 0xDE00) % 1_000_000);
 }
 
 #[test]
@@ -236,7 +236,7 @@ fn clients_can_only_delete_the_internal_topic() {
     let topic = image.topic_by_name(OFFSETS_TOPIC).expect("the topic");
     assert_eq!(topic.partitions.len(), 2);
     let policy = crate::controller::record::ConfigResource::Topic(OFFSETS_TOPIC.to_owned());
-    assert_eq!(image.config(&policy, "cleanup.policy"), Some("compact"));
+    assert_eq!(image.config_override(&policy, "cleanup.policy"), Some("compact"));
     let grow = m::create_partitions_request::CreatePartitionsTopic::default()
         .with_name(m::TopicName(to_str_bytes(OFFSETS_TOPIC)))
         .with_count(9);

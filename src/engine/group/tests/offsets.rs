@@ -198,7 +198,7 @@ fn groups_and_offsets_can_be_deleted_only_when_unused() {
     assert_eq!(cluster.delete_group(), ErrorCode::None);
     assert_eq!((cluster.fetch_offset(), cluster.list_groups().len()), (-1, 0));
     let cluster = cluster.assert_replay_equals_live();
-    assert!(cluster.shards().all(|shard| shard.committed().groups().next().is_none()));
+    assert!(cluster.shards().all(|shard| shard.committed_image().groups().next().is_none()));
 }
 
 #[test]

@@ -125,7 +125,7 @@ fn internal_topics_are_created_before_tasks_are_assigned() {
     for (name, policy) in [(COUNTS, "compact"), (BY_CITY, "delete")] {
         assert_eq!(image.topic_by_name(name).map(|topic| topic.partitions.len()), Some(2));
         let resource = crate::controller::record::ConfigResource::Topic(name.to_owned());
-        assert_eq!(image.config(&resource, "cleanup.policy"), Some(policy));
+        assert_eq!(image.config_override(&resource, "cleanup.policy"), Some(policy));
     }
     let mut after = cluster.assert_replay_equals_live();
     assert_eq!(state(&mut after), "Stable");

@@ -252,7 +252,7 @@ impl PartitionLog {
     pub(super) fn apply_batch_header(&mut self, header: &BatchHeader, wall_ms: i64) -> Option<UnresolvedTxnMarker> {
         self.segments.append(header, wall_ms);
         self.time_index.append(header);
-        self.bytes_since_checkpoint += u64::try_from(header.size()).expect("a batch's size fits 64 bits");
+        self.bytes_since_checkpoint += u64::try_from(header.batch_size()).expect("a batch's size fits 64 bits");
         self.last_batch = Some(BatchFingerprint::from_header(header));
         self.end_offset = header.next_offset();
         self.producers.apply_header(header)

@@ -106,7 +106,7 @@ enum BatchRetention {
 
 impl PartitionLog {
     /// The end offset of the last pass: below it each key occurs once, except for newer records above.
-    pub fn clean_end(&self) -> i64 {
+    pub fn first_dirty_offset(&self) -> i64 {
         self.clean_end.max(self.start_offset)
     }
 
@@ -134,7 +134,7 @@ impl PartitionLog {
         config: &TopicConfig,
     ) -> Option<CleaningPriority> {
         let end = self.cleanable_end(wall, self.last_stable_offset(high_watermark), config);
-        let first_dirty = self.clean_end();
+        let first_dirty = self.first_dirty_offset();
         if !config.cleanup_compact || end <= first_dirty {
             return None;
         }
@@ -163,7 +163,7 @@ impl PartitionLog {
         let (_, closed) = self.segments.list().split_last().expect("a log has a segment");
         let (min_lag_ms, max_lag_ms) = (config.min_compaction_lag_ms, config.max_compaction_lag_ms);
         let after = |at: i64, lag_ms: u64| at.saturating_add(i64::try_from(lag_ms).unwrap_or(i64::MAX));
-        let dirty = closed.iter().filter(|segment| self.segments.end_offset_of(segment) > self.clean_end());
+        let dirty = closed.iter().filter(|segment| self.segments.end_offset_of(segment) > self.first_dirty_offset());
         let deadlines = dirty.flat_map(|segment| {
             let old_enough = segment.retention_timestamp().filter(|_| min_lag_ms > 0).map(|at| after(at, min_lag_ms));
             let overdue = segment.first_record_time_ms().map(|at| after(at, max_lag_ms).saturating_add(1));
@@ -184,10 +184,10 @@ impl PartitionLog {
             last_markers: cx.has_mutant(Mutant::MarkersCompacted).then(BTreeMap::new),
             log: self.id,
             truncations: self.truncations,
-            first_dirty: self.clean_end(),
+            first_dirty: self.first_dirty_offset(),
             end,
             high_watermark,
-            position: self.clean_end(),
+            position: self.first_dirty_offset(),
             is_rewriting: false,
             offset_map: BTreeMap::new(),
             offset_map_bytes: 0,
@@ -203,7 +203,7 @@ impl PartitionLog {
     ///
     /// # Errors
     /// If the log cannot be read.
-    pub fn clean_slice(
+    pub fn continue_cleaning(
         &mut self,
         cx: &mut Ctx<'_>,
         cleaning: &mut CleaningPass,
@@ -251,7 +251,7 @@ impl PartitionLog {
         // The changed range: indexes in the original batches, and in the remaining ones.
         let mut changed: Option<((usize, usize), (usize, usize))> = None;
         for (index, batch) in batches.iter().enumerate() {
-            let retention = self.batch_retention(cx, cleaning, config, batch);
+            let retention = self.decide_batch_retention(cx, cleaning, config, batch);
             let before = left.len();
             match retention {
                 BatchRetention::Retain => left.push(batch.clone()),
@@ -287,7 +287,7 @@ impl PartitionLog {
     }
 
     /// Decides what happens to a batch. One that cannot be read stays unchanged.
-    fn batch_retention(
+    fn decide_batch_retention(
         &mut self,
         cx: &Ctx<'_>,
         cleaning: &mut CleaningPass,
@@ -301,7 +301,7 @@ impl PartitionLog {
         let new_horizon = cx.wall.0.saturating_add(retention_ms);
         let is_marker = EndTxnMarker::is_marker_batch(header);
         let can_discard = cleaning.can_discard_batch(header);
-        if is_marker && cleaning.is_replaced_marker(header) {
+        if is_marker && cleaning.is_superseded_marker(header) {
             return BatchRetention::Delete;
         }
         if is_marker && can_discard {
@@ -317,7 +317,7 @@ impl PartitionLog {
             return if header.record_count > 0 {
                 BatchRetention::Retain
             } else {
-                self.empty_batch_retention(cleaning, batch)
+                self.decide_empty_batch_retention(cleaning, batch)
             };
         } else if can_discard {
             Ok(BatchFilterResult::Empty)
@@ -340,14 +340,14 @@ impl PartitionLog {
         };
         match filtered {
             Ok(BatchFilterResult::Partial(other)) => BatchRetention::Replace(other),
-            Ok(BatchFilterResult::Empty) => self.empty_batch_retention(cleaning, batch),
+            Ok(BatchFilterResult::Empty) => self.decide_empty_batch_retention(cleaning, batch),
             Ok(BatchFilterResult::Unchanged) | Err(_) => BatchRetention::Retain,
         }
     }
 
     /// A batch without records stays if it has its producer's last sequence number, or its epoch in a last marker, or
     /// if the log would end in a gap without it.
-    fn empty_batch_retention(&self, cleaning: &CleaningPass, batch: &Batch) -> BatchRetention {
+    fn decide_empty_batch_retention(&self, cleaning: &CleaningPass, batch: &Batch) -> BatchRetention {
         let header = &batch.header;
         let is_last_of_producer = self.producers.is_last_batch_of_producer(header, cleaning.high_watermark);
         match is_last_of_producer || header.next_offset() == cleaning.end {
@@ -361,7 +361,7 @@ impl PartitionLog {
         self.segments.apply_compaction(&cleaning.segments, cleaning.end);
         self.producers.transactions.remove_aborted(&cleaning.empty_markers);
         self.clean_end = cleaning.end.max(self.start_offset);
-        self.write_clean_end(cx);
+        self.write_cleaner_checkpoint(cx);
         self.write_checkpoint(cx);
         let stats = cleaning.stats;
         if stats.bytes_after != stats.bytes_before {
@@ -370,24 +370,24 @@ impl PartitionLog {
         stats
     }
 
-    fn clean_end_key(&self) -> String {
+    fn cleaner_checkpoint_key(&self) -> String {
         format!("log/{}/clean", self.id.0)
     }
 
-    pub(super) fn write_clean_end(&self, cx: &mut Ctx<'_>) {
+    pub(super) fn write_cleaner_checkpoint(&self, cx: &mut Ctx<'_>) {
         let value = Bytes::copy_from_slice(&self.clean_end.to_be_bytes());
-        self.write(cx, StorageOp::PutMeta { key: self.clean_end_key(), value });
+        self.write(cx, StorageOp::PutMeta { key: self.cleaner_checkpoint_key(), value });
     }
 
     /// Restores the end offset of the last pass after a restart.
-    pub(super) fn recover_clean_end(&mut self, value: Option<Bytes>) {
+    pub(super) fn recover_cleaner_checkpoint(&mut self, value: Option<Bytes>) {
         let stored = value.and_then(|mut value| value.try_get_i64().ok()).unwrap_or(0);
         self.clean_end = stored.clamp(self.start_offset, self.end_offset);
     }
 
-    /// The name under which [`PartitionLog::recover_clean_end`] finds it.
-    pub(super) fn clean_end_meta_key(&self) -> String {
-        self.clean_end_key()
+    /// The name under which [`PartitionLog::recover_cleaner_checkpoint`] finds it.
+    pub(super) fn cleaner_checkpoint_meta_key(&self) -> String {
+        self.cleaner_checkpoint_key()
     }
 
     /// The log was truncated: ends a current pass, and lowers the end offset of the last one.
@@ -397,7 +397,7 @@ impl PartitionLog {
             Some(self.first_changed_offset.map_or(self.end_offset, |cut| cut.min(self.end_offset)));
         if self.clean_end > self.end_offset {
             self.clean_end = self.end_offset;
-            self.write_clean_end(cx);
+            self.write_cleaner_checkpoint(cx);
         }
     }
 }
@@ -463,7 +463,7 @@ impl CleaningPass {
         self.is_aborted_batch(header)
     }
 
-    fn is_replaced_marker(&self, header: &BatchHeader) -> bool {
+    fn is_superseded_marker(&self, header: &BatchHeader) -> bool {
         let last = self.last_markers.as_ref().and_then(|last| last.get(&header.producer_id));
         last.is_some_and(|last| header.base_offset < *last)
     }

@@ -43,7 +43,7 @@ fn clean_up_to(fixture: &mut TestLog, high_watermark: i64) -> Option<CleanerStat
     log.cleaning_priority(fixture.harness.wall, high_watermark, config)?;
     let mut cleaning = fixture.harness.step(|cx| log.begin_cleaning(cx, high_watermark, config));
     loop {
-        match fixture.harness.step(|cx| log.clean_slice(cx, &mut cleaning, config)).expect("readable") {
+        match fixture.harness.step(|cx| log.continue_cleaning(cx, &mut cleaning, config)).expect("readable") {
             CleaningProgress::InProgress => {}
             CleaningProgress::Done(done) => return Some(done),
             CleaningProgress::Aborted => return None,
@@ -86,7 +86,11 @@ fn the_last_record_of_a_key_keeps_its_offset() {
     let cleaned = clean(&mut fixture).expect("dirty");
     assert_eq!((cleaned.records_before, cleaned.records_after), (5, 3));
     assert_records(&fixture, &[(1, "b=1"), (3, "c=1"), (4, "a=3"), (5, "b=2")]);
-    assert_eq!((fixture.log.clean_end(), fixture.log.end_offset()), (5, 6), "the active segment is not compacted");
+    assert_eq!(
+        (fixture.log.first_dirty_offset(), fixture.log.end_offset()),
+        (5, 6),
+        "the active segment is not compacted"
+    );
     assert_eq!(clean(&mut fixture), None);
     // A batch without remaining records is removed; a read returns the next one.
     use crate::io::LogReader;
@@ -96,7 +100,7 @@ fn the_last_record_of_a_key_keeps_its_offset() {
     clean(&mut fixture).expect("dirty");
     assert_records(&fixture, &[(3, "c=1"), (4, "a=3"), (5, "b=2"), (6, "d=1")]);
     fixture.restart();
-    assert_eq!(fixture.log.clean_end(), 6);
+    assert_eq!(fixture.log.first_dirty_offset(), 6);
 }
 
 #[test]
@@ -190,7 +194,7 @@ fn a_listed_aborted_transaction_keeps_its_marker() {
     let (log, end) = (&mut fixture.log, 6);
     let mut cleaning = fixture.harness.step(|cx| log.begin_cleaning(cx, end, &config));
     for _ in 0..3 {
-        fixture.harness.step(|cx| log.clean_slice(cx, &mut cleaning, &config)).expect("readable");
+        fixture.harness.step(|cx| log.continue_cleaning(cx, &mut cleaning, &config)).expect("readable");
     }
     fixture.restart();
     assert!(batches(&fixture).iter().any(|batch| batch.header.delete_horizon_ms().is_some()) && is_listed(&fixture));
@@ -215,12 +219,12 @@ fn a_truncated_log_lists_no_transaction_whose_marker_is_removed() {
     let log = &mut fixture.log;
     let mut cleaning = fixture.harness.step(|cx| log.begin_cleaning(cx, listed, &config));
     for _ in 0..2 {
-        fixture.harness.step(|cx| log.clean_slice(cx, &mut cleaning, &config)).expect("readable");
+        fixture.harness.step(|cx| log.continue_cleaning(cx, &mut cleaning, &config)).expect("readable");
     }
     put(&mut fixture, &[("x", Some("3"))]);
     let log = &mut fixture.log;
     while matches!(
-        fixture.harness.step(|cx| log.clean_slice(cx, &mut cleaning, &config)),
+        fixture.harness.step(|cx| log.continue_cleaning(cx, &mut cleaning, &config)),
         Ok(CleaningProgress::InProgress)
     ) {}
     fixture.harness.advance(1_001);
@@ -312,7 +316,7 @@ fn a_truncation_aborts_the_current_pass() {
     let (log, config) = (&mut fixture.log, &fixture.config);
     let mut cleaning = fixture.harness.step(|cx| log.begin_cleaning(cx, 3, config));
     fixture.harness.step(|cx| log.truncate(cx, 1, crate::observe::TruncationReason::DivergingEpoch)).expect("cut");
-    let progress = fixture.harness.step(|cx| log.clean_slice(cx, &mut cleaning, config)).expect("readable");
+    let progress = fixture.harness.step(|cx| log.continue_cleaning(cx, &mut cleaning, config)).expect("readable");
     assert_eq!(progress, CleaningProgress::Aborted);
 }
 
@@ -402,7 +406,7 @@ proptest! {
                         Some(pass) => pass,
                         None => fixture.harness.step(|cx| log.begin_cleaning(cx, end, config)),
                     };
-                    let progress = fixture.harness.step(|cx| log.clean_slice(cx, &mut pass, config)).expect("readable");
+                    let progress = fixture.harness.step(|cx| log.continue_cleaning(cx, &mut pass, config)).expect("readable");
                     cleaning = (progress == CleaningProgress::InProgress).then_some(pass);
                 }
                 Action::Wait(milliseconds) => fixture.harness.advance(milliseconds),

@@ -134,7 +134,7 @@ impl PartitionLog {
     /// The latest leader epoch, with or without records; `None` if there is none. A follower sends it as
     /// `last_fetched_epoch`.
     pub fn last_epoch(&self) -> Option<i32> {
-        self.epochs.latest()
+        self.epochs.latest_epoch()
     }
 
     /// The leader epoch of an offset; for the log end offset the latest one.
@@ -220,7 +220,7 @@ impl PartitionLog {
         let mut removed = TruncationPlan { end_offset, bytes: 0, had_producers: false };
         cx.log_reader().scan_headers(self.id, end_offset, &mut |header| {
             removed.end_offset = removed.end_offset.min(header.base_offset);
-            removed.bytes += u64::try_from(header.size()).expect("a batch's size fits 64 bits");
+            removed.bytes += u64::try_from(header.batch_size()).expect("a batch's size fits 64 bits");
             removed.had_producers |= header.has_producer();
             ControlFlow::Continue(())
         })?;
@@ -287,14 +287,14 @@ impl PartitionLog {
             log.write(cx, StorageOp::Trim { log: id, start_offset: self.start_offset });
         }
         log.write_epochs(cx, true);
-        log.write_clean_end(cx);
+        log.write_cleaner_checkpoint(cx);
         for &offset in &self.checkpoints {
             if let Some(value) = cx.log_reader().meta(&self.checkpoint_key(offset)) {
                 log.write(cx, StorageOp::PutMeta { key: log.checkpoint_key(offset), value });
                 log.checkpoints.push(offset);
             }
         }
-        log.checkpoint_if_needed(cx);
+        log.checkpoint_if_changed(cx);
         log
     }
 

@@ -174,7 +174,7 @@ fn a_deleted_log_leaves_nothing() {
     let mut fixture = TestLog::new();
     fixture.append(1, idempotent_batch(4, 0, 0, 1)).expect("appended");
     fixture.harness.step(|cx| {
-        fixture.log.checkpoint_if_needed(cx);
+        fixture.log.checkpoint_if_changed(cx);
         fixture.log.clone().delete(cx);
     });
     assert_eq!((fixture.harness.store.logs().len(), fixture.harness.store.meta_keys("log/").len()), (0, 0));

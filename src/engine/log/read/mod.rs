@@ -47,7 +47,7 @@ impl PartitionLog {
     /// # Errors
     /// If the log cannot be read.
     pub fn batch_header_at(&self, read: &dyn LogReader, offset: i64) -> Result<Option<BatchHeader>, LogReadError> {
-        self.find_batch(read, offset, |_| true)
+        self.find_batch_header(read, offset, |_| true)
     }
 
     /// The first record below `limit_offset` whose timestamp is at least `timestamp_ms`.
@@ -63,13 +63,14 @@ impl PartitionLog {
         if timestamp_ms > self.time_index.max_timestamp() {
             return Ok(None);
         }
-        let mut from = self.time_index.search_start(timestamp_ms).unwrap_or(self.start_offset).max(self.start_offset);
+        let mut from =
+            self.time_index.search_start_offset(timestamp_ms).unwrap_or(self.start_offset).max(self.start_offset);
         loop {
-            let found = self.find_batch(read, from, |header| {
+            let found = self.find_batch_header(read, from, |header| {
                 header.base_offset >= limit_offset || header.max_timestamp >= timestamp_ms
             })?;
             let Some(header) = found.filter(|header| header.base_offset < limit_offset) else { return Ok(None) };
-            let record = self.find_record(read, &header, |timestamp| timestamp >= timestamp_ms)?;
+            let record = self.find_record_by_timestamp(read, &header, |timestamp| timestamp >= timestamp_ms)?;
             if let Some(record) = record {
                 return Ok(Some(record).filter(|record| record.offset < limit_offset));
             }
@@ -118,7 +119,7 @@ impl PartitionLog {
         self.offset_for_time(read, best.max_timestamp, limit_offset)
     }
 
-    fn find_batch(
+    fn find_batch_header(
         &self,
         read: &dyn LogReader,
         from: i64,
@@ -137,7 +138,7 @@ impl PartitionLog {
 
     /// The first record in a batch that is in the log and has a wanted timestamp. An unreadable body counts as one
     /// record.
-    fn find_record(
+    fn find_record_by_timestamp(
         &self,
         read: &dyn LogReader,
         header: &BatchHeader,

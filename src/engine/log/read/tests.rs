@@ -94,6 +94,6 @@ fn a_long_log_is_not_read_from_its_beginning() {
     for target in [0, 37, 99] {
         assert_eq!(offset_for_time(&fixture, NOW_MS + target, 999), Some((target, NOW_MS + target)));
     }
-    assert!(fixture.log.time_index.search_start(NOW_MS + 99).is_some_and(|from| from > 90));
+    assert!(fixture.log.time_index.search_start_offset(NOW_MS + 99).is_some_and(|from| from > 90));
     assert_eq!(max_timestamp(&fixture, 50), Some((49, NOW_MS + 49)));
 }

@@ -66,7 +66,7 @@ impl PartitionLog {
         log.checkpoints = log.list_checkpoints(read);
         let epochs = read.meta(&log.epochs_key()).and_then(LeaderEpochCache::decode);
         // Without stored epochs a checkpoint does not help: only the headers have them.
-        let checkpoint = if epochs.is_some() { log.last_checkpoint(read, config)? } else { None };
+        let checkpoint = if epochs.is_some() { log.read_last_checkpoint(read, config)? } else { None };
         log.epochs = epochs.clone().unwrap_or_default();
         // An epoch that starts at the log end has no records. But if retention has deleted all records, it is the epoch
         // of the last one.
@@ -84,7 +84,7 @@ impl PartitionLog {
         log.resolve_markers(read, unresolved)?;
         log.end_offset = info.end_offset;
         log.persisted_end = info.end_offset;
-        log.recover_clean_end(read.meta(&log.clean_end_meta_key()));
+        log.recover_cleaner_checkpoint(read.meta(&log.cleaner_checkpoint_meta_key()));
         log.has_dirty_epochs = epochs.unwrap_or_default() != log.epochs;
         log.epochs.truncate_from_start(info.start_offset);
         log.segments.trim(info.start_offset);
@@ -123,7 +123,7 @@ impl PartitionLog {
 
     /// Rebuilds the state of producers from the store.
     pub(super) fn rebuild_producers(&mut self, read: &dyn LogReader) -> Result<(), LogReadError> {
-        let checkpoint = self.last_checkpoint(read, &TopicConfig::default())?;
+        let checkpoint = self.read_last_checkpoint(read, &TopicConfig::default())?;
         let from = checkpoint.as_ref().map_or(self.start_offset, |checkpoint| checkpoint.offset.max(self.start_offset));
         self.producers = checkpoint.map(|checkpoint| checkpoint.producers).unwrap_or_default();
         let producers = &mut self.producers;
@@ -173,7 +173,7 @@ impl PartitionLog {
 
     /// Writes a checkpoint at the log end if there are changes, so that recovery does not read the log before it.
     /// Appends and retention call it themselves, and a controlled shutdown should too.
-    pub fn checkpoint_if_needed(&mut self, cx: &mut Ctx<'_>) {
+    pub fn checkpoint_if_changed(&mut self, cx: &mut Ctx<'_>) {
         if self.needs_checkpoint() {
             self.write_checkpoint(cx);
         }
@@ -241,7 +241,7 @@ impl PartitionLog {
     }
 
     /// The last checkpoint that matches the log.
-    fn last_checkpoint(
+    fn read_last_checkpoint(
         &self,
         read: &dyn LogReader,
         config: &TopicConfig,

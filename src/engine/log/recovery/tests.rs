@@ -129,7 +129,7 @@ fn any_prefix_of_the_writes_is_a_log() {
 fn a_checkpoint_beyond_the_end_or_of_another_history_is_ignored() {
     let mut fixture = TestLog::new();
     fixture.append(1, idempotent_batch(4, 0, 0, 5)).expect("appended");
-    fixture.harness.step(|cx| fixture.log.checkpoint_if_needed(cx));
+    fixture.harness.step(|cx| fixture.log.checkpoint_if_changed(cx));
     let key = fixture.harness.store.meta_keys("log/7/checkpoint/").remove(0);
     let value = fixture.harness.store.meta(&key).expect("written");
     fixture.truncate(0);
@@ -164,7 +164,7 @@ fn a_checkpoint_does_not_bring_back_epochs_without_records() {
     fixture.power_loss_after(fixture.harness.store.ops().len());
     assert_eq!(fixture.log.last_epoch(), Some(1), "nothing was written in the other one");
     fixture.append_plain(1, 1);
-    fixture.harness.step(|cx| fixture.log.checkpoint_if_needed(cx));
+    fixture.harness.step(|cx| fixture.log.checkpoint_if_changed(cx));
     assert_same(&fixture.recovered(), &fixture.log);
     assert_eq!(fixture.log.last_epoch(), Some(1));
 }
@@ -173,11 +173,11 @@ fn a_checkpoint_does_not_bring_back_epochs_without_records() {
 fn a_clean_shutdown_writes_a_checkpoint_only_after_changes() {
     let mut fixture = TestLog::new();
     let ops = fixture.harness.store.ops().len();
-    fixture.harness.step(|cx| fixture.log.checkpoint_if_needed(cx));
+    fixture.harness.step(|cx| fixture.log.checkpoint_if_changed(cx));
     assert_eq!(fixture.harness.store.ops().len(), ops);
     fixture.append_plain(1, 1);
-    fixture.harness.step(|cx| fixture.log.checkpoint_if_needed(cx));
-    fixture.harness.step(|cx| fixture.log.checkpoint_if_needed(cx));
+    fixture.harness.step(|cx| fixture.log.checkpoint_if_changed(cx));
+    fixture.harness.step(|cx| fixture.log.checkpoint_if_changed(cx));
     assert_eq!(fixture.log.checkpoints, [1]);
     let recovered = fixture.recovered();
     assert_eq!(recovered.bytes_since_checkpoint, 0);

@@ -25,7 +25,7 @@ impl PartitionLog {
         assert!((self.start_offset..=self.end_offset).contains(&start_offset), "a log start within the log");
         if !self.producers.is_empty() {
             // Producers are remembered longer than their batches: their state must not depend on deleted ones.
-            self.checkpoint_if_needed(cx);
+            self.checkpoint_if_changed(cx);
         }
         self.write(cx, StorageOp::Trim { log: self.id, start_offset });
         self.start_offset = start_offset;

@@ -135,7 +135,7 @@ fn a_leader_that_stops_hands_over_at_once() {
     let (mut world, old) = world_with_leader(3, 0);
     write_and_commit(&mut world, old);
     world.advance(200);
-    world.step(old, |process, cx| process.quorum.resign(cx, &mut process.rpc));
+    world.step(old, |process, cx| process.quorum.resign_for_shutdown(cx, &mut process.rpc));
     world.run_until(100, "another leads", |world| world.leader().is_some_and(|leader| leader != old));
     world.advance(5 * SECOND);
     assert!(world.leader() != Some(old), "a stopping broker is no candidate again");
@@ -370,14 +370,14 @@ fn the_voters_change_only_by_a_leader_that_knows_what_is_committed() {
     world.advance(300);
     let new = DirectoryId(Uuid::from_u128(77));
     let mut change = |broker, voter, directory| {
-        world.step(broker, |process, cx| process.quorum.request_voter_change(cx, voter, directory))
+        world.step(broker, |process, cx| process.quorum.replace_voter_directory(cx, voter, directory))
     };
     let follower = if leader == id(1) { id(2) } else { id(1) };
     assert_eq!(change(follower, id(3), new), Err(VoterChangeError::NotLeader));
     assert_eq!(change(leader, id(9), new), Err(VoterChangeError::NoSuchVoter));
     assert_eq!(change(leader, id(3), new), Err(VoterChangeError::NotCaughtUp));
     let current = world.quorum(leader).voters()[&id(3)];
-    let same = world.step(leader, |process, cx| process.quorum.request_voter_change(cx, id(3), current));
+    let same = world.step(leader, |process, cx| process.quorum.replace_voter_directory(cx, id(3), current));
     assert_eq!(same, Err(VoterChangeError::NoChange));
     let described = world.quorum(leader).describe(world.now).expect("it leads");
     assert_eq!(described.observers.iter().map(|o| o.broker).collect::<Vec<_>>(), [id(4)]);

@@ -93,7 +93,7 @@ impl World {
         for (id, node) in &mut world.nodes {
             node.harness.rng = rng.fork(&format!("node {}", id.0));
         }
-        world.config = ClusterConfig::preset(Timing::Lab, "world", 3);
+        world.config = ClusterConfig::for_timing(Timing::Lab, "world", 3);
         world.latency = Some(Latency { rng, loss_percent: 0, delay_us: 1_000, persist_us: 3_000 });
         world.fixture.fetch_max_bytes = 1_000_000;
         world

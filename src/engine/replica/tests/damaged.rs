@@ -24,7 +24,7 @@ fn stored_loss(world: &World, broker: i32) -> Option<LostLogRange> {
 
 /// The controller knows of the damage: another replica leads, or the same one if there is no other.
 fn apply_controller_decision(world: &mut World, broker: i32, leader: i32, isr: &[i32]) {
-    let unreported = world.process(broker).replicas.damages.unreported();
+    let unreported = world.process(broker).replicas.damages.unreported_losses();
     let end_offset = *unreported.get(&P0).expect("the damage has to be reported to the controller");
     world.change_partition(P0, |state| {
         state.damaged = vec![DamagedReplica { broker: BrokerId(broker), end_offset }];
@@ -53,7 +53,7 @@ fn a_damaged_replica_leaves_the_isr_until_it_has_fetched_the_batch_again() {
     world.run_until_idle();
     assert_eq!((world.isr(), stored_loss(&world, 1), world.log(1) == world.log(2)), ([1, 2, 3].into(), None, true));
     assert!(world.events(1).any(|event| *event == EventKind::LogRepaired { partition: P0 }));
-    assert!(world.process(1).replicas.damages.unreported().is_empty());
+    assert!(world.process(1).replicas.damages.unreported_losses().is_empty());
 }
 
 #[test]
@@ -96,7 +96,7 @@ fn a_partly_unreadable_log_is_marked_and_does_not_stop_the_broker() {
     store.are_headers_damaged = true;
     world.start(2);
     assert_eq!(stored_loss(&world, 2).map(|loss| loss.from), Some(1));
-    assert_eq!(world.process(2).replicas.damages.all().partitions, BTreeMap::from([(P0, 1)]));
+    assert_eq!(world.process(2).replicas.damages.all_losses().partitions, BTreeMap::from([(P0, 1)]));
     assert!(!has_failed(&world, 2));
     assert_eq!(world.fetch_one(2, 1).error, ErrorCode::KafkaStorageError, "a reader would skip what is missing");
 }

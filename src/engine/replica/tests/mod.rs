@@ -354,7 +354,7 @@ impl World {
     fn validate_isr_change(&self, sender: BrokerId, item: &AlterPartitionItem) -> ErrorCode {
         let state = self.state(item.partition);
         let is_stale = |(id, epoch): &(BrokerId, i64)| {
-            !self.fixture.image.is_active(*id)
+            !self.fixture.image.is_broker_active(*id)
                 || (*epoch != -1 && self.fixture.image.brokers[id].broker_epoch != *epoch)
         };
         if item.leader_epoch < state.leader_epoch {

@@ -641,7 +641,7 @@ fn a_follower_that_kept_up_is_caught_up_at_the_time_of_its_last_fetch() {
     progress.update_fetch_state(at(100), 5, 0, 1, 5);
     assert!(progress.is_caught_up(5, at(90_000), 1_000), "a follower with all records does not lag");
     progress.is_active_in_session = true;
-    progress.before_append(5, Some(at(2_000)));
+    progress.update_caught_up_time(5, Some(at(2_000)));
     assert!(progress.is_caught_up(6, at(2_900), 1_000));
     assert!(!progress.is_caught_up(6, at(3_100), 1_000));
     progress.update_fetch_state(at(3_000), 6, 0, 1, 9);

@@ -147,7 +147,7 @@ fn is_epoch_exhausted(epoch: i16) -> bool {
 }
 
 /// If none is available, a block is being requested (`RPCProducerIdManager`).
-fn next_producer_id_from(next_id: ProducerIdSource) -> Result<i64, ErrorCode> {
+fn allocate_producer_id(next_id: ProducerIdSource) -> Result<i64, ErrorCode> {
     next_id().ok_or(ErrorCode::CoordinatorLoadInProgress)
 }
 
@@ -199,7 +199,9 @@ impl TransactionMetadata {
                 Err(ErrorCode::ConcurrentTransactions)
             }
             _ if !init.expected.is_none_or(is_same_producer) => Err(ErrorCode::ProducerFenced),
-            TransactionStatus::Ongoing => self.fence(now_ms, next_id).map(InitProducerOutcome::AbortFirst),
+            TransactionStatus::Ongoing => {
+                self.prepare_fencing_abort(now_ms, next_id).map(InitProducerOutcome::AbortFirst)
+            }
             TransactionStatus::Empty | TransactionStatus::CompleteAbort | TransactionStatus::CompleteCommit => {
                 let is_last = init.expected.is_none_or(|(_, epoch)| epoch == self.producer_epoch);
                 let ready = TransactionMetadata {
@@ -213,7 +215,7 @@ impl TransactionMetadata {
                 };
                 if is_epoch_exhausted(self.producer_epoch) && is_last {
                     return Ok(InitProducerOutcome::Ready(TransactionMetadata {
-                        producer_id: next_producer_id_from(next_id)?,
+                        producer_id: allocate_producer_id(next_id)?,
                         previous_producer_id: self.producer_id,
                         producer_epoch: 0,
                         last_producer_epoch: if init.expected.is_some() { self.producer_epoch } else { NO_EPOCH },
@@ -244,7 +246,11 @@ impl TransactionMetadata {
     ///
     /// # Errors
     /// `COORDINATOR_LOAD_IN_PROGRESS` while a producer id is needed and none is available.
-    pub fn fence(&self, now_ms: i64, next_id: ProducerIdSource) -> Result<TransactionMetadata, ErrorCode> {
+    pub fn prepare_fencing_abort(
+        &self,
+        now_ms: i64,
+        next_id: ProducerIdSource,
+    ) -> Result<TransactionMetadata, ErrorCode> {
         self.prepare_end(false, EPOCH_BUMP_VERSION, now_ms, next_id)
     }
 
@@ -393,7 +399,7 @@ impl TransactionMetadata {
         let is_rotated = bumps && is_epoch_exhausted(self.producer_epoch);
         Ok(TransactionMetadata {
             status,
-            next_producer_id: if is_rotated { next_producer_id_from(next_id)? } else { NO_PRODUCER },
+            next_producer_id: if is_rotated { allocate_producer_id(next_id)? } else { NO_PRODUCER },
             producer_epoch: if bumps { self.producer_epoch.saturating_add(1) } else { self.producer_epoch },
             last_producer_epoch: if bumps { self.producer_epoch } else { self.last_producer_epoch },
             updated_at_ms: now_ms,

@@ -331,8 +331,8 @@ impl ObservedBroker {
             bytes_in_per_s: Some(bytes_in_per_s),
             bytes_out_per_s: Some(bytes_out_per_s),
             records_in_per_s: share.records_per_s,
-            in_history: self.in_history.newest(samples),
-            out_history: self.out_history.newest(samples),
+            in_history: self.in_history.newest_samples(samples),
+            out_history: self.out_history.newest_samples(samples),
             disk_bytes: Some(disk.bytes),
             disk_used_permille: disk.limit.map(permille).map(|permille| permille.min(1_000)),
             faults: self.chips.clone(),
@@ -340,7 +340,7 @@ impl ObservedBroker {
         }
     }
     /// Its card without the data that is unknown in an attached cluster.
-    pub(crate) fn mask_for_attached(&self, card: BrokerCard) -> BrokerCard {
+    pub(crate) fn mask_attached_card(&self, card: BrokerCard) -> BrokerCard {
         BrokerCard {
             bytes_in_per_s: None,
             bytes_out_per_s: None,

@@ -232,7 +232,7 @@ impl Observer {
         voters.iter().filter(is_reachable).count()
     }
 
-    fn quorum_reach(&self, broker: &ObservedBroker, voters: &[BrokerId]) -> QuorumReachability {
+    fn quorum_reachability(&self, broker: &ObservedBroker, voters: &[BrokerId]) -> QuorumReachability {
         // An observer needs the leader alone: it does not vote.
         let leader = self.controller.filter(|_| !voters.contains(&broker.id));
         let needed = leader.as_ref().map_or(voters, std::slice::from_ref);
@@ -248,10 +248,14 @@ impl Observer {
         let cut_from = voters.iter().filter(|voter| **voter != broker.id && self.is_link_cut(broker.id, **voter));
         let replica = QuorumMemberView {
             cut_from: cut_from.copied().collect(),
-            ..QuorumMemberView::unreported(broker.id, voters.contains(&broker.id), self.quorum_reach(broker, voters))
+            ..QuorumMemberView::unreported(
+                broker.id,
+                voters.contains(&broker.id),
+                self.quorum_reachability(broker, voters),
+            )
         };
         let Some(known) = &broker.quorum else { return replica };
-        let leader = self.controller.and_then(|leader| self.quorum_snapshot(leader));
+        let leader = self.controller.and_then(|leader| self.quorum_node_status(leader));
         let fetched = leader.and_then(|leader| leader.followers.iter().find(|(id, ..)| *id == broker.id));
         let timer = known.timer.filter(|_| is_participating(broker));
         QuorumMemberView {
@@ -298,12 +302,12 @@ impl Observer {
         }
     }
 
-    fn quorum_snapshot(&self, broker: BrokerId) -> Option<&QuorumNodeStatus> {
+    fn quorum_node_status(&self, broker: BrokerId) -> Option<&QuorumNodeStatus> {
         self.brokers.get(&broker)?.quorum.as_deref()
     }
 
     fn quorum_epoch(&self, voters: &[BrokerId]) -> i32 {
-        voters.iter().filter_map(|voter| self.quorum_snapshot(*voter)).map(|known| known.epoch).max().unwrap_or(0)
+        voters.iter().filter_map(|voter| self.quorum_node_status(*voter)).map(|known| known.epoch).max().unwrap_or(0)
     }
 
     fn metadata_record_rows(&self, replicas: &[QuorumMemberView], committed: i64) -> Vec<MetadataRecordRow> {
@@ -342,13 +346,13 @@ impl Observer {
                 .collect();
         }
         let epoch = self.quorum_epoch(voters);
-        let votes = self.count_votes(voters, epoch);
+        let votes = self.vote_counts(voters, epoch);
         let ballot = |candidate: BrokerId| CandidateVotes {
             candidate,
             epoch,
             is_pre_vote: false,
             is_won: self.quorum.terms.iter().any(|term| (term.epoch, term.leader) == (epoch, candidate)),
-            votes: voters.iter().map(|voter| (*voter, self.past_vote(*voter, candidate, epoch))).collect(),
+            votes: voters.iter().map(|voter| (*voter, self.past_vote_state(*voter, candidate, epoch))).collect(),
         };
         votes.into_iter().map(|(candidate, _)| ballot(candidate)).collect()
     }
@@ -401,15 +405,17 @@ impl Observer {
         let is_match = |response: &&VoteDecision| {
             (response.candidate, response.epoch, response.is_pre_vote) == (candidate, epoch, is_pre_vote)
         };
-        let response = self.quorum_snapshot(voter).and_then(|known| known.vote_decisions.iter().rev().find(is_match));
+        let response =
+            self.quorum_node_status(voter).and_then(|known| known.vote_decisions.iter().rev().find(is_match));
         let rejection = response.and_then(|response| response.rejection);
         rejection.map_or_else(|| "refused".to_owned(), |rejection| describe_vote_rejection(rejection, candidate, voter))
     }
 
     /// The votes of an epoch, most first.
-    fn count_votes(&self, voters: &[BrokerId], epoch: i32) -> Vec<(BrokerId, usize)> {
+    fn vote_counts(&self, voters: &[BrokerId], epoch: i32) -> Vec<(BrokerId, usize)> {
         let mut votes: BTreeMap<BrokerId, usize> = BTreeMap::new();
-        for known in voters.iter().filter_map(|voter| self.quorum_snapshot(*voter)).filter(|known| known.epoch == epoch)
+        for known in
+            voters.iter().filter_map(|voter| self.quorum_node_status(*voter)).filter(|known| known.epoch == epoch)
         {
             if let Some(candidate) = known.voted_for {
                 *votes.entry(candidate).or_default() += 1;
@@ -420,8 +426,8 @@ impl Observer {
         votes
     }
 
-    fn past_vote(&self, voter: BrokerId, candidate: BrokerId, epoch: i32) -> VoteState {
-        let known = self.quorum_snapshot(voter).filter(|known| known.epoch == epoch);
+    fn past_vote_state(&self, voter: BrokerId, candidate: BrokerId, epoch: i32) -> VoteState {
+        let known = self.quorum_node_status(voter).filter(|known| known.epoch == epoch);
         match known.map(|known| known.voted_for) {
             Some(Some(other)) if other == candidate => VoteState::Granted,
             Some(Some(other)) if other == voter => VoteState::Refused("it chose itself".to_owned()),
@@ -529,7 +535,7 @@ impl Observer {
         needed: usize,
         up: &[&ObservedBroker],
     ) -> Option<Vec<(BrokerId, usize)>> {
-        let tally = self.count_votes(voters, epoch);
+        let tally = self.vote_counts(voters, epoch);
         let has_voted = |broker: &&&ObservedBroker| {
             broker.quorum.as_ref().is_some_and(|known| known.epoch == epoch && known.voted_for.is_some())
         };

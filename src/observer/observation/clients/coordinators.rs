@@ -115,7 +115,7 @@ impl CoordinatorSnapshots {
     }
 
     /// How many transactional ids are known.
-    pub(crate) fn transaction_count(&self) -> usize {
+    pub(crate) fn transactional_id_count(&self) -> usize {
         self.transactions.values().map(|known| known.len()).sum()
     }
 
@@ -142,7 +142,11 @@ impl CoordinatorSnapshots {
     }
 
     /// The transactional id that writes with a producer id.
-    pub(crate) fn transactional_id(&self, liveness: &LivenessByBroker, producer_id: i64) -> Option<Arc<str>> {
+    pub(crate) fn transactional_id_of_producer(
+        &self,
+        liveness: &LivenessByBroker,
+        producer_id: i64,
+    ) -> Option<Arc<str>> {
         self.transactions(liveness).find(|known| known.producer_id == producer_id).map(|known| Arc::clone(&known.id))
     }
 
@@ -180,7 +184,7 @@ impl Observer {
         let mut all: Vec<(BrokerId, &ObservedTransactionalId)> =
             up.flat_map(|(id, known)| known.iter().map(move |one| (*id, one))).collect();
         let transactional_ids = all.len();
-        sort_and_truncate(&mut all, request.row_count, self.time.wall_ms);
+        keep_top_transactions(&mut all, request.row_count, self.time.wall_ms);
         let mut view = self.groups.view(request, &self.group_data_source());
         for member in view.detail.iter_mut().flat_map(|detail| &mut detail.members) {
             member.measured = self.flows.client_metrics(&member.client, &member.host);
@@ -200,7 +204,7 @@ impl Observer {
 
 /// Keeps the first `count`. Transactions that are open for long come first, the oldest at the top. The others are ordered by name, so that rows do
 /// not jump.
-fn sort_and_truncate(all: &mut Vec<(BrokerId, &ObservedTransactionalId)>, count: usize, wall_ms: i64) {
+fn keep_top_transactions(all: &mut Vec<(BrokerId, &ObservedTransactionalId)>, count: usize, wall_ms: i64) {
     let since = |one: &ObservedTransactionalId| {
         let is_long_open = one.is_open && wall_ms.saturating_sub(one.started_at_ms) >= LONG_OPEN_MS;
         if is_long_open { one.started_at_ms } else { i64::MAX }
@@ -257,9 +261,9 @@ mod tests {
         let reported = [known("a", None), known("b", Some(9_900)), known("c", Some(5_000)), known("d", Some(2_000))];
         let mut all: Vec<(BrokerId, &ObservedTransactionalId)> =
             reported.iter().map(|one| (BrokerId(1), one)).collect();
-        sort_and_truncate(&mut all, 9, 10_000);
+        keep_top_transactions(&mut all, 9, 10_000);
         assert_eq!(all.iter().map(|(_, one)| &*one.id).collect::<Vec<_>>(), ["d", "c", "a", "b"]);
-        sort_and_truncate(&mut all, 3, 10_000);
+        keep_top_transactions(&mut all, 3, 10_000);
         assert_eq!(all.iter().map(|(_, one)| &*one.id).collect::<Vec<_>>(), ["d", "c", "a"]);
         let row = all[0].1.row(BrokerId(1), 10_000);
         assert_eq!(row.open.map(|open| (open.for_ms, open.partitions)), Some((8_000, 2)));

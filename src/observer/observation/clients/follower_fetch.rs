@@ -12,16 +12,16 @@ use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeMap;
 
 /// The follower that a client reads a partition from, if it is one.
-fn follower_read_by(client: &ObservedClient, partition: &ObservedPartition) -> Option<BrokerId> {
+fn follower_serving_client(client: &ObservedClient, partition: &ObservedPartition) -> Option<BrokerId> {
     let state = &partition.state;
-    client.read_replica(partition.id, state.leader_epoch).filter(|broker| state.leader != Some(*broker))
+    client.follower_for(partition.id, state.leader_epoch).filter(|broker| state.leader != Some(*broker))
 }
 
 impl Observer {
     /// The consumers that read a partition from a follower, by client.
     pub(crate) fn follower_readers(&self, partition: &ObservedPartition) -> Vec<FollowerFetchConsumer> {
         let readers = self.flows.clients().filter_map(|(key, client)| {
-            let broker = follower_read_by(client, partition)?;
+            let broker = follower_serving_client(client, partition)?;
             let rack = self.image.brokers.get(&broker).and_then(|broker| broker.rack.as_deref()).map(str::to_owned);
             let (client, host) = (key.client_id.clone(), key.host.clone());
             Some(FollowerFetchConsumer { client, host, broker, rack })
@@ -36,7 +36,7 @@ impl Observer {
         for one in &mut group.partitions {
             let Some(owners) = one.owner.and_then(|owner| members.get(owner)) else { continue };
             let Some(partition) = self.partitions.by_name(&one.name.topic, one.name.partition) else { continue };
-            one.follower = owners.iter().find_map(|client| follower_read_by(client, partition));
+            one.follower = owners.iter().find_map(|client| follower_serving_client(client, partition));
         }
     }
 

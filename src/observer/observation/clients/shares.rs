@@ -54,7 +54,7 @@ pub(crate) fn share_group_lag(
     group: &str,
 ) -> Option<u64> {
     let unfinished_records =
-        |(one, of): (&SharePartitionSnapshot, &ObservedPartition)| unfinished_records(one, of.high_watermark);
+        |(one, of): (&SharePartitionSnapshot, &ObservedPartition)| unfinished_record_count(one, of.high_watermark);
     leader_reports(coordinated, partitions, liveness, group).map(unfinished_records).reduce(|sum, more| sum + more)
 }
 
@@ -68,7 +68,7 @@ fn leader_reports<'a>(
     let all = coordinated.shares.iter().flat_map(|(broker, known)| known.iter().map(move |one| (*broker, one)));
     all.filter(move |(_, one)| *one.group == *group).filter_map(move |(broker, one)| {
         let partition = partitions.get(one.partition)?;
-        (partition.leader(liveness) == Some(broker)).then_some((one, partition))
+        (partition.reachable_leader(liveness) == Some(broker)).then_some((one, partition))
     })
 }
 
@@ -96,7 +96,7 @@ fn share_end_offset(snapshot: &SharePartitionSnapshot, high_watermark: Option<i6
 }
 
 /// The records that are available or acquired.
-fn unfinished_records(snapshot: &SharePartitionSnapshot, high_watermark: Option<i64>) -> u64 {
+fn unfinished_record_count(snapshot: &SharePartitionSnapshot, high_watermark: Option<i64>) -> u64 {
     let is_done =
         |of: &&ShareRecordRange| matches!(of.state, ShareRecordState::Acknowledged | ShareRecordState::Archived);
     let done: i64 = snapshot.ranges.iter().filter(is_done).map(|of| of.last + 1 - of.first).sum();
@@ -165,6 +165,6 @@ mod tests {
         assert_eq!(last, Some((20, 24, ShareRecordState::Available)));
         let behind = to_share_partition(&snapshot, PartitionName::new("orders", 0), None);
         assert_eq!((behind.end, behind.available), (20, 2));
-        assert_eq!((unfinished_records(&snapshot, Some(25)), unfinished_records(&snapshot, None)), (9, 4));
+        assert_eq!((unfinished_record_count(&snapshot, Some(25)), unfinished_record_count(&snapshot, None)), (9, 4));
     }
 }

@@ -37,7 +37,7 @@ pub(crate) fn describe_process_state(broker: BrokerId, state: &BrokerState) -> O
 }
 
 /// A list of brokers: `2,5`, or `none`.
-fn format_ids(brokers: &[BrokerId]) -> String {
+fn format_broker_ids(brokers: &[BrokerId]) -> String {
     if brokers.is_empty() { "none".to_owned() } else { join_ids(brokers) }
 }
 
@@ -127,7 +127,7 @@ impl Observer {
                 self.describe_compaction(event.id.broker, *partition, stats)
             }
             EventKind::ReassignmentDone { partition, replicas } => self.partitions.get(*partition).map(|partition| {
-                let text = format!("{} moved to {}", partition.name, format_ids(replicas));
+                let text = format!("{} moved to {}", partition.name, format_broker_ids(replicas));
                 EventDescription::new(TimelineKind::TopicChanged, text)
                     .with_partition(partition.id, partition.name.clone())
             }),
@@ -147,7 +147,7 @@ impl Observer {
             return;
         };
         self.events.add(NewClusterEvent { event: event.id, cause, at_ms, kind, text, broker, partition, is_ongoing });
-        self.events.log.annotate_last(&event.kind);
+        self.events.log.set_last_subject(&event.kind);
     }
 
     /// Clients retry many times a second, which would push other events out of the timeline: a text is shown once a minute.
@@ -271,7 +271,7 @@ impl Observer {
                 }
                 EventDescription::new(
                     TimelineKind::ConfigChanged,
-                    format!("the quorum's voters are {}", format_ids(voters)),
+                    format!("the quorum's voters are {}", format_broker_ids(voters)),
                 )
             }
             EventKind::TopicCreated { topic, partitions, .. } => {
@@ -372,7 +372,7 @@ impl Observer {
         })?;
         let name = self.partitions.get(id)?.name.clone();
         let kind = if shrunk { TimelineKind::IsrShrunk } else { TimelineKind::IsrExpanded };
-        let text = format!("{name} ISR {} → {}", format_ids(&before), format_ids(isr));
+        let text = format!("{name} ISR {} → {}", format_broker_ids(&before), format_broker_ids(isr));
         let changed = if shrunk {
             before.iter().find(|broker| !isr.contains(broker))
         } else {

@@ -43,7 +43,7 @@ impl EventLog {
     }
 
     /// Adds the topic or group of this event to the last entry, which was made from it.
-    pub(crate) fn annotate_last(&mut self, event: &EventKind) {
+    pub(crate) fn set_last_subject(&mut self, event: &EventKind) {
         let Some(last) = self.0.newest_mut() else { return };
         match event {
             EventKind::TopicCreated { topic, .. } | EventKind::TopicDeleted { topic } => {

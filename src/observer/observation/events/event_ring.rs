@@ -202,7 +202,7 @@ impl EventRing {
         self.log.add(new.at_ms, new.kind, new.text.clone(), new.broker, name);
         new.cause = self.decision_cause(&new);
         let partition = new.partition.as_ref().map(|(id, _)| *id);
-        let id = match self.merge_target(&new).and_then(|id| self.ring.by_number_mut(id)) {
+        let id = match self.find_merge_target(&new).and_then(|id| self.ring.by_number_mut(id)) {
             Some(entry) => {
                 entry.count += 1;
                 entry.partition = None;
@@ -249,7 +249,7 @@ impl EventRing {
     /// cause: it is what made the controller decide.
     fn decision_cause(&self, new: &NewClusterEvent) -> Option<EventId> {
         let event = new.cause.filter(|cause| is_controller_decision(new.kind) && cause.broker == new.event.broker);
-        let before = event.and_then(|event| self.nearest_entry(event).ok().flatten());
+        let before = event.and_then(|event| self.entry_or_nearest_cause(event).ok().flatten());
         match before.filter(|entry| is_controller_decision(entry.kind) && entry.at_ms == new.at_ms) {
             Some(entry) => entry.cause,
             None => new.cause,
@@ -257,7 +257,7 @@ impl EventRing {
     }
 
     /// The entry that a new one is combined with.
-    fn merge_target(&self, new: &NewClusterEvent) -> Option<u64> {
+    fn find_merge_target(&self, new: &NewClusterEvent) -> Option<u64> {
         if !is_mergeable(new.kind) {
             return None;
         }
@@ -307,7 +307,7 @@ impl EventRing {
     }
 
     /// The entry of an event, or else that of its nearest cause that has one. `Err`: it is no longer kept.
-    pub(crate) fn nearest_entry(&self, event: EventId) -> Result<Option<&ClusterEvent>, ()> {
+    pub(crate) fn entry_or_nearest_cause(&self, event: EventId) -> Result<Option<&ClusterEvent>, ()> {
         let mut event = event;
         // A chain is never longer than the links that are kept. A loop would be a bug elsewhere, and must not block the console.
         for _ in 0..LINKS_MAX {
@@ -322,10 +322,10 @@ impl EventRing {
 
     /// The entries that follow from an event, directly or not, up to a time, oldest first.
     pub(crate) fn consequences_of(&self, from: EventId, until_ms: u64) -> Vec<&ClusterEvent> {
-        let Ok(Some(first)) = self.nearest_entry(from) else { return Vec::new() };
+        let Ok(Some(first)) = self.entry_or_nearest_cause(from) else { return Vec::new() };
         let (mut known, mut found) = (BTreeSet::from([first.id]), Vec::new());
         for entry in self.ring.after(first.id).filter(|entry| entry.at_ms <= until_ms) {
-            let cause = entry.cause.and_then(|cause| self.nearest_entry(cause).ok().flatten());
+            let cause = entry.cause.and_then(|cause| self.entry_or_nearest_cause(cause).ok().flatten());
             if cause.is_some_and(|cause| known.contains(&cause.id)) {
                 known.insert(entry.id);
                 found.push(entry);
@@ -335,7 +335,11 @@ impl EventRing {
     }
 
     /// The ongoing entry of a partition.
-    pub(crate) fn ongoing_for(&self, kind: TimelineEventKind, partition: PartitionId) -> Option<&ClusterEvent> {
+    pub(crate) fn ongoing_for_partition(
+        &self,
+        kind: TimelineEventKind,
+        partition: PartitionId,
+    ) -> Option<&ClusterEvent> {
         self.get(*self.ongoing_for.get(&(kind, partition))?)
     }
 
@@ -349,7 +353,7 @@ impl EventRing {
     }
 
     /// The newest entry of a kind whose text contains a name.
-    pub(crate) fn newest_matching(&self, kind: TimelineEventKind, name: &str) -> Option<&ClusterEvent> {
+    pub(crate) fn newest_mentioning(&self, kind: TimelineEventKind, name: &str) -> Option<&ClusterEvent> {
         self.ring.iter().rev().find(|entry| entry.kind == kind && entry.text.contains(name))
     }
 
@@ -372,12 +376,12 @@ impl EventRing {
     /// The entries after the one with this id, the newest id, and whether some in between are no longer kept. After a rewind the newest id can be lower
     /// than `after`: then no entry is returned, and some are reported as missing.
     pub(crate) fn events_after(&self, after: u64, now_ms: u64) -> (Vec<TimelineEvent>, u64, bool) {
-        let has_gap = after > self.last_id || self.ring.missed_after(after) > 0;
+        let has_gap = after > self.last_id || self.ring.missed_count_after(after) > 0;
         (self.ring.after(after).map(|entry| entry.to_timeline_event(now_ms)).collect(), self.last_id, has_gap)
     }
 
     /// The ongoing entries without the ring, for a recording, whose states share one ring.
-    pub(crate) fn ongoing_only(&self) -> EventRing {
+    pub(crate) fn clone_ongoing(&self) -> EventRing {
         EventRing {
             last_id: self.last_id,
             ongoing_for: Arc::clone(&self.ongoing_for),
@@ -389,7 +393,7 @@ impl EventRing {
     }
 
     /// Lends the ring to the ongoing entries of another time, or takes it back.
-    pub(crate) fn swap_ring(&mut self, other: &mut EventRing) {
+    pub(crate) fn swap_history(&mut self, other: &mut EventRing) {
         std::mem::swap(&mut self.ring, &mut other.ring);
         std::mem::swap(&mut self.links, &mut other.links);
         std::mem::swap(&mut self.order, &mut other.order);
@@ -501,7 +505,7 @@ mod tests {
             events.add(mark);
         }
         assert_eq!(events.ring.len(), EVENTS_MAX);
-        assert!(events.nearest_entry(first_event).is_err(), "the first entry is reported as evicted");
+        assert!(events.entry_or_nearest_cause(first_event).is_err(), "the first entry is reported as evicted");
         let timeline = events.timeline(10_000, 60_000);
         assert_eq!(timeline.events.len() + timeline.dropped as usize, EVENTS_MAX);
         assert!(events.ongoing.is_empty());
@@ -517,11 +521,11 @@ mod tests {
         events.link_cause(middle, Some(cause));
         events.link_cause(last, Some(middle));
         assert_eq!(
-            events.nearest_entry(last).expect("it is kept").expect("it is a fact").kind,
+            events.entry_or_nearest_cause(last).expect("it is kept").expect("it is a fact").kind,
             TimelineEventKind::BrokerDied
         );
         let alone = events.allocate_host_event_id();
         events.link_cause(alone, None);
-        assert!(events.nearest_entry(alone).expect("it is kept").is_none());
+        assert!(events.entry_or_nearest_cause(alone).expect("it is kept").is_none());
     }
 }

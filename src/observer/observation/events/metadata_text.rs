@@ -35,7 +35,7 @@ impl TopicNameResolver<'_> {
     }
 }
 
-fn format_ids(brokers: &[BrokerId]) -> String {
+fn format_broker_ids(brokers: &[BrokerId]) -> String {
     if brokers.is_empty() { "none".to_owned() } else { join_ids(brokers) }
 }
 
@@ -44,7 +44,7 @@ pub(crate) fn describe_record(record: &MetadataRecord, names: TopicNameResolver<
     match record {
         MetadataRecord::LeaderChange { leader, epoch } => format!("{leader} leads the quorum in epoch {epoch}"),
         MetadataRecord::Voters { voters } => {
-            format!("voters are {}", format_ids(&voters.keys().copied().collect::<Vec<_>>()))
+            format!("voters are {}", format_broker_ids(&voters.keys().copied().collect::<Vec<_>>()))
         }
         MetadataRecord::Feature { name, level } => format!("feature {name} = {level}"),
         MetadataRecord::RegisterBroker { broker, broker_epoch, .. } => {
@@ -63,7 +63,7 @@ pub(crate) fn describe_record(record: &MetadataRecord, names: TopicNameResolver<
         MetadataRecord::Topic { name, .. } => format!("topic {name} created"),
         MetadataRecord::RemoveTopic { id } => format!("{} deleted", names.topic_name(*id)),
         MetadataRecord::Partition { topic, partition, state } => {
-            let (name, replicas) = (names.topic_name(*topic), format_ids(&state.replicas));
+            let (name, replicas) = (names.topic_name(*topic), format_broker_ids(&state.replicas));
             format!("{name}-{partition} created on {replicas}")
         }
         MetadataRecord::PartitionChange { topic, partition, state } => {
@@ -112,10 +112,10 @@ pub(crate) fn describe_record(record: &MetadataRecord, names: TopicNameResolver<
 
 fn describe_partition_state(state: &PartitionState) -> String {
     let leader = state.leader.map_or_else(|| "has no leader".to_owned(), |leader| format!("led by {leader}"));
-    let mut text = format!("{leader}, epoch {}, ISR {}", state.leader_epoch, format_ids(&state.isr));
+    let mut text = format!("{leader}, epoch {}, ISR {}", state.leader_epoch, format_broker_ids(&state.isr));
     for (word, brokers) in [("ELR", &state.elr), ("adding", &state.adding), ("removing", &state.removing)] {
         if !brokers.is_empty() {
-            text.push_str(&format!(", {word} {}", format_ids(brokers)));
+            text.push_str(&format!(", {word} {}", format_broker_ids(brokers)));
         }
     }
     text

@@ -75,7 +75,7 @@ impl Observer {
     }
 
     /// Adds the faults of a broker's disk, clock and links, before their effects.
-    pub(crate) fn add_broker_faults(&self, explanation: &mut Explanation, broker: BrokerId) {
+    pub(crate) fn add_fault_steps(&self, explanation: &mut Explanation, broker: BrokerId) {
         let is_included = |fault: &ActiveFault| !matches!(fault.kind, FaultKind::Down | FaultKind::Suspended);
         let acting = self.faults.iter().filter(|fault| fault.chips.iter().any(|(id, _)| *id == broker));
         for step in acting.filter(|fault| is_included(&fault.active)).map(|fault| fault_step(&fault.active)) {
@@ -92,7 +92,7 @@ impl Observer {
     }
 
     /// Why time is paused.
-    pub(crate) fn explain_clock(&self) -> Explanation {
+    pub(crate) fn explain_paused_clock(&self) -> Explanation {
         let is_live = matches!(self.time.clock, ClockMode::Live { .. });
         let text = if is_live {
             "It does not: time runs."

@@ -21,7 +21,7 @@ impl Observer {
             explanation.steps.extend(self.slow_poll_step(&detail));
             return Some(explanation);
         }
-        let status = self.groups.status(name, &self.group_data_source())?;
+        let status = self.groups.state_info(name, &self.group_data_source())?;
         let (question, from) = match status.state {
             GroupState::NoCoordinator => {
                 let broker = self.brokers.get(&status.coordinator);
@@ -33,7 +33,7 @@ impl Observer {
         };
         let mut explanation = self.build_explanation(question, from, None);
         explanation.steps.extend(self.slow_poll_step(&detail));
-        explanation.steps.extend(self.throttle_step(&detail));
+        explanation.steps.extend(self.throttled_member_step(&detail));
         let read = detail.partitions.iter().filter(|one| one.owner.is_some());
         let known = read.filter_map(|one| self.partitions.by_name(&one.name.topic, one.name.partition));
         explanation
@@ -51,7 +51,7 @@ impl Observer {
     }
 
     /// The member that brokers throttle most, because its client has used up a quota.
-    fn throttle_step(&self, group: &GroupDetail) -> Option<ExplanationStep> {
+    fn throttled_member_step(&self, group: &GroupDetail) -> Option<ExplanationStep> {
         let wait_ms = |member: &&GroupMember| self.flows.throttle_ms(&member.client, &member.host);
         let worst = group.members.iter().max_by_key(wait_ms)?;
         let wait_ms = Some(wait_ms(&worst)).filter(|wait_ms| *wait_ms > 0)?;
@@ -101,7 +101,7 @@ impl Observer {
             |at_ms, kind, text| explanation.steps.push(ExplanationStep { at_ms, kind, text, expected: false });
         let known = group.partitions.iter().find(|one| one.name == *partition);
         let leader = self.partitions.by_name(&partition.topic, partition.partition);
-        let leader = leader.and_then(|known| known.leader(&self.liveness));
+        let leader = leader.and_then(|known| known.reachable_leader(&self.liveness));
         // A leader that clients or followers cannot reach returns no records, and no error.
         let fault = leader.and_then(|leader| self.events.ongoing_fault_of(leader));
         if let Some(event) = fault {

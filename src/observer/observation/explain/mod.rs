@@ -17,7 +17,7 @@ use super::event_ring::ClusterEvent;
 use super::numbers::format_thousands;
 use super::partition::{BrokerUpState, ObservedPartition, liveness_of};
 use crate::view::{BrokerState, ExplainSubject, Explanation, ExplanationStep, PartitionSeverity, TimelineEventKind};
-use kafkarium_command::timeouts::{format_with_kafka_default, kafka_defaults};
+use kafkarium_command::timeouts::{format_with_kafka_default, kafka_default_config};
 use kafkarium_engine::observe::EventId;
 use kafkarium_protocol::ids::BrokerId;
 
@@ -30,7 +30,7 @@ impl Observer {
     /// The causes of something; `None` if there is nothing to explain.
     pub(super) fn explain(&self, about: &ExplainSubject) -> Option<Explanation> {
         let mut explanation = match about {
-            ExplainSubject::Headline => self.explain_headline()?,
+            ExplainSubject::Headline => self.explain_worst_problem()?,
             ExplainSubject::Partition(name) => {
                 let partition = self.partitions.by_name(&name.topic, name.partition)?;
                 let mut explanation = self.explain_partition(partition);
@@ -42,7 +42,7 @@ impl Observer {
             ExplainSubject::Application(name) => self.explain_application(name)?,
             ExplainSubject::Quorum => self.explain_quorum(),
             ExplainSubject::Faults => self.explain_faults()?,
-            ExplainSubject::Clock => self.explain_clock(),
+            ExplainSubject::Clock => self.explain_paused_clock(),
             ExplainSubject::Transaction(id) => self.explain_transaction(id)?,
         };
         explanation.about = about.clone();
@@ -54,7 +54,7 @@ impl Observer {
         let (mut steps, mut next) = (Vec::new(), from);
         let mut last_id = u64::MAX;
         while let Some(event) = next {
-            match self.events.nearest_entry(event) {
+            match self.events.entry_or_nearest_cause(event) {
                 Err(()) => return (order_cause_first(steps), true),
                 Ok(None) => break,
                 Ok(Some(entry)) => {
@@ -76,7 +76,7 @@ impl Observer {
             (TimelineEventKind::Fenced, Some(broker)) => {
                 let time = format_with_kafka_default(
                     self.setup.cluster.broker_session_timeout_ms,
-                    kafka_defaults().broker_session_timeout_ms,
+                    kafka_default_config().broker_session_timeout_ms,
                 );
                 format!("The controller received no heartbeat from broker {broker} in time ({time}), and fenced it.")
             }
@@ -98,7 +98,7 @@ impl Observer {
                 }
             }
         };
-        let text = match self.format_event_time(entry) {
+        let text = match self.format_event_time_range(entry) {
             between if between.is_empty() => text,
             between => format!("{}{between}.", text.trim_end_matches('.')),
         };
@@ -144,7 +144,7 @@ impl Observer {
                 let question = format!("Why does {name}'s high watermark stand at {at}?");
                 let stall = self
                     .events
-                    .ongoing_for(TimelineEventKind::HighWatermarkStalled, partition.id)
+                    .ongoing_for_partition(TimelineEventKind::HighWatermarkStalled, partition.id)
                     .map(|entry| entry.event);
                 self.build_explanation(question, stall, self.expected_shrink_step(partition))
             }
@@ -158,7 +158,7 @@ impl Observer {
                 let expected = missing.and_then(|broker| self.expected_rejoin_step(partition, broker));
                 let mut explanation =
                     self.build_explanation(question, partition.isr_change.map(|mark| mark.event).or(entry), expected);
-                self.add_root_fault(&mut explanation, missing);
+                self.add_root_cause_step(&mut explanation, missing);
                 explanation
             }
             PartitionSeverity::Healthy => {
@@ -186,18 +186,18 @@ impl Observer {
             BrokerState::Starting => (format!("Why is broker {id} not up yet?"), broker.state_event),
             BrokerState::Suspended => (format!("Why is broker {id} silent?"), broker.state_event),
             BrokerState::Running if self.events.ongoing_fault_of(id).is_none() && broker.outage.is_some() => {
-                return self.explain_recovery(broker);
+                return self.explain_past_outage(broker);
             }
             BrokerState::Running | BrokerState::Stopping => (format!("What is wrong with broker {id}?"), None),
             _ => (format!("Why is broker {id} down?"), broker.fencing.or(broker.state_event)),
         };
         let from = from.or_else(|| self.events.ongoing_fault_of(id).map(|entry| entry.event));
         let mut explanation = self.build_explanation(question, from, None);
-        self.add_broker_faults(&mut explanation, id);
+        self.add_fault_steps(&mut explanation, id);
         if let Some(entry) =
             broker.state_event.filter(|_| broker.state.is_dead() || broker.state == BrokerState::Suspended)
         {
-            self.add_effects(&mut explanation, entry);
+            self.add_consequence_steps(&mut explanation, entry);
             explanation.steps.extend(broker.outage.as_ref().and_then(|loss| self.no_loss_step(loss)));
         }
         explanation.steps.extend(self.expected_fence_step(id));
@@ -214,7 +214,7 @@ impl Observer {
     }
 
     /// In the order of the headline: the worst problem first.
-    fn explain_headline(&self) -> Option<Explanation> {
+    fn explain_worst_problem(&self) -> Option<Explanation> {
         let health = self.health_summary();
         if let Some((event, broken)) = &self.broken {
             return Some(self.build_explanation(format!("Why is {} broken?", broken.rule), Some(*event), None));
@@ -247,7 +247,8 @@ impl Observer {
                 Some(stuck) => self.explain_group(&stuck.name),
                 None if health.disk.is_some() => self.explain_disk_loss(),
                 None => {
-                    let later = || self.explain_denials().or_else(|| self.explain_recovery(self.last_lost_broker()?));
+                    let later =
+                        || self.explain_denials().or_else(|| self.explain_past_outage(self.last_lost_broker()?));
                     self.explain_faults().or_else(later)
                 }
             },
@@ -284,17 +285,17 @@ impl Observer {
     }
 
     /// The course of a loss that is over, for users that ask after they have healed it.
-    fn explain_recovery(&self, broker: &ObservedBroker) -> Option<Explanation> {
+    fn explain_past_outage(&self, broker: &ObservedBroker) -> Option<Explanation> {
         let loss = broker.outage.as_ref()?;
         let question = format!("What did the loss of broker {} lead to?", broker.id);
         let mut explanation = self.build_explanation(question, loss.start_event, None);
-        self.add_effects(&mut explanation, loss.start_event?);
+        self.add_consequence_steps(&mut explanation, loss.start_event?);
         let after = explanation.steps.partition_point(|step| step.at_ms <= loss.last_election_ms);
         explanation.steps.splice(after..after, self.no_loss_step(loss));
         if let Some(at_ms) = loss.back_at_ms {
             let text = "It came back, copied what it missed, and is in sync again.".to_owned();
             explanation.steps.push(ExplanationStep { at_ms, kind: TimelineEventKind::BrokerUp, text, expected: false });
-            if self.partitions.broker_load(broker.id).leaders == 0 {
+            if self.partitions.broker_partition_counts(broker.id).leaders == 0 {
                 let id = broker.id;
                 let text = format!(
                     "{id} follows everywhere until its preferred partitions are given back to it: elect preferred does so now."
@@ -315,7 +316,7 @@ impl Observer {
     }
 
     /// Adds the effects of an event after its causes: the fencing, new leaders and smaller ISRs.
-    fn add_effects(&self, explanation: &mut Explanation, event: EventId) {
+    fn add_consequence_steps(&self, explanation: &mut Explanation, event: EventId) {
         use TimelineEventKind::{
             ControllerElected, ControllerLost, Fenced, HighWatermarkStalled, IsrShrunk, LeaderElected, LeaderLost,
         };
@@ -346,7 +347,7 @@ impl Observer {
     }
 
     /// Adds the cause of a broker's silence as the first step: the leader that shrinks the ISR does not know it.
-    fn add_root_fault(&self, explanation: &mut Explanation, missing: Option<BrokerId>) {
+    fn add_root_cause_step(&self, explanation: &mut Explanation, missing: Option<BrokerId>) {
         let Some(entry) = missing.and_then(|broker| self.events.ongoing_fault_of(broker)) else { return };
         let step = self.event_step(entry);
         let is_before = explanation.steps.first().is_none_or(|first| step.at_ms <= first.at_ms);
@@ -387,7 +388,7 @@ impl Observer {
     fn expected_fence_step(&self, broker: BrokerId) -> Option<ExplanationStep> {
         let timeout_ms = self.setup.cluster.broker_session_timeout_ms;
         let at_ms = self.brokers.get(&broker)?.fence_at_ms(timeout_ms, self.can_predict_fencing())?;
-        let time = format_with_kafka_default(timeout_ms, kafka_defaults().broker_session_timeout_ms);
+        let time = format_with_kafka_default(timeout_ms, kafka_default_config().broker_session_timeout_ms);
         let text = format!(
             "If nothing changes, the controller fences {broker} (broker.session.timeout.ms: {time}) and elects new leaders."
         );
@@ -444,7 +445,7 @@ impl Observer {
         } else {
             " and the high watermark advances.".to_owned()
         };
-        let time = format_with_kafka_default(lag_ms, kafka_defaults().replica_lag_time_max_ms);
+        let time = format_with_kafka_default(lag_ms, kafka_default_config().replica_lag_time_max_ms);
         let text = format!("If nothing changes, {slowest} leaves the ISR (replica.lag.time.max.ms: {time}){end}");
         let at_ms = partition.stalled_since_ms? + lag_ms;
         Some(ExplanationStep { at_ms, kind: TimelineEventKind::IsrShrunk, text, expected: true })

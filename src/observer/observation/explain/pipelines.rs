@@ -35,10 +35,10 @@ impl Observer {
         let mut add_step =
             |kind, text| explanation.steps.push(ExplanationStep { at_ms: now_ms, kind, text, expected: false });
         let is_explained = [
-            self.explain_quota(one, &mut add_step),
-            self.explain_rebalances(one, &mut add_step),
-            self.explain_members(one, slow, &mut add_step),
-            explain_pause(one, &mut add_step),
+            self.add_quota_steps(one, &mut add_step),
+            self.add_rebalance_steps(one, &mut add_step),
+            self.add_member_shortage_step(one, slow, &mut add_step),
+            add_slow_poll_step(one, &mut add_step),
         ];
         if let Some(PipelineBottleneck { takes_per_s, offered_per_s, waits, .. }) = slow {
             if !is_explained.contains(&true) {
@@ -56,18 +56,18 @@ impl Observer {
                 format!("It keeps up: {} records wait for it.", format_number(waits)),
             );
         }
-        for broker in self.slow_replica_disks(one) {
-            self.add_broker_faults(&mut explanation, broker);
+        for broker in self.slow_disk_brokers(one) {
+            self.add_fault_steps(&mut explanation, broker);
         }
         Some(explanation)
     }
 
     /// Adds the quota that it has used up.
-    fn explain_quota(&self, one: &PipelineApplication, add_step: &mut impl FnMut(TimelineEventKind, String)) -> bool {
+    fn add_quota_steps(&self, one: &PipelineApplication, add_step: &mut impl FnMut(TimelineEventKind, String)) -> bool {
         if one.throttle_ms == 0 {
             return false;
         }
-        if let Some(event) = self.events.newest_matching(TimelineEventKind::Throttled, &one.name) {
+        if let Some(event) = self.events.newest_mentioning(TimelineEventKind::Throttled, &one.name) {
             add_step(event.kind, format!("{}.", event.text()));
         }
         let wait = format_duration(one.throttle_ms);
@@ -79,14 +79,14 @@ impl Observer {
     }
 
     /// Adds its groups that read nothing now because they rebalance.
-    fn explain_rebalances(
+    fn add_rebalance_steps(
         &self,
         one: &PipelineApplication,
         add_step: &mut impl FnMut(TimelineEventKind, String),
     ) -> bool {
         let mut is_explained = false;
         for group in &one.groups {
-            let Some(status) = self.groups.status(group, &self.group_data_source()) else { continue };
+            let Some(status) = self.groups.state_info(group, &self.group_data_source()) else { continue };
             let since = format_duration(self.time.at_ms.saturating_sub(status.since_ms));
             let text = match status.state {
                 GroupState::Stable | GroupState::Empty => continue,
@@ -100,7 +100,7 @@ impl Observer {
     }
 
     /// Adds that it has fewer members than partitions.
-    fn explain_members(
+    fn add_member_shortage_step(
         &self,
         one: &PipelineApplication,
         slow: Option<&PipelineBottleneck>,
@@ -119,7 +119,7 @@ impl Observer {
     }
 
     /// Brokers with a slow disk that replicate what it writes: `acks=all` waits for them.
-    fn slow_replica_disks(&self, one: &PipelineApplication) -> BTreeSet<BrokerId> {
+    fn slow_disk_brokers(&self, one: &PipelineApplication) -> BTreeSet<BrokerId> {
         let is_slow = |broker: &BrokerId| {
             let disks = self
                 .faults
@@ -136,7 +136,7 @@ impl Observer {
     }
 }
 
-fn explain_pause(one: &PipelineApplication, add_step: &mut impl FnMut(TimelineEventKind, String)) -> bool {
+fn add_slow_poll_step(one: &PipelineApplication, add_step: &mut impl FnMut(TimelineEventKind, String)) -> bool {
     let is_long = one.pause_ms >= PAUSE_MS;
     if is_long {
         let text =

@@ -174,7 +174,7 @@ impl Observer {
     }
 
     /// The range of a log that brokers report in detail. Details of other partitions are ignored from now on.
-    pub fn sync_selected_range(&mut self) -> Option<PartitionOffsetRange> {
+    pub fn refresh_detail_range(&mut self) -> Option<PartitionOffsetRange> {
         let found = self.last_request.partition_detail.as_ref().and_then(|request| {
             let partition = self.partitions.by_name(&request.partition.topic, request.partition.partition)?;
             Some(PartitionOffsetRange { partition: partition.id, from: request.from, to: request.to })
@@ -186,7 +186,7 @@ impl Observer {
     /// Reads the selected range of a log from the store of a broker that does not answer. Without a selection it costs nothing, and each
     /// range is read once.
     pub fn read_selected_from_store(&mut self, broker: BrokerId, store: &dyn LogReader) {
-        let Some(range) = self.sync_selected_range().filter(|range| self.xray.read.get(&broker) != Some(range)) else {
+        let Some(range) = self.refresh_detail_range().filter(|range| self.xray.read.get(&broker) != Some(range)) else {
             return;
         };
         self.xray.read.insert(broker, range);
@@ -238,7 +238,7 @@ impl Observer {
                 log_end: bar.log_end,
                 in_isr: bar.in_isr,
                 behind: bar.behind,
-                diverges_at: self.diverges_at(partition, bar),
+                diverges_at: self.replica_divergence_offset(partition, bar),
                 batches_from: report(bar.broker).map_or(0, |report| report.detail.from),
                 // An attached cluster does not report batches.
                 batches: report(bar.broker).filter(|_| !self.is_attached).map(|report| Arc::clone(&report.batches)),
@@ -266,7 +266,9 @@ impl Observer {
                 .iter()
                 .map(|known| ProducerDetailView {
                     state: *known,
-                    transactional_id: self.coordinated.transactional_id(&self.liveness, known.summary.producer_id),
+                    transactional_id: self
+                        .coordinated
+                        .transactional_id_of_producer(&self.liveness, known.summary.producer_id),
                 })
                 .collect(),
             producer_count: of_leader.map(|detail| detail.producer_count),
@@ -278,7 +280,7 @@ impl Observer {
     }
 
     /// The offset where a replica's log diverges from the leader's, if it has records beyond.
-    fn diverges_at(&self, partition: &ObservedPartition, bar: &ReplicaView) -> Option<i64> {
+    fn replica_divergence_offset(&self, partition: &ObservedPartition, bar: &ReplicaView) -> Option<i64> {
         let leader = partition.state.leader.filter(|leader| *leader != bar.broker)?;
         let (ahead, own) = (partition.replica_report(leader)?, partition.replica_report(bar.broker)?);
         if ahead.role != ReplicaRole::Leader || ahead.leader_epoch < partition.state.leader_epoch {

@@ -94,7 +94,7 @@ impl PartitionListing {
     }
 
     /// Whether a partition shares the row of its topic. One that lets clients wait has its own.
-    fn is_collapsed(&self, partition: &ObservedPartition) -> bool {
+    fn shares_topic_row(&self, partition: &ObservedPartition) -> bool {
         // A filter for a name shows every partition that matches.
         let is_sought = !self.filter.is_empty() && !self.filter.starts_with('!');
         let is_opened = self.opened.as_ref().is_none_or(|opened| opened.contains(&partition.name.topic));
@@ -106,7 +106,7 @@ impl PartitionListing {
 
     /// Adds a partition to the list.
     fn add(&mut self, partition: &ObservedPartition) {
-        if !self.is_collapsed(partition) {
+        if !self.shares_topic_row(partition) {
             self.rows.insert(self.sort_key(partition));
             return;
         }
@@ -115,7 +115,7 @@ impl PartitionListing {
 
     /// Removes a partition from the list, with the same values as when it was added.
     fn remove(&mut self, partition: &ObservedPartition) {
-        if !self.is_collapsed(partition) {
+        if !self.shares_topic_row(partition) {
             self.rows.remove(&self.sort_key(partition));
             return;
         }
@@ -150,16 +150,16 @@ impl PartitionListing {
             PartitionSort::RecordsBehind => counted.behind_max,
             PartitionSort::Rate => counted.watermark_per_s,
         };
-        (self.sort_group(counted.severity), partition.name.is_internal(), Reverse(weight), partition.name.clone())
+        (self.severity_rank(counted.severity), partition.name.is_internal(), Reverse(weight), partition.name.clone())
     }
 
     /// The sort key of the row that the partitions of a topic share.
     fn collapsed_sort_key(&self, topic: &Arc<str>, folded: CollapsedPartitions) -> PartitionRowKey {
-        (self.sort_group(collapsed_severity(folded)), true, Reverse(0), PartitionName::all_of_topic(topic))
+        (self.severity_rank(collapsed_severity(folded)), true, Reverse(0), PartitionName::all_of_topic(topic))
     }
 
     /// Sorted by severity, each is a group. Otherwise there are two: partitions that need attention, and the others.
-    fn sort_group(&self, severity: PartitionSeverity) -> u8 {
+    fn severity_rank(&self, severity: PartitionSeverity) -> u8 {
         let is_one_of_two = self.sort != PartitionSort::WorstFirst && severity != PartitionSeverity::Healthy;
         if is_one_of_two { 0 } else { severity as u8 }
     }
@@ -189,7 +189,7 @@ struct PartitionCounters {
 
 impl PartitionCounters {
     /// Adds a partition to the counts and rankings, or removes it.
-    fn update(&mut self, partition: &ObservedPartition, add: bool) {
+    fn add_or_remove(&mut self, partition: &ObservedPartition, add: bool) {
         let counted = &partition.counted;
         let step = |number: &mut u32| *number = if add { *number + 1 } else { *number - 1 };
         step(&mut self.totals.partitions);
@@ -231,7 +231,7 @@ impl PartitionCounters {
                 attention.remove(&key)
             };
         }
-        self.topics.update(&partition.name.topic, counted, add);
+        self.topics.add_or_remove_partition(&partition.name.topic, counted, add);
         if self.listing.matches_filter(&partition.name) {
             if add { self.listing.add(partition) } else { self.listing.remove(partition) }
         }
@@ -299,19 +299,19 @@ impl ObservedPartitions {
         self.tally.under_replicated
     }
 
-    pub(super) fn broker_load(&self, broker: BrokerId) -> BrokerPartitionCounts {
+    pub(super) fn broker_partition_counts(&self, broker: BrokerId) -> BrokerPartitionCounts {
         self.tally.shares.get(&broker).copied().unwrap_or_default()
     }
 
     /// The partitions with this prefix, by name.
-    pub(super) fn with_prefix(&self, start: &str) -> impl Iterator<Item = &PartitionName> {
+    pub(super) fn names_with_prefix(&self, start: &str) -> impl Iterator<Item = &PartitionName> {
         let topic = start.rsplit_once('-').map_or(start, |(topic, _)| topic).to_owned();
         let from = PartitionName::new(&topic, i32::MIN);
         self.names.range(from..).map(|(name, _)| name).take_while(move |name| name.topic.starts_with(topic.as_str()))
     }
 
     /// The partitions of a topic, by number.
-    pub(super) fn of_topic(&self, topic: &str) -> impl Iterator<Item = &PartitionName> {
+    pub(super) fn names_in_topic(&self, topic: &str) -> impl Iterator<Item = &PartitionName> {
         let names = self.names.range(PartitionName::new(topic, i32::MIN)..).map(|(name, _)| name);
         names.take_while(move |name| *name.topic == *topic)
     }
@@ -330,7 +330,7 @@ impl ObservedPartitions {
         Arc::make_mut(&mut self.names).insert(partition.name.clone(), partition.id);
         let mut partition = partition;
         partition.counted.severity = PartitionSeverity::Healthy;
-        self.tally.update(&partition, true);
+        self.tally.add_or_remove(&partition, true);
         self.map.insert(partition.id, partition);
     }
 
@@ -345,7 +345,7 @@ impl ObservedPartitions {
     pub(super) fn remove_one(&mut self, id: PartitionId) {
         self.rates.remove(&id);
         if let Some(partition) = self.map.remove(&id) {
-            self.tally.update(&partition, false);
+            self.tally.add_or_remove(&partition, false);
             self.tally.topics.remove_if_empty(&partition.name.topic);
             if self.names.get(&partition.name) == Some(&id) {
                 Arc::make_mut(&mut self.names).remove(&partition.name);
@@ -381,12 +381,12 @@ impl ObservedPartitions {
         let partition = self.map.get_mut(&id)?;
         let changed = change(partition);
         changed.map(|changed| {
-            let counted = partition.contribution(now_ms, liveness);
+            let counted = partition.totals_contribution(now_ms, liveness);
             let transition = SeverityChange { from: partition.counted.severity, to: counted.severity };
             if counted != partition.counted {
-                self.tally.update(partition, false);
+                self.tally.add_or_remove(partition, false);
                 partition.counted = counted;
-                self.tally.update(partition, true);
+                self.tally.add_or_remove(partition, true);
             }
             if transition.from != transition.to {
                 partition.severity_since_ms = match transition.to {
@@ -416,7 +416,7 @@ impl ObservedPartitions {
                 return listing.folded.get(&name.topic).map(|folded| listing.collapsed_sort_key(&name.topic, *folded));
             }
             let partition = self.map.get(self.names.get(name)?)?;
-            (!listing.is_collapsed(partition)).then(|| listing.sort_key(partition))
+            (!listing.shares_topic_row(partition)).then(|| listing.sort_key(partition))
         });
         self.rows_touched += rows.len();
         PartitionRows {
@@ -438,14 +438,14 @@ impl ObservedPartitions {
         self.rows_touched += self.map.len();
         let passing = self.map.values().filter(|partition| listing.matches_filter(&partition.name));
         let (folded, shown): (Vec<&ObservedPartition>, Vec<&ObservedPartition>) =
-            passing.partition(|one| listing.is_collapsed(one));
+            passing.partition(|one| listing.shares_topic_row(one));
         listing.rows = shown.into_iter().map(|partition| listing.sort_key(partition)).collect();
         folded.into_iter().for_each(|partition| listing.add(partition));
         self.tally.listing = listing;
     }
 
     /// At most three of each severity except healthy, worst first.
-    pub(super) fn worst(&self, liveness: &LivenessByBroker) -> Vec<UnhealthyPartition> {
+    pub(super) fn worst_per_severity(&self, liveness: &LivenessByBroker) -> Vec<UnhealthyPartition> {
         let severities = [PartitionSeverity::NoLeader, PartitionSeverity::Stalled, PartitionSeverity::MissingCopy];
         let first = |severity: PartitionSeverity| {
             let from = (severity, false, PartitionName::new("", i32::MIN));

@@ -214,7 +214,7 @@ impl ObservedPartition {
         broker: BrokerId,
         replica: &ReplicaSnapshot,
     ) -> Option<ObservedReplicaUpdate> {
-        let leader_end = self.reference_end();
+        let leader_end = self.reference_log_end();
         let before = self.replica_report(broker);
         let gap = |end: i64| leader_end.map(|leader_end| leader_end - end);
         let report = ObservedReplica {
@@ -295,12 +295,12 @@ impl ObservedPartition {
     }
 
     /// The leader that can be reached.
-    pub(crate) fn leader(&self, liveness: &LivenessByBroker) -> Option<BrokerId> {
+    pub(crate) fn reachable_leader(&self, liveness: &LivenessByBroker) -> Option<BrokerId> {
         self.state.reachable_leader(|broker| is_up(liveness, broker))
     }
 
     /// The log end offset that replicas are compared with: the leader's, or the highest.
-    fn reference_end(&self) -> Option<i64> {
+    fn reference_log_end(&self) -> Option<i64> {
         let of_leader = self.state.leader.and_then(|leader| self.replica_report(leader)).map(|report| report.log_end);
         of_leader.or_else(|| self.replica_reports.iter().map(|report| report.log_end).max())
     }
@@ -336,8 +336,8 @@ impl ObservedPartition {
     }
 
     /// What the partition adds to the totals now.
-    pub(crate) fn contribution(&self, now_ms: u64, liveness: &LivenessByBroker) -> PartitionContribution {
-        let leader = self.leader(liveness);
+    pub(crate) fn totals_contribution(&self, now_ms: u64, liveness: &LivenessByBroker) -> PartitionContribution {
+        let leader = self.reachable_leader(liveness);
         let is_stalled = self.stalled_since_ms.is_some_and(|since| now_ms.saturating_sub(since) >= STALL_MS);
         let is_under_replicated = self.state.is_under_replicated();
         let severity = match leader {
@@ -356,13 +356,13 @@ impl ObservedPartition {
             watermark_per_s: leader.map_or(0, |_| self.watermark_per_s),
             behind_max: replicas.iter().map(|(_, _, behind)| *behind).max().unwrap_or(0),
             bytes: self.size_bytes(),
-            moving: self.reassignment_bytes(),
+            moving: self.reassignment_progress(),
             replicas,
         }
     }
 
     /// During a reassignment: the bytes that its new replicas have, and that they will have.
-    fn reassignment_bytes(&self) -> Option<(u64, u64)> {
+    fn reassignment_progress(&self) -> Option<(u64, u64)> {
         let total = self.size_bytes();
         let copied = |broker: &BrokerId| match self.replica_report(*broker) {
             _ if self.state.isr.contains(broker) => total,
@@ -382,7 +382,7 @@ impl ObservedPartition {
 
     /// The lag of a replica in records, and how many of its own records it will truncate.
     pub(crate) fn replica_lag(&self, broker: BrokerId) -> (u64, u64) {
-        let (Some(end), Some(report)) = (self.reference_end(), self.replica_report(broker)) else { return (0, 0) };
+        let (Some(end), Some(report)) = (self.reference_log_end(), self.replica_report(broker)) else { return (0, 0) };
         if self.state.leader == Some(broker) {
             return (0, 0);
         }
@@ -421,7 +421,7 @@ impl ObservedPartition {
 
     /// Its row in the console.
     pub(crate) fn row(&self, liveness: &LivenessByBroker) -> PartitionRow {
-        let leader = self.leader(liveness);
+        let leader = self.reachable_leader(liveness);
         let severity = self.counted.severity;
         let replica = |broker: &BrokerId| {
             let (behind, to_truncate) = self.replica_lag(*broker);

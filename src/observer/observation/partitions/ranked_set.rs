@@ -49,7 +49,7 @@ impl<K: Ord + Clone> RankedSet<K> {
     }
 
     /// The index of the chunk where a key is or would be.
-    fn chunk_of(&self, key: &K) -> usize {
+    fn chunk_index(&self, key: &K) -> usize {
         self.chunks.partition_point(|chunk| chunk.last().expect("no chunk is empty") < key)
     }
 
@@ -60,7 +60,7 @@ impl<K: Ord + Clone> RankedSet<K> {
             self.len = 1;
             return true;
         }
-        let at = self.chunk_of(&key).min(self.chunks.len() - 1);
+        let at = self.chunk_index(&key).min(self.chunks.len() - 1);
         let Err(index) = self.chunks[at].binary_search(&key) else { return false };
         let chunk = Arc::make_mut(&mut self.chunks[at]);
         chunk.insert(index, key);
@@ -74,7 +74,7 @@ impl<K: Ord + Clone> RankedSet<K> {
 
     /// Removes a member; false if it was not there.
     pub(crate) fn remove(&mut self, key: &K) -> bool {
-        let at = self.chunk_of(key);
+        let at = self.chunk_index(key);
         let Some(chunk) = self.chunks.get_mut(at) else { return false };
         let Ok(index) = chunk.binary_search(key) else { return false };
         let chunk = Arc::make_mut(chunk);

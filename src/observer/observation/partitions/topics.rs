@@ -133,7 +133,7 @@ pub(crate) struct ObservedTopics {
 
 impl ObservedTopics {
     /// Adds a partition to the sums of its topic, or removes it.
-    pub(crate) fn update(&mut self, name: &Arc<str>, counted: &PartitionContribution, add: bool) {
+    pub(crate) fn add_or_remove_partition(&mut self, name: &Arc<str>, counted: &PartitionContribution, add: bool) {
         let is_new = self.known.get(name).is_none();
         if is_new {
             self.known.insert(Arc::clone(name), TopicCounters::default());
@@ -175,7 +175,7 @@ impl ObservedTopics {
         Some(PipelineTopic {
             records_per_s: topic.records_per_s,
             severity: topic.severity(),
-            history: topic.rates.newest(samples.clamp(1, RATE_SAMPLES)),
+            history: topic.rates.newest_samples(samples.clamp(1, RATE_SAMPLES)),
             ..PipelineTopic::default()
         })
     }
@@ -192,7 +192,7 @@ impl ObservedTopics {
     }
 
     /// Samples the rates, at most once per interval.
-    pub(crate) fn sample(&mut self, at_ms: u64) {
+    pub(crate) fn sample_rates(&mut self, at_ms: u64) {
         let slot = at_ms / RATE_EVERY_MS;
         if self.sampled_at == Some(slot) {
             return;
@@ -280,7 +280,7 @@ impl ObservedTopics {
             under_replicated: topic.under_replicated,
             moving: topic.moving,
             records_per_s: topic.records_per_s,
-            rate_history: topic.rates.newest(request.spark_samples),
+            rate_history: topic.rates.newest_samples(request.spark_samples),
             bytes: Some(topic.bytes),
             cleanup: cleanup.join(","),
             changed: own.map_or(0, |own| u32::try_from(own.len()).unwrap_or(u32::MAX)),

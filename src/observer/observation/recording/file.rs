@@ -112,7 +112,7 @@ impl Recording {
     ///
     /// # Errors
     /// Why the file cannot be shown.
-    pub fn read(file: impl Read) -> Result<Recording, RecordingFileError> {
+    pub fn from_reader(file: impl Read) -> Result<Recording, RecordingFileError> {
         let mut bytes = Vec::new();
         file.take(SIZE_MAX as u64 + 1).read_to_end(&mut bytes)?;
         let Some((mark, rest)) = bytes.split_at_checked(MAGIC.len()) else {
@@ -234,7 +234,7 @@ mod tests {
         let header = rmp_serde::to_vec_named(&RecordingHeader { program: "0".to_owned(), frames: 1 }).expect("written");
         let read = |content: &[u8]| {
             let file = [&MAGIC[..], &[VERSION], &zstd::encode_all(content, ZSTD_LEVEL).expect("compressed")].concat();
-            Recording::read(&file[..]).expect_err("no recording").to_string()
+            Recording::from_reader(&file[..]).expect_err("no recording").to_string()
         };
         for end in 0..=header.len() {
             assert_eq!(read(&header[..end]), "it was cut short: its end is missing", "at {end}");

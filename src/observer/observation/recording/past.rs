@@ -34,7 +34,7 @@ impl Observer {
             image_from: self.image_from,
             partitions: self.partitions.clone_for_recording(),
             coordinated: self.coordinated.clone(),
-            events: self.events.ongoing_only(),
+            events: self.events.clone_ongoing(),
             stalls: TimeSeriesRing::new(STRIP_EVERY_MS, 1),
             bytes_in: TimeSeriesRing::new(STRIP_EVERY_MS, 1),
             faults: self.faults.clone(),
@@ -122,7 +122,7 @@ impl Observer {
     }
 
     fn swap_event_history(&mut self, past: &mut Observer) {
-        self.events.swap_ring(&mut past.events);
+        self.events.swap_history(&mut past.events);
         std::mem::swap(&mut self.stalls, &mut past.stalls);
         std::mem::swap(&mut self.bytes_in, &mut past.bytes_in);
     }

@@ -112,7 +112,7 @@ impl StateRecorder {
     }
 
     /// Records a state, if one is due. Called after every round of snapshots.
-    pub fn record(&mut self, live: &Observer) {
+    pub fn record_if_due(&mut self, live: &Observer) {
         let (at_ms, last_event_id) = (live.time().at_ms, live.events.last_id());
         if let Some(newest) = self.frames.back() {
             let has_new_event = last_event_id > newest.last_event_id;

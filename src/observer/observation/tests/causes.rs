@@ -124,10 +124,10 @@ fn a_past_explanation_ends_where_it_did_then() {
     let (mut host, mut recorder) = (FakeHost::new(6), StateRecorder::new(LIMITS));
     host.kill_2();
     host.report_snapshots();
-    recorder.record(&host.observer);
+    recorder.record_if_due(&host.observer);
     let (died_ms, then) = (host.now_ms, host.explain(ExplainSubject::Headline));
     host.fail_over();
-    recorder.record(&host.observer);
+    recorder.record_if_due(&host.observer);
     let (led_ms, later) = (host.now_ms, host.explain(ExplainSubject::Headline));
     host.observer.set_broker_state(broker_id(2), BrokerState::Starting, None);
     host.observer.set_broker_state(broker_id(2), BrokerState::Running, None);
@@ -136,7 +136,7 @@ fn a_past_explanation_ends_where_it_did_then() {
     for _ in 0..3 {
         host.advance(500);
         host.report_snapshots();
-        recorder.record(&host.observer);
+        recorder.record_if_due(&host.observer);
     }
     assert_ne!(host.explain(ExplainSubject::Headline)[0], then[0]);
     for (at_ms, steps) in [(died_ms, then), (led_ms, later)] {

@@ -61,7 +61,7 @@ impl FakeHost {
     /// Three running brokers, and `orders` with this many partitions of three replicas, led in turn.
     fn new(partitions: i32) -> FakeHost {
         let ids = [broker_id(1), broker_id(2), broker_id(3)];
-        let cluster = ClusterConfig::preset(Timing::Lab, "test", 3);
+        let cluster = ClusterConfig::for_timing(Timing::Lab, "test", 3);
         let setup = ObserverConfig {
             name: "local".into(),
             bootstrap_servers: "localhost:9092".into(),
@@ -678,14 +678,14 @@ fn completions_show_the_state_of_each_name() {
     host.add_topic("payments", 200, 2);
     host.report_snapshots();
     host.kill_2();
-    let notes: Vec<String> = host.observer.brokers().into_iter().map(|value| value.note).collect();
+    let notes: Vec<String> = host.observer.broker_candidates().into_iter().map(|value| value.note).collect();
     assert_eq!(notes, ["controller, leads 2", "killed", "leads 1"]);
     let texts = |values: Vec<kafkarium_command::CompletionCandidate>| {
         values.into_iter().map(|value| value.text).collect::<Vec<_>>()
     };
-    assert_eq!(texts(kafkarium_command::CompletionSource::topics(&host.observer, "pa")), ["payments"]);
-    assert_eq!(texts(host.observer.partitions("payments-")), ["payments-0", "payments-1"]);
-    assert!(texts(host.observer.settings("min.insync")).contains(&"min.insync.replicas".to_owned()));
+    assert_eq!(texts(kafkarium_command::CompletionSource::topic_candidates(&host.observer, "pa")), ["payments"]);
+    assert_eq!(texts(host.observer.partition_candidates("payments-")), ["payments-0", "payments-1"]);
+    assert!(texts(host.observer.setting_candidates("min.insync")).contains(&"min.insync.replicas".to_owned()));
     let found = host.observer.topic_summaries("ent", 10);
     assert_eq!((found.len(), found[0].partitions, found[0].replicas), (1, 2, 3));
 }

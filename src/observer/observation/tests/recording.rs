@@ -25,7 +25,7 @@ impl RecordedHost {
             }
         }
         self.host.report_snapshots();
-        self.recorder.record(&self.host.observer);
+        self.recorder.record_if_due(&self.host.observer);
     }
 
     fn view_at(&mut self, at_ms: u64, request: ViewRequest) -> ClusterView {
@@ -233,7 +233,7 @@ fn failover() -> RecordedHost {
 fn a_file_shows_every_moment_as_the_recording_does() {
     let mut recorded = failover();
     let file = recorded.recorder.to_recording(&recorded.host.observer).to_bytes().expect("written");
-    let (mut recorder, mut present) = Recording::read(&file[..]).expect("read").into_parts();
+    let (mut recorder, mut present) = Recording::from_reader(&file[..]).expect("read").into_parts();
     assert_eq!(recorder.len(), recorded.recorder.len());
     let topics = TopicsViewRequest {
         sort: TopicSort::default(),
@@ -283,7 +283,7 @@ fn what_frames_share_is_in_a_file_once() {
 fn a_file_that_is_damaged_cut_short_or_something_else_is_refused_with_the_reason() {
     let recorded = failover();
     let file = recorded.recorder.to_recording(&recorded.host.observer).to_bytes().expect("written");
-    let refused = |bytes: &[u8]| Recording::read(bytes).expect_err("it cannot be shown");
+    let refused = |bytes: &[u8]| Recording::from_reader(bytes).expect_err("it cannot be shown");
     for end in [1, 7, 8, 9, 60, file.len() / 2, file.len() - 1] {
         assert!(matches!(refused(&file[..end]), RecordingFileError::Truncated), "{end}: {}", refused(&file[..end]));
     }
@@ -292,7 +292,10 @@ fn a_file_that_is_damaged_cut_short_or_something_else_is_refused_with_the_reason
         damaged[index] ^= 0x10;
         // Some bits of the compressed data have no effect.
         let decodes_the_same = || zstd::decode_all(&damaged[8..]).ok() == zstd::decode_all(&file[8..]).ok();
-        assert!(Recording::read(&damaged[..]).is_err() || decodes_the_same(), "a bit of byte {index} is another one");
+        assert!(
+            Recording::from_reader(&damaged[..]).is_err() || decodes_the_same(),
+            "a bit of byte {index} is another one"
+        );
     }
     assert!(matches!(refused(&[&file[..], b"more"].concat()), RecordingFileError::Damaged(_)));
     let mut newer = file.clone();

@@ -28,7 +28,7 @@ fn a_topic_adds_up_its_partitions_as_they_change() {
 #[test]
 fn topics_are_listed_by_size_as_they_grow() {
     let mut topics = crate::observation::topics::ObservedTopics::default();
-    let (image, cluster) = (MetadataImage::default(), ClusterConfig::preset(Timing::Lab, "a cluster", 3));
+    let (image, cluster) = (MetadataImage::default(), ClusterConfig::for_timing(Timing::Lab, "a cluster", 3));
     let counted = |bytes| PartitionContribution {
         bytes,
         severity: PartitionSeverity::Healthy,
@@ -39,13 +39,13 @@ fn topics_are_listed_by_size_as_they_grow() {
         topics.view(&request, &image, &cluster).rows.iter().map(|row| row.name.to_string()).collect()
     };
     for (name, bytes) in [("a", 10), ("b", 30), ("c", 20)] {
-        topics.update(&name.into(), &counted(bytes), true);
+        topics.add_or_remove_partition(&name.into(), &counted(bytes), true);
     }
     assert_eq!(listed(&mut topics, TopicSort::Size), ["b", "c", "a"]);
-    topics.update(&"a".into(), &counted(10), false);
-    topics.update(&"a".into(), &counted(40), true);
+    topics.add_or_remove_partition(&"a".into(), &counted(10), false);
+    topics.add_or_remove_partition(&"a".into(), &counted(40), true);
     assert_eq!(listed(&mut topics, TopicSort::Size), ["a", "b", "c"]);
-    topics.update(&"b".into(), &counted(30), false);
+    topics.add_or_remove_partition(&"b".into(), &counted(30), false);
     topics.remove_if_empty(&"b".into());
     assert_eq!(listed(&mut topics, TopicSort::Size), ["a", "c"]);
     assert_eq!(listed(&mut topics, TopicSort::Name), ["a", "c"]);

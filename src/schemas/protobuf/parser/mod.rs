@@ -70,7 +70,7 @@ pub(super) fn parse(name: &str, source: &str) -> Result<FileDescriptorProto, Str
 ///
 /// # Errors
 /// The first invalid token.
-pub(super) fn normalize(source: &str) -> Result<String, String> {
+pub(super) fn normalize_source(source: &str) -> Result<String, String> {
     let texts = tokenize(source)?.into_iter().map(|(token, _)| token.to_string());
     Ok(texts.collect::<Vec<_>>().join(" "))
 }

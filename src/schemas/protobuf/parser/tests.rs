@@ -174,7 +174,7 @@ fn a_syntax_error_has_line_and_column() {
 fn comments_and_whitespace_are_ignored() {
     let (long, short) =
         ("// Hi.\nmessage A { /* all */\n  optional int32 a = 1; // one\n}\n", "message A{optional int32 a=1;}");
-    assert_eq!(normalize(long), normalize(short));
-    assert_ne!(normalize(long), normalize("message A{optional int32 a=2;}"));
-    assert!(normalize("\"").is_err());
+    assert_eq!(normalize_source(long), normalize_source(short));
+    assert_ne!(normalize_source(long), normalize_source("message A{optional int32 a=2;}"));
+    assert!(normalize_source("\"").is_err());
 }

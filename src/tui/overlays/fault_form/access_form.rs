@@ -180,7 +180,7 @@ pub(super) fn build_command(form: &CommandForm, subject: CommandFormKind) -> Opt
 }
 
 /// The password that a form sets.
-pub(super) fn build_password(form: &CommandForm) -> NewPassword {
+pub(super) fn build_password_change(form: &CommandForm) -> NewPassword {
     let is_shorter = form.trimmed_value("logs in by") == MECHANISMS[1];
     NewPassword {
         user: form.trimmed_value("user").to_owned(),

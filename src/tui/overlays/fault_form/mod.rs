@@ -16,7 +16,7 @@
 mod access_form;
 
 use super::fields::{FieldValidation, FormField, FormFieldValue};
-use super::{draw_dialog, palette};
+use super::{draw_dialog_frame, palette};
 use crate::commands::is_valid_lesson_name;
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::msg::{Cmd, CommandPreview, DialogResponse};
@@ -199,7 +199,7 @@ impl CommandForm {
     }
 
     /// Validates a field.
-    pub fn validate(&self, label: &str) -> FieldValidation {
+    pub fn validate_field(&self, label: &str) -> FieldValidation {
         if self.subject.is_access() {
             return access_form::validate_field(self, self.subject, label);
         }
@@ -257,13 +257,13 @@ impl CommandForm {
     }
 
     fn first_invalid_field(&self) -> Option<usize> {
-        self.fields.iter().position(|field| matches!(self.validate(field.label), FieldValidation::Invalid(_)))
+        self.fields.iter().position(|field| matches!(self.validate_field(field.label), FieldValidation::Invalid(_)))
     }
 
     /// The commands of the form, in their order.
     pub fn command_lines(&self) -> Vec<String> {
         match self.subject {
-            CommandFormKind::Link(from, to) => self.link_command_lines(from, to),
+            CommandFormKind::Link(from, to) => self.format_link_commands(from, to),
             CommandFormKind::SlowDisk(id)
                 if parse_duration(self.trimmed_value("each write")).is_ok_and(|time| time.is_zero()) =>
             {
@@ -292,10 +292,10 @@ impl CommandForm {
             return None;
         };
         let server = Some(&self.server).filter(|server| !server.is_empty())?;
-        Some(format!("kafka-acls.sh --bootstrap-server {server} {}", change.kafka_acls_options("add")))
+        Some(format!("kafka-acls.sh --bootstrap-server {server} {}", change.format_kafka_acls_flags("add")))
     }
 
-    fn link_command_lines(&self, from: BrokerId, to: BrokerId) -> Vec<String> {
+    fn format_link_commands(&self, from: BrokerId, to: BrokerId) -> Vec<String> {
         let both = self.trimmed_value("applies to") == DIRECTIONS[1];
         let between = if both { " " } else { " to " };
         let spec = format!("{}{between}{}", format_link_end(from), format_link_end(to));
@@ -350,7 +350,7 @@ impl CommandForm {
     }
 
     /// Requests the effect of the last command, which is the most severe.
-    pub fn preview_requests(&self) -> Vec<Cmd> {
+    pub fn request_preview(&self) -> Vec<Cmd> {
         match self.command_lines().pop() {
             Some(line) if self.first_invalid_field().is_none() && self.subject != CommandFormKind::Save => {
                 vec![Cmd::RequestForecast(line)]
@@ -398,7 +398,7 @@ impl CommandForm {
             (FormFieldValue::Choice(..), _) => false,
             (FormFieldValue::Text(input) | FormFieldValue::Secret(input), _) => edit_input(input, key),
         };
-        DialogResponse { close: false, cmds: if changed { self.preview_requests() } else { Vec::new() } }
+        DialogResponse { close: false, cmds: if changed { self.request_preview() } else { Vec::new() } }
     }
 
     /// Pasted text goes into the field with the focus.
@@ -406,7 +406,7 @@ impl CommandForm {
         if let FormFieldValue::Text(input) | FormFieldValue::Secret(input) = &mut self.fields[self.focus].content {
             insert_text(input, pasted);
         }
-        DialogResponse { close: false, cmds: self.preview_requests() }
+        DialogResponse { close: false, cmds: self.request_preview() }
     }
 
     fn submit(&mut self) -> DialogResponse {
@@ -415,7 +415,7 @@ impl CommandForm {
             return DialogResponse::stay();
         }
         if self.subject == CommandFormKind::Password {
-            return DialogResponse::close_with(Cmd::SetPassword(access_form::build_password(self)));
+            return DialogResponse::close_with(Cmd::SetPassword(access_form::build_password_change(self)));
         }
         // The form has shown the effect, so there is no second question about damage that cannot be undone.
         let to_cmd = if matches!(self.subject, CommandFormKind::Corrupt(_)) { Cmd::Submit } else { Cmd::Run };
@@ -450,13 +450,13 @@ impl CommandForm {
         let wide = 86.min(area.width.saturating_sub(2));
         let gap = u16::from(area.height >= 22);
         let height = u16::try_from(self.fields.len()).unwrap_or(u16::MAX) + 3 + 5 + 3 * gap + 3;
-        let inside = draw_dialog(pen, area, wide, height, ColorRole::Focus, &self.title(), &keys);
+        let inside = draw_dialog_frame(pen, area, wide, height, ColorRole::Focus, &self.title(), &keys);
         let mut y = inside.y + gap;
         for (index, entry) in self.fields.iter().enumerate() {
             if y < inside.bottom() {
                 let cells = VALUE_CELLS.min(inside.width.saturating_sub(LABEL_CELLS));
                 let row = Rect { y, height: 1, ..inside };
-                entry.draw(pen, row, [LABEL_CELLS, cells], &self.validate(entry.label), index == self.focus);
+                entry.draw(pen, row, [LABEL_CELLS, cells], &self.validate_field(entry.label), index == self.focus);
             }
             y += 1;
         }
@@ -483,7 +483,7 @@ impl CommandForm {
         }
         let forecast = self.forecast.as_ref().filter(|forecast| lines.last() == Some(&forecast.line));
         if let Some(consequence) = forecast.and_then(|forecast| forecast.effect.as_ref()) {
-            let (role, glyph) = palette::severity_style(consequence.severity);
+            let (role, glyph) = palette::severity_color_and_glyph(consequence.severity);
             for (row, text) in wrap(&consequence.text, inside.width.saturating_sub(2)).into_iter().take(2).enumerate() {
                 let mark = if row == 0 { glyph } else { " " };
                 write_line(&format!("{mark} {text}"), theme.fg(role));

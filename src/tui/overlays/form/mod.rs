@@ -167,12 +167,12 @@ impl CurrentTopicConfig {
 impl TopicForm {
     /// A form for a topic (empty: none chosen yet).
     pub fn new(kind: TopicFormKind, topic: &str, view: &ClusterView) -> TopicForm {
-        TopicForm::with_current_config(kind, topic, None, view)
+        TopicForm::from_current_config(kind, topic, None, view)
     }
 
     /// The form that alters a topic; with a setting (`segment.bytes=…`) the cursor is there.
     pub fn for_alter(detail: &TopicDetail, setting: Option<&str>, view: &ClusterView) -> TopicForm {
-        let mut form = TopicForm::with_current_config(
+        let mut form = TopicForm::from_current_config(
             TopicFormKind::AlterTopic,
             "",
             Some(CurrentTopicConfig::from_detail(detail)),
@@ -188,7 +188,7 @@ impl TopicForm {
 
     /// The form that sends a record again. The user may edit it.
     pub fn for_resend(topic: &str, record: &DisplayRecord, view: &ClusterView) -> TopicForm {
-        let mut form = TopicForm::with_current_config(TopicFormKind::Produce, topic, None, view);
+        let mut form = TopicForm::from_current_config(TopicFormKind::Produce, topic, None, view);
         let text_of = |part: &Option<String>| part.clone().unwrap_or_default();
         let headers: Vec<String> = record.headers.iter().map(|(name, value)| format!("{name}={value}")).collect();
         // A negative partition means: by the key.
@@ -213,7 +213,7 @@ impl TopicForm {
         form
     }
 
-    fn with_current_config(
+    fn from_current_config(
         kind: TopicFormKind,
         topic: &str,
         current: Option<CurrentTopicConfig>,
@@ -540,7 +540,7 @@ mod tests {
         for character in "or ders".chars() {
             press(&mut form, KeyCode::Char(character));
         }
-        assert!(matches!(form.validate(0), FieldValidation::Invalid(_)));
+        assert!(matches!(form.validate_field(0), FieldValidation::Invalid(_)));
         press(&mut form, KeyCode::Backspace);
     }
 
@@ -573,7 +573,7 @@ mod tests {
 
     #[test]
     fn a_form_that_alters_names_what_it_changes_and_nothing_else() {
-        let mut form = TopicForm::with_current_config(
+        let mut form = TopicForm::from_current_config(
             TopicFormKind::AlterTopic,
             "",
             Some(CurrentTopicConfig {
@@ -608,9 +608,9 @@ mod tests {
             (0..count).map(topic).collect()
         };
         form.set_topics(summaries(TOPICS_MAX - 1));
-        assert!(matches!(form.validate(0), FieldValidation::Invalid(_)));
+        assert!(matches!(form.validate_field(0), FieldValidation::Invalid(_)));
         form.set_topics(summaries(TOPICS_MAX));
-        assert_eq!(form.validate(0), FieldValidation::Valid);
+        assert_eq!(form.validate_field(0), FieldValidation::Valid);
     }
 
     /// Text cannot show the difference between an empty key and null, or blanks at the end, so fields that were not edited are sent unchanged.
@@ -641,9 +641,9 @@ mod tests {
     #[test]
     fn an_empty_value_with_a_key_is_a_tombstone() {
         let mut form = TopicForm::new(TopicFormKind::Produce, "orders", &ClusterView::default());
-        assert!(matches!(form.validate(2), FieldValidation::Invalid(_)));
+        assert!(matches!(form.validate_field(2), FieldValidation::Invalid(_)));
         form.fields[1] = FormField::new_text("key", "k", "");
-        assert!(matches!(form.validate(2), FieldValidation::Warning(_)));
+        assert!(matches!(form.validate_field(2), FieldValidation::Warning(_)));
         assert_eq!(form.build_draft().value, None);
     }
 }

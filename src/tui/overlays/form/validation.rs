@@ -38,7 +38,7 @@ fn validate_number(value: &str, min: u64, max: u64) -> FieldValidation {
 
 impl TopicForm {
     /// Validates the field at `index`.
-    pub fn validate(&self, index: usize) -> FieldValidation {
+    pub fn validate_field(&self, index: usize) -> FieldValidation {
         let value = self.value_at(index);
         match (self.kind, self.fields[index].label) {
             (TopicFormKind::NewTopic, "name") => self.validate_name(value),
@@ -183,7 +183,7 @@ impl TopicForm {
     }
 
     pub(super) fn first_invalid_field(&self) -> Option<usize> {
-        (0..self.fields.len()).find(|&index| matches!(self.validate(index), FieldValidation::Invalid(_)))
+        (0..self.fields.len()).find(|&index| matches!(self.validate_field(index), FieldValidation::Invalid(_)))
     }
 }
 

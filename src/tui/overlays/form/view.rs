@@ -6,7 +6,7 @@
 
 use super::{TopicForm, TopicFormKind};
 use crate::glyphs;
-use crate::overlays::draw_dialog;
+use crate::overlays::draw_dialog_frame;
 use crate::pen::{Pen, styled, width, wrap};
 use crate::theme::ColorRole;
 use kafkarium_observer::view::{ClusterView, PlacementPreview};
@@ -60,11 +60,11 @@ impl TopicForm {
         let gap = u16::from(area.height >= 30);
         let rows = self.fields.len() + kafka_commands.len();
         let height = u16::try_from(rows).unwrap_or(u16::MAX).saturating_add(preview + 5 + 4 * gap);
-        let inside = draw_dialog(pen, area, wide, height, ColorRole::Focus, &title, &keys);
+        let inside = draw_dialog_frame(pen, area, wide, height, ColorRole::Focus, &title, &keys);
         let y = self.draw_fields(pen, Rect { y: inside.y + gap, height: inside.height.saturating_sub(gap), ..inside });
         let mut y = y + gap;
         let theme = pen.theme;
-        let (help, role) = match self.validate(self.focus).display_parts() {
+        let (help, role) = match self.validate_field(self.focus).glyph_message_color() {
             // It does not fit beside the field, so it is shown here in full.
             (glyph, message, role) if pen.width(message) + 2 > validation_width(inside, label_width) => {
                 (format!("{glyph} {message}"), role)
@@ -104,7 +104,7 @@ impl TopicForm {
             if y >= area.bottom() {
                 return y;
             }
-            entry.draw(pen, Rect { y, height: 1, ..area }, cells, &self.validate(index), index == self.focus);
+            entry.draw(pen, Rect { y, height: 1, ..area }, cells, &self.validate_field(index), index == self.focus);
             y += 1;
         }
         y

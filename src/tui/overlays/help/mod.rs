@@ -7,7 +7,7 @@
 pub mod pages;
 mod terms;
 
-use super::{DialogContext, draw_dialog, draw_input, scroll_for_key};
+use super::{DialogContext, draw_dialog_frame, draw_input, scroll_for_key};
 use crate::glyphs;
 use crate::input::{KeyCode, KeyEvent};
 use crate::keymap::{HelpSection, KEYMAP, KeyBinding, find_binding};
@@ -72,7 +72,7 @@ impl HelpDialog {
 
     pub(crate) fn on_key(&mut self, key: &KeyEvent, context: DialogContext<'_>) -> DialogResponse {
         let (cells, visible_rows) = self.page_size(context.body_area());
-        let lines = self.lines(context.theme, context.view, cells).len();
+        let lines = self.build_lines(context.theme, context.view, cells).len();
         if let Some(to) = scroll_for_key(self.scroll, key, lines, visible_rows) {
             self.scroll = to;
             return DialogResponse::stay();
@@ -107,14 +107,14 @@ impl HelpDialog {
         let keys = [("type", "to search"), ("↑ ↓ PgUp PgDn", "scroll"), ("Esc", "close")];
         let (cells, rows) = dialog_size(area);
         let title = format!("Keys on {}", self.spec.name);
-        let inside = draw_dialog(pen, area, cells, rows, ColorRole::Focus, &title, &keys);
+        let inside = draw_dialog_frame(pen, area, cells, rows, ColorRole::Focus, &title, &keys);
         let mut y = inside.y;
         if !self.search.value().is_empty() {
             let x = pen.draw_text(inside.x, y, 10, "search ", pen.theme.fg(ColorRole::Dim));
             draw_input(pen, x, y, 24.min(inside.width), &self.search, true);
             y += 1;
         }
-        let lines = self.lines(pen.theme, view, inside.width);
+        let lines = self.build_lines(pen.theme, view, inside.width);
         let visible_rows = self.page_size(area).1.min(lines.len());
         // The terminal may have become larger since.
         let first = self.scroll.min(lines.len() - visible_rows);
@@ -130,7 +130,7 @@ impl HelpDialog {
     }
 
     /// All lines, at most `cells` wide.
-    fn lines(&self, theme: &Theme, view: &ClusterView, cells: u16) -> Vec<Vec<StyledText<'static>>> {
+    fn build_lines(&self, theme: &Theme, view: &ClusterView, cells: u16) -> Vec<Vec<StyledText<'static>>> {
         let typed = self.search.value().trim();
         let key = |shown: &str| (shown.to_owned(), theme.bold(ColorRole::Focus));
         let is_found = |shown: &str, help: &str| matches_search(typed, &[shown, help]);
@@ -285,7 +285,7 @@ mod tests {
             search: Input::from("WATER"),
             scroll: 0,
         };
-        let lines = help.lines(&theme, &ClusterView::default(), 74);
+        let lines = help.build_lines(&theme, &ClusterView::default(), 74);
         let text: Vec<String> = lines.iter().map(|line| line.iter().map(|(text, _)| &text[..]).collect()).collect();
         let found = text.iter().position(|line| line.starts_with("high watermark: A mark in the log")).expect("a term");
         assert!(text[found..].join(" ").contains("Lesson: Follow one record"), "{text:?}");
@@ -310,7 +310,7 @@ mod tests {
             let help = HelpDialog { spec, terms, commands: [].into(), search: Input::default(), scroll: 0 };
             // Inside a dialog on 80, 120 and 160 columns.
             for cells in [74, 114, 132] {
-                for line in help.lines(&theme, &view, cells) {
+                for line in help.build_lines(&theme, &view, cells) {
                     let text: String = line.iter().map(|(text, _)| &text[..]).collect();
                     assert!(width(text.trim_end()) <= cells, "{} at {cells}: {text}", spec.name);
                 }

@@ -77,7 +77,7 @@ pub(super) fn completion_matches(line: &str, completion: &LineCompletion) -> Vec
     completion.values.iter().map(value).collect()
 }
 
-fn command_match(doc: &CommandDoc, highlights: Vec<u32>, rank: PaletteMatchRank) -> PaletteMatch {
+fn build_command_match(doc: &CommandDoc, highlights: Vec<u32>, rank: PaletteMatchRank) -> PaletteMatch {
     PaletteMatch {
         text: doc.name.clone(),
         highlights,
@@ -90,7 +90,7 @@ fn command_match(doc: &CommandDoc, highlights: Vec<u32>, rank: PaletteMatchRank)
     }
 }
 
-fn synonym_match(word: &str, synonym: PaletteAliasTarget, rank: PaletteMatchRank) -> PaletteMatch {
+fn build_synonym_match(word: &str, synonym: PaletteAliasTarget, rank: PaletteMatchRank) -> PaletteMatch {
     let (key, note, target) = match synonym {
         PaletteAliasTarget::Screen(screen) => {
             let tab = screen.spec().tab;
@@ -129,7 +129,7 @@ fn rank(name: &str, typed: &str, is_ended: bool) -> Option<PaletteMatchRank> {
 pub(super) fn match_names(commands: &[CommandDoc], line: &str) -> Vec<PaletteMatch> {
     let typed = line.trim();
     if typed.is_empty() {
-        return commands.iter().map(|doc| command_match(doc, Vec::new(), PaletteMatchRank::Fuzzy)).collect();
+        return commands.iter().map(|doc| build_command_match(doc, Vec::new(), PaletteMatchRank::Fuzzy)).collect();
     }
     // No command has such a long name, and the comparison would be slow.
     if typed.len() > NAME_MAX {
@@ -147,19 +147,21 @@ pub(super) fn match_names(commands: &[CommandDoc], line: &str) -> Vec<PaletteMat
         let score = pattern.indices(Utf32Str::new(&doc.name, &mut characters), &mut matcher, &mut letters);
         letters.sort();
         match (rank(&doc.name, &lower, is_ended), score) {
-            (Some(rank), _) => found.push((score.unwrap_or(0), command_match(doc, letters, rank))),
-            (None, Some(score)) => found.push((score + 1_000, command_match(doc, letters, PaletteMatchRank::Fuzzy))),
+            (Some(rank), _) => found.push((score.unwrap_or(0), build_command_match(doc, letters, rank))),
+            (None, Some(score)) => {
+                found.push((score + 1_000, build_command_match(doc, letters, PaletteMatchRank::Fuzzy)))
+            }
             (None, None) if doc.summary.to_lowercase().contains(&lower) => {
-                found.push((0, command_match(doc, Vec::new(), PaletteMatchRank::Fuzzy)));
+                found.push((0, build_command_match(doc, Vec::new(), PaletteMatchRank::Fuzzy)));
             }
             (None, None) => {}
         }
     }
     for (word, synonym) in SYNONYMS {
         if *word == lower {
-            found.push((0, synonym_match(word, *synonym, PaletteMatchRank::Synonym)));
+            found.push((0, build_synonym_match(word, *synonym, PaletteMatchRank::Synonym)));
         } else if lower.len() >= WORD_MIN && word.starts_with(&lower) {
-            found.push((0, synonym_match(word, *synonym, PaletteMatchRank::WordPrefix)));
+            found.push((0, build_synonym_match(word, *synonym, PaletteMatchRank::WordPrefix)));
         }
     }
     found.sort_by(|(a, left), (b, right)| {

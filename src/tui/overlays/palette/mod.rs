@@ -17,7 +17,7 @@ mod matching;
 mod synonyms;
 
 use self::matching::{PaletteAction, PaletteMatch, PaletteMatchRank};
-use super::{draw_dialog, draw_input, masking, move_selection};
+use super::{draw_dialog_frame, draw_input, masking, move_selection};
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::list::{ListState, visible_range};
 use crate::model::Model;
@@ -100,7 +100,7 @@ impl CommandPalette {
     }
 
     /// Requests the completion and the effect of the new line.
-    pub fn preview_requests(&self) -> Vec<Cmd> {
+    pub fn request_preview(&self) -> Vec<Cmd> {
         let line = self.line().trim_start().to_string();
         vec![Cmd::Complete(line.clone()), Cmd::RequestForecast(line)]
     }
@@ -147,7 +147,7 @@ impl CommandPalette {
         self.parse_error = find_syntax_error(self.line());
         (self.list.index, self.is_chosen) = (0, false);
         self.update_matches();
-        DialogResponse { close: false, cmds: self.preview_requests() }
+        DialogResponse { close: false, cmds: self.request_preview() }
     }
 
     /// Copies the highlighted entry into the line, or opens its screen.
@@ -205,12 +205,12 @@ impl CommandPalette {
             Some(reason) if self.is_typing_args() => self.reject(reason),
             // The command is complete, and its arguments follow.
             Some(_) if self.typed_command().is_some_and(|doc| doc.name == line) => self.set_line(format!("{line} ")),
-            Some(reason) => self.complete(reason),
+            Some(reason) => self.complete_or_reject(reason),
         }
     }
 
     /// Completes a name: first the common beginning of several names, then the first of them, if it only reads.
-    fn complete(&mut self, reason: String) -> DialogResponse {
+    fn complete_or_reject(&mut self, reason: String) -> DialogResponse {
         let Some(first) = self.matches.first() else { return self.reject(reason) };
         let of_rank = self.matches.iter().filter(|found| found.rank == first.rank).count();
         let common = matching::common_prefix(&self.matches);
@@ -271,7 +271,7 @@ impl CommandPalette {
         let enter = if self.parse_error.is_none() && !self.is_chosen { "run" } else { "complete" };
         let keys = [("↵", enter), ("Tab", "complete"), ("↑ ↓", "choose"), ("Esc", "close")];
         let (width, height) = (115.min(area.width.saturating_sub(2)), 26.min(area.height.saturating_sub(1)));
-        let inside = draw_dialog(pen, area, width, height, ColorRole::Focus, "Command", &keys);
+        let inside = draw_dialog_frame(pen, area, width, height, ColorRole::Focus, "Command", &keys);
         if inside.height < 3 {
             return;
         }
@@ -399,7 +399,7 @@ impl CommandPalette {
         if let Some(forecast) = &self.forecast {
             if let Some(consequence) = &forecast.effect {
                 line(pen, &[]);
-                let (role, glyph) = severity_style(consequence.severity);
+                let (role, glyph) = severity_color_and_glyph(consequence.severity);
                 for (row, text) in wrap(&consequence.text, area.width.saturating_sub(2)).into_iter().enumerate() {
                     let mark = if row == 0 { glyph } else { " " };
                     line(pen, &[styled(format!("{mark} {text}"), theme.fg(role))]);
@@ -427,7 +427,7 @@ impl CommandPalette {
 }
 
 /// The role and symbol of an effect.
-pub fn severity_style(severity: EffectSeverity) -> (ColorRole, &'static str) {
+pub fn severity_color_and_glyph(severity: EffectSeverity) -> (ColorRole, &'static str) {
     match severity {
         EffectSeverity::Harmless => (ColorRole::Sync, glyphs::ALIVE),
         EffectSeverity::Notice => (ColorRole::Lag, glyphs::ATTENTION),

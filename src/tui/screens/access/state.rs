@@ -99,9 +99,9 @@ impl AccessScreen {
     pub(super) fn on_response(&mut self, pane: AccessPane, reply: Reply) {
         let response = match reply {
             Reply::Done { data, .. } => match pane {
-                AccessPane::Acls => parse_rows(data, acl_row),
-                AccessPane::Users => parse_rows(data, user_row),
-                AccessPane::Quotas => parse_rows(data, quota_row),
+                AccessPane::Acls => parse_rows(data, build_acl_row),
+                AccessPane::Users => parse_rows(data, build_user_row),
+                AccessPane::Quotas => parse_rows(data, build_quota_row),
             },
             Reply::Failed { reason, .. } => Err(reason),
         };
@@ -117,7 +117,7 @@ fn parse_rows<T: DeserializeOwned>(
     Ok(all.into_iter().map(row).collect())
 }
 
-fn acl_row(acl: AclJson) -> AccessTableRow {
+fn build_acl_row(acl: AclJson) -> AccessTableRow {
     let remove_command =
         acl.to_acl().map(|acl| Command::Acl(AclCommand::Remove(AclChange::from_acl(&acl))).to_string());
     let rest = if acl.pattern_type == "Prefixed" { "…" } else { "" };
@@ -135,7 +135,7 @@ fn acl_row(acl: AclJson) -> AccessTableRow {
     }
 }
 
-fn user_row(one: CredentialJson) -> AccessTableRow {
+fn build_user_row(one: CredentialJson) -> AccessTableRow {
     let remove_command =
         Command::User(UserCommand::Scram(CredentialCommand::Remove { name: one.user.clone() })).to_string();
     let times = u64::try_from(one.iterations).unwrap_or(0);
@@ -147,7 +147,7 @@ fn user_row(one: CredentialJson) -> AccessTableRow {
     }
 }
 
-fn quota_row(one: QuotaJson) -> AccessTableRow {
+fn build_quota_row(one: QuotaJson) -> AccessTableRow {
     let entity = QuotaTarget { user: one.user, client: one.client_id, ip: one.ip };
     let value = match one.key.strip_suffix("_byte_rate") {
         // A quota in bytes is a whole number, although its type is a float.

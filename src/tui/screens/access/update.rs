@@ -71,7 +71,7 @@ pub(super) fn refresh(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// The next list, or the one before.
-pub(super) fn cycle_pane(model: &mut Model, is_next: bool) -> Vec<Cmd> {
+pub(super) fn cycle_focus(model: &mut Model, is_next: bool) -> Vec<Cmd> {
     let count = AccessPane::ALL.len();
     let step = if is_next { 1 } else { count - 1 };
     model.access.pane = AccessPane::ALL[(model.access.pane as usize + step) % count];
@@ -87,7 +87,7 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     let names: Vec<String> = table.filtered_rows(&filter).iter().map(|row| row.remove_command.clone()).collect();
     if !matches!(to, SelectionMove::Left | SelectionMove::Right) {
         let total = names.len();
-        table.list.move_among_items(to, names, page_rows);
+        table.list.move_selection_in(to, names, page_rows);
         table.list.scroll_to_selection(total, page_rows, |_| true);
     }
     Vec::new()
@@ -107,7 +107,7 @@ pub(super) fn on_filter_key(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd
     model.access.filter.on_filter_key(key).then(Vec::new)
 }
 
-pub(super) fn open_filter(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn start_filter_input(model: &mut Model) -> Vec<Cmd> {
     model.access.filter.start_filter_input();
     Vec::new()
 }

@@ -18,7 +18,7 @@ use crate::numbers::format_count;
 use crate::pen::{Pen, styled, truncate_middle, width, wrap};
 use crate::screens::FilterPrompt;
 use crate::theme::{BackgroundRole, ColorRole};
-use crate::widgets::panel::{border_rows, draw_panel, has_borders};
+use crate::widgets::panel::{border_height, draw_panel, has_borders};
 use kafkarium_observer::view::ClusterView;
 use ratatui::layout::Rect;
 
@@ -28,7 +28,7 @@ const GAP: u16 = 2;
 const MIN_COLUMN_WIDTH: u16 = 4;
 
 /// The title and the headings of a list.
-fn headings(pane: AccessPane) -> (&'static str, &'static [&'static str]) {
+fn title_and_headings(pane: AccessPane) -> (&'static str, &'static [&'static str]) {
     match pane {
         AccessPane::Acls => ("ACLs", &["PRINCIPAL", "PERMISSION", "OPERATION", "RESOURCE", "HOST"]),
         AccessPane::Users => ("Users", &["USER", "LOGS IN BY", "HASHED"]),
@@ -37,11 +37,11 @@ fn headings(pane: AccessPane) -> (&'static str, &'static [&'static str]) {
 }
 
 /// The areas of the lists, in the order of [`AccessPane::ALL`].
-fn areas(model: &Model, frame: ScreenLayout) -> [Rect; 3] {
+fn pane_areas(model: &Model, frame: ScreenLayout) -> [Rect; 3] {
     let body = frame.body;
     let rows = |pane| u16::try_from(model.access.table(pane).filtered_rows("").len()).unwrap_or(u16::MAX);
-    let needed = rows(AccessPane::Users).max(rows(AccessPane::Quotas)).max(2).saturating_add(border_rows(frame) + 1);
-    let below = needed.min((body.height / 3).max(border_rows(frame) + 3)).min(body.height);
+    let needed = rows(AccessPane::Users).max(rows(AccessPane::Quotas)).max(2).saturating_add(border_height(frame) + 1);
+    let below = needed.min((body.height / 3).max(border_height(frame) + 3)).min(body.height);
     let above = Rect { height: body.height - below, ..body };
     let half = Rect { y: above.bottom(), height: below, width: body.width / 2, ..body };
     [above, half, Rect { x: half.right(), width: body.width - half.width, ..half }]
@@ -49,23 +49,27 @@ fn areas(model: &Model, frame: ScreenLayout) -> [Rect; 3] {
 
 /// How many rows a list shows.
 pub(super) fn visible_row_count(model: &Model, frame: ScreenLayout, pane: AccessPane) -> usize {
-    usize::from(areas(model, frame)[pane as usize].height.saturating_sub(border_rows(frame) + 1))
+    usize::from(pane_areas(model, frame)[pane as usize].height.saturating_sub(border_height(frame) + 1))
 }
 
 /// The visible rows of a list, with the selected one among them.
-fn visible_rows(table: &AccessTable, rows: &[&AccessTableRow], available: usize) -> (VisibleRange, usize) {
+fn visible_range_and_selection(
+    table: &AccessTable,
+    rows: &[&AccessTableRow],
+    available: usize,
+) -> (VisibleRange, usize) {
     let selected = table.list.selected_index_in(rows.iter().map(|row| &row.remove_command));
     (visible_range(table.list.first, selected, available, rows.len()), selected)
 }
 
 /// The list and the row at a cell.
 pub(super) fn row_at(model: &Model, frame: ScreenLayout, (x, y): (u16, u16)) -> Option<(AccessPane, usize)> {
-    let areas = areas(model, frame);
+    let areas = pane_areas(model, frame);
     let at = areas.iter().position(|area| area.contains(ratatui::layout::Position { x, y }))?;
     let pane = AccessPane::ALL[at];
     let table = model.access.table(pane);
     let rows = table.filtered_rows(model.access.filter.active_filter());
-    let (shown, _) = visible_rows(table, &rows, visible_row_count(model, frame, pane));
+    let (shown, _) = visible_range_and_selection(table, &rows, visible_row_count(model, frame, pane));
     // The title and the headings are above the first row.
     let row = usize::from(y.checked_sub(areas[at].y + 2)?);
     Some((pane, index_at_row(row, shown.first, shown.count, rows.len())?))
@@ -73,10 +77,10 @@ pub(super) fn row_at(model: &Model, frame: ScreenLayout, (x, y): (u16, u16)) -> 
 
 /// Draws the screen into the frame's body.
 pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
-    for (pane, area) in AccessPane::ALL.into_iter().zip(areas(model, frame)) {
+    for (pane, area) in AccessPane::ALL.into_iter().zip(pane_areas(model, frame)) {
         let table = model.access.table(pane);
         let rows = table.filtered_rows(model.access.filter.active_filter());
-        let (title, headings) = headings(pane);
+        let (title, headings) = title_and_headings(pane);
         let mut details = vec![styled(format_count(rows.len() as u64), pen.theme.fg(ColorRole::Dim))];
         if !model.access.filter.filter.is_empty() {
             details.push(styled(format!("  /{}", model.access.filter.filter), pen.theme.fg(ColorRole::Focus)));
@@ -151,7 +155,7 @@ fn draw_list(
     area: Rect,
 ) {
     let theme = pen.theme;
-    let (shown, selected) = visible_rows(table, rows, usize::from(area.height.saturating_sub(1)));
+    let (shown, selected) = visible_range_and_selection(table, rows, usize::from(area.height.saturating_sub(1)));
     let visible = &rows[shown.first..shown.first + shown.count];
     let widths = column_widths(headings, visible, area.width);
     let write = |pen: &mut Pen<'_>, y: u16, texts: &mut dyn Iterator<Item = &str>, style| {

@@ -1,6 +1,8 @@
 //! The headline of a healthy cluster: its load, and faults that have no effect.
 
-use crate::headline::sentence::{HeadlineSeverity, StatusHeadline, headline, key_hint_span, plain, strong};
+use crate::headline::sentence::{
+    HeadlineSeverity, StatusHeadline, key_hint_span, new_headline, plain_span, strong_span,
+};
 use crate::numbers::{format_count, pluralize};
 use kafkarium_observer::view::{BrokerId, BrokerState, ClusterView, ExplainSubject};
 
@@ -8,7 +10,7 @@ use kafkarium_observer::view::{BrokerId, BrokerState, ClusterView, ExplainSubjec
 const MEASURED_MS: u64 = 10_000;
 
 /// The broker that has just returned and leads nothing yet, while others lead.
-fn returned_follower_broker(view: &ClusterView) -> Option<BrokerId> {
+fn returned_broker_leading_nothing(view: &ClusterView) -> Option<BrokerId> {
     let back = view.health.last_outage.as_ref().filter(|outage| outage.back_at_ms.is_some() && outage.elected > 0)?;
     let card = view.brokers.iter().find(|card| card.id == back.broker)?;
     (card.leaders == 0 && card.state == BrokerState::Running).then_some(card.id)
@@ -21,37 +23,39 @@ pub(crate) fn healthy_headline(view: &ClusterView) -> StatusHeadline {
     let faults = view.faults.len() as u64;
     if faults > 0 {
         let faults = pluralize(faults, "fault");
-        return headline(
+        return new_headline(
             "COPES",
             HeadlineSeverity::Notice,
             [
-                vec![strong(format!("All in sync, with {faults} active.")), key_hint_span(" H heals.")],
+                vec![strong_span(format!("All in sync, with {faults} active.")), key_hint_span(" H heals.")],
                 vec![
-                    strong(format!("{partitions}, all in sync, ")),
-                    plain(format!("with {faults} active.")),
+                    strong_span(format!("{partitions}, all in sync, ")),
+                    plain_span(format!("with {faults} active.")),
                     key_hint_span(" u undoes the last, H all."),
                 ],
                 vec![
-                    strong(format!("{partitions}, all replicas in sync, ")),
-                    plain(format!("{rate} records/s in, with {faults} active.")),
+                    strong_span(format!("{partitions}, all replicas in sync, ")),
+                    plain_span(format!("{rate} records/s in, with {faults} active.")),
                     key_hint_span(" u undoes the last one, H heals everything."),
                 ],
             ],
         )
         .with_subject(ExplainSubject::Faults);
     }
-    if let Some(back) = returned_follower_broker(view) {
-        return headline(
+    if let Some(back) = returned_broker_leading_nothing(view) {
+        return new_headline(
             "HEALTHY",
             HeadlineSeverity::Good,
             [
-                vec![strong(format!("All in sync. Broker {back} is back and leads none."))],
+                vec![strong_span(format!("All in sync. Broker {back} is back and leads none."))],
                 vec![
-                    strong(format!("All in sync. Broker {back} is back, and only follows. ")),
+                    strong_span(format!("All in sync. Broker {back} is back, and only follows. ")),
                     key_hint_span(":elect preferred changes that."),
                 ],
                 vec![
-                    strong(format!("{partitions}, all replicas in sync. Broker {back} is back, and only follows. ")),
+                    strong_span(format!(
+                        "{partitions}, all replicas in sync. Broker {back} is back, and only follows. "
+                    )),
                     key_hint_span(":elect preferred gives it its leaders back."),
                 ],
             ],
@@ -62,16 +66,16 @@ pub(crate) fn healthy_headline(view: &ClusterView) -> StatusHeadline {
         // The rate of an attached cluster is known after the second query of the offsets.
         let is_measured = view.host.attached.is_none() || view.at_ms >= MEASURED_MS;
         let writes = if is_measured { "No producer writes now." } else { "" };
-        let sentence = vec![strong(format!("{partitions}, all replicas in sync. ")), plain(writes)];
-        return headline("HEALTHY", HeadlineSeverity::Good, [sentence.clone(), sentence.clone(), sentence]);
+        let sentence = vec![strong_span(format!("{partitions}, all replicas in sync. ")), plain_span(writes)];
+        return new_headline("HEALTHY", HeadlineSeverity::Good, [sentence.clone(), sentence.clone(), sentence]);
     }
-    headline(
+    new_headline(
         "HEALTHY",
         HeadlineSeverity::Good,
         [
-            vec![plain(format!("{partitions} in sync, {rate} records/s in."))],
-            vec![plain(format!("{partitions}, all replicas in sync. {rate} records/s in."))],
-            vec![plain(format!(
+            vec![plain_span(format!("{partitions} in sync, {rate} records/s in."))],
+            vec![plain_span(format!("{partitions}, all replicas in sync. {rate} records/s in."))],
+            vec![plain_span(format!(
                 "{partitions}, all replicas in sync. {rate} records/s in, every high watermark moving."
             ))],
         ],

@@ -3,7 +3,7 @@
 use super::update;
 use crate::keymap::{
     CONSUME, CUT, DELETE_TOPIC, HostCapability, KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND,
-    help_only, key_binding, pause_hint_at,
+    help_only_binding, key_binding, pause_hint_binding,
 };
 use crate::update::changes;
 
@@ -13,8 +13,8 @@ pub(super) const DEMO: KeyBinding =
 
 /// The key bindings of the screen.
 pub(super) const KEYS: &[KeyBinding] = &[
-    help_only("j k ↓ ↑", "partition (g G: ends)"),
-    help_only("h l ← →", "broker"),
+    help_only_binding("j k ↓ ↑", "partition (g G: ends)"),
+    help_only_binding("h l ← →", "broker"),
     key_binding("↵", "open the partition", update::open_partition),
     KILL.with_hint(1, "K", |_| "kill −9"),
     RESTART.with_hint(2, "R", |_| "restart"),
@@ -28,10 +28,10 @@ pub(super) const KEYS: &[KeyBinding] = &[
     DEMO,
     key_binding("s", "sort", update::cycle_sort).with_commands(&["sort"]).with_hint(10, "s", |_| "sort"),
     key_binding("z", "show all, or fewer", update::toggle_dense),
-    pause_hint_at(7),
-    key_binding("/", "", update::open_filter).with_hint(8, "/", |_| "filter"),
-    key_binding("Tab", "", update::toggle_pane),
-    key_binding("⇧Tab", "", update::toggle_pane),
+    pause_hint_binding(7),
+    key_binding("/", "", update::start_filter_input).with_hint(8, "/", |_| "filter"),
+    key_binding("Tab", "", update::toggle_focus),
+    key_binding("⇧Tab", "", update::toggle_focus),
     key_binding("Esc", "", update::go_back),
     key_binding("x", "", changes::open_actions).with_requirement(HostCapability::Cluster).live_only(),
 ];

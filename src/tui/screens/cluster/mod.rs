@@ -19,7 +19,7 @@ use crate::keymap::{ScreenKeymap, key_binding};
 /// The name, keys and handlers of the Cluster screen.
 pub const SPEC: ScreenSpec = ScreenSpec {
     name: "Cluster",
-    tab: key_binding("1", "the cluster", update::open),
+    tab: key_binding("1", "the cluster", update::open_or_go_back),
     keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
     // Every screen requests its rows, because all act on the selected one.

@@ -14,7 +14,7 @@ use kafkarium_observer::view::{ClusterView, PartitionName, PartitionSort};
 use std::sync::Arc;
 
 /// Opens the screen as it was; if it is open already, goes one step back.
-pub(super) fn open(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn open_or_go_back(model: &mut Model) -> Vec<Cmd> {
     if model.screen == Screen::Cluster {
         return go_back(model);
     }
@@ -46,11 +46,11 @@ pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
 pub(crate) fn select_partition(model: &mut Model, name: PartitionName, filter: &str) {
     model.screen = Screen::Cluster;
     model.cluster.list.set_filter(filter);
-    model.cluster.list.jump_to(name);
+    model.cluster.list.select_item(name);
 }
 
 /// The name of the row at an index, if the view has it.
-fn partition_at(view: &ClusterView, index: usize) -> Option<PartitionName> {
+fn partition_at_index(view: &ClusterView, index: usize) -> Option<PartitionName> {
     let position = index.checked_sub(view.rows.first)?;
     view.rows.rows.get(position).map(|row| row.name.clone())
 }
@@ -71,7 +71,7 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     let page = model.layout().map_or(10, |frame| usize::from(frame.body.height / 2).max(1));
     model.cluster.leave_timeline();
     model.cluster.is_chosen = true;
-    model.cluster.list.move_selection(to, view.rows.total, page, |index| partition_at(&view, index));
+    model.cluster.list.move_selection(to, view.rows.total, page, |index| partition_at_index(&view, index));
     model.keep_selection_in_view();
     Vec::new()
 }
@@ -104,7 +104,7 @@ pub(super) fn open_partition(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Moves between the partitions and the timeline.
-pub(super) fn toggle_pane(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn toggle_focus(model: &mut Model) -> Vec<Cmd> {
     if model.cluster.pane == ClusterPane::Timeline {
         model.cluster.leave_timeline();
         return Vec::new();
@@ -116,7 +116,7 @@ pub(super) fn toggle_pane(model: &mut Model) -> Vec<Cmd> {
     Vec::new()
 }
 
-pub(super) fn open_filter(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn start_filter_input(model: &mut Model) -> Vec<Cmd> {
     model.cluster.list.start_filter_input();
     Vec::new()
 }
@@ -148,7 +148,7 @@ pub(super) fn toggle_dense(model: &mut Model) -> Vec<Cmd> {
 
 /// Starts the demo workload in an empty cluster.
 pub(super) fn start_demo(model: &mut Model) -> Vec<Cmd> {
-    if model.is_cluster_empty() { vec![Cmd::Run("demo".into())] } else { Vec::new() }
+    if model.shows_welcome_page() { vec![Cmd::Run("demo".into())] } else { Vec::new() }
 }
 
 /// A click on a partition, a broker, or the line that counts the others.
@@ -168,7 +168,7 @@ pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick
             match broker {
                 Some(broker) if model.cluster.broker != Some(broker) => {
                     model.cluster.broker = Some(broker);
-                    changes::preview_selected(model)
+                    changes::request_broker_preview(model)
                 }
                 _ => Vec::new(),
             }
@@ -176,7 +176,7 @@ pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick
         ClusterClickTarget::Card(broker) => {
             model.cluster.leave_timeline();
             model.cluster.broker = Some(broker);
-            if click.is_double { press_key(model, "x") } else { changes::preview_selected(model) }
+            if click.is_double { press_key(model, "x") } else { changes::request_broker_preview(model) }
         }
         ClusterClickTarget::More => toggle_dense(model),
         ClusterClickTarget::Nothing => return None,
@@ -197,8 +197,12 @@ pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
         // The Partition screen reports itself that the partition does not exist, and must not show another one.
     } else if let Some(topic_row) = folded_topic_row(model).filter(|_| is_gone) {
         // Its topic has a single row again.
-        model.cluster.list.jump_to(topic_row);
-    } else if model.cluster.list.sync_selection(rows.total, rows.selected_index, |index| partition_at(&view, index)) {
+        model.cluster.list.select_item(topic_row);
+    } else if model
+        .cluster
+        .list
+        .sync_selection(rows.total, rows.selected_index, |index| partition_at_index(&view, index))
+    {
         model.keep_selection_in_view();
     }
     if model.cluster.list.first >= rows.total {

@@ -15,7 +15,8 @@ use super::{ClusterPane, keys, welcome};
 use crate::glyphs;
 use crate::keymap::ScreenKeymap;
 use crate::layout::{
-    ClusterLayout, ClusterLayoutInput, HeightBreakpoint, PartitionTableLine, ScreenLayout, WidthBreakpoint, table_lines,
+    ClusterLayout, ClusterLayoutInput, HeightBreakpoint, PartitionTableLine, ScreenLayout, WidthBreakpoint,
+    build_table_lines,
 };
 use crate::model::Model;
 use crate::numbers::{UNKNOWN, format_bytes, format_bytes_narrow, format_count, format_duration, format_offset};
@@ -33,10 +34,10 @@ const FLASH_MS: u64 = 450;
 
 /// The layout for what the model shows now.
 pub fn layout(model: &Model, view: &ClusterView, frame: ScreenLayout) -> ClusterLayout {
-    ClusterLayout::new(frame, layout_input(model, view))
+    ClusterLayout::new(frame, build_layout_input(model, view))
 }
 
-fn layout_input<'a>(model: &Model, view: &'a ClusterView) -> ClusterLayoutInput<'a> {
+fn build_layout_input<'a>(model: &Model, view: &'a ClusterView) -> ClusterLayoutInput<'a> {
     let selected = model.cluster.list.selected.as_ref();
     ClusterLayoutInput {
         brokers: &view.brokers,
@@ -50,7 +51,7 @@ fn layout_input<'a>(model: &Model, view: &'a ClusterView) -> ClusterLayoutInput<
 /// The lines of the table.
 fn visible_lines(layout: &ClusterLayout, model: &Model, view: &ClusterView) -> Vec<PartitionTableLine> {
     let rows = &view.rows;
-    table_lines(
+    build_table_lines(
         model.cluster.list.first,
         rows.total,
         rows.attention_total,
@@ -66,7 +67,7 @@ pub fn shows_first_heading(layout: &ClusterLayout) -> bool {
 
 /// Draws the screen into the frame's body.
 pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
-    if model.is_cluster_empty() {
+    if model.shows_welcome_page() {
         return welcome::draw(pen, view, frame.body);
     }
     let layout = layout(model, view, frame);
@@ -324,7 +325,7 @@ fn draw_folded_topic(pen: &mut Pen<'_>, area: Rect, row: &PartitionRow, selected
     let mut pieces = vec![
         styled(format!("{} ", mark.glyph), theme.fg(role)),
         styled(row.name.to_string(), name),
-        styled(format!("  {}", mark::format_folded_topic(row.folded)), theme.fg(ColorRole::Dim)),
+        styled(format!("  {}", mark::format_collapsed_topic(row.folded)), theme.fg(ColorRole::Dim)),
     ];
     if selected {
         pieces.extend(theme.key_hint("  ↵", " opens it"));
@@ -423,7 +424,7 @@ fn draw_legend(pen: &mut Pen<'_>, layout: &ClusterLayout, view: &ClusterView, y:
 
 /// `newest 64 to 4,096 records`: the scales of the bars in view.
 fn format_bar_scales(view: &ClusterView) -> String {
-    let scales = view.rows.rows.iter().map(logbar::scale);
+    let scales = view.rows.rows.iter().map(logbar::lag_scale);
     let least = scales.clone().min().unwrap_or(64);
     let most = scales.max().unwrap_or(64);
     if least == most {
@@ -501,7 +502,7 @@ pub(super) fn draw_hints(pen: &mut Pen<'_>, model: &Model, _: &ClusterView, fram
     let most = if frame.height == HeightBreakpoint::Short { 7 } else { 9 };
     let hints = ScreenKeymap(keys::KEYS).hints(model).into_iter().take(most);
     // The other keys have no effect in an empty cluster.
-    for (key, word) in hints.filter(|(key, _)| !model.is_cluster_empty() || ["K", "R", "n", "Space"].contains(key)) {
+    for (key, word) in hints.filter(|(key, _)| !model.shows_welcome_page() || ["K", "R", "n", "Space"].contains(key)) {
         let cells = width(key) + width(word) + 3;
         if at + cells > until {
             continue;

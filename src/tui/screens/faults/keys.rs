@@ -4,16 +4,18 @@ use super::FaultsPane::{self, Active, Broker, Links};
 use super::update;
 use crate::keymap::HostCapability::Faults;
 use crate::keymap::{
-    KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND, help_only, hint_only, key_binding,
+    KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND, help_only_binding, hint_only_binding,
+    key_binding,
 };
 use crate::model::Model;
 use crate::update::open_help;
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[
-    help_only("h j k l", "link; broker; fault").with_hint(1, "hjkl", |model| hint_in_pane(model, Links, "link")),
-    hint_only("h l", 1, |model| hint_in_pane(model, Broker, "other broker")),
-    hint_only("j k", 1, |model| hint_in_pane(model, Active, "fault")),
+    help_only_binding("h j k l", "link; broker; fault")
+        .with_hint(1, "hjkl", |model| hint_in_pane(model, Links, "link")),
+    hint_only_binding("h l", 1, |model| hint_in_pane(model, Broker, "other broker")),
+    hint_only_binding("j k", 1, |model| hint_in_pane(model, Active, "fault")),
     key_binding("Tab", "links, broker, faults", |model| update::cycle_pane(model, true)).with_hint(
         10,
         "Tab",
@@ -29,7 +31,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
             Active => "undo it",
         },
     ),
-    key_binding("e", "", update::open_traffic_form).with_requirement(Faults).live_only(),
+    key_binding("e", "", update::edit_link_traffic).with_requirement(Faults).live_only(),
     key_binding("c", "cut one way", update::cut_one_way).with_requirement(Faults).live_only().with_hint(
         3,
         "c",
@@ -40,10 +42,10 @@ pub(super) const KEYS: &[KeyBinding] = &[
         "X",
         |model| hint_in_pane(model, Links, "cut both"),
     ),
-    key_binding("t", "delay", update::open_delay_form)
+    key_binding("t", "delay", update::edit_link_delay)
         .with_requirement(Faults)
         .with_hint(5, "t", |model| hint_in_pane(model, Links, "delay")),
-    key_binding("o", "lose messages", update::open_loss_form)
+    key_binding("o", "lose messages", update::edit_link_loss)
         .with_requirement(Faults)
         .with_hint(6, "o", |model| hint_in_pane(model, Links, "loss")),
     KILL.with_hint(7, "K", |model| hint_in_pane(model, Broker, "kill −9")),
@@ -71,8 +73,8 @@ pub(super) const KEYS: &[KeyBinding] = &[
     PRODUCE,
     NEW_TOPIC,
     key_binding("/", "search the help", open_help).overriding_global(),
-    hint_only("u", 9, |_| "undo last").with_requirement(Faults),
-    hint_only("H", 9, |_| "heal all").with_requirement(Faults),
+    hint_only_binding("u", 9, |_| "undo last").with_requirement(Faults),
+    hint_only_binding("H", 9, |_| "heal all").with_requirement(Faults),
     key_binding("Esc", "", update::go_back).with_hint(11, "Esc", |_| "cluster"),
 ];
 

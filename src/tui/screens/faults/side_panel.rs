@@ -22,7 +22,7 @@ const KEY_CELLS: u16 = 3;
 const LABEL_CELLS: u16 = 13;
 
 /// The keys for a broker, each with its specific effect.
-pub(super) fn draw_actions(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, area: Rect) {
+pub(super) fn draw_broker_actions(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, area: Rect) {
     let theme = pen.theme;
     let Some(card) = view.brokers.iter().find(|card| Some(card.id) == model.cluster.broker) else {
         pen.draw_text(area.x, area.y, area.width, "Tab, then h and l choose one.", theme.fg(ColorRole::Dim));
@@ -123,7 +123,7 @@ pub(super) fn draw_forecast(pen: &mut Pen<'_>, model: &Model, view: &ClusterView
         points.remove(least);
     }
     for (point, rows) in points.iter().zip(allocate_rows(&points, area.width, available)) {
-        y = draw_impact_point(pen, point, Rect { y, height: rows, ..area });
+        y = draw_impact_item(pen, point, Rect { y, height: rows, ..area });
         if y >= area.bottom() {
             return;
         }
@@ -133,7 +133,7 @@ pub(super) fn draw_forecast(pen: &mut Pen<'_>, model: &Model, view: &ClusterView
 /// The rows of each point: one each, and the others in turn, the worst point first.
 fn allocate_rows(points: &[&ImpactItem], width: u16, available: usize) -> Vec<u16> {
     let wanted: Vec<u16> =
-        points.iter().map(|point| u16::try_from(wrap_impact_point(point, width).len()).unwrap_or(1).max(1)).collect();
+        points.iter().map(|point| u16::try_from(wrap_impact_item(point, width).len()).unwrap_or(1).max(1)).collect();
     let mut rows = vec![1; points.len()];
     let mut order: Vec<usize> = (0..points.len()).collect();
     order.sort_by_key(|at| std::cmp::Reverse(impact_priority(points[*at].kind)));
@@ -152,7 +152,7 @@ fn format_count_prefix(point: &ImpactItem) -> String {
     point.count.map(|number| format!("{} ", format_count(number))).unwrap_or_default()
 }
 
-fn wrap_impact_point(point: &ImpactItem, cells: u16) -> Vec<String> {
+fn wrap_impact_item(point: &ImpactItem, cells: u16) -> Vec<String> {
     wrap(&point.text, cells.saturating_sub(3 + width(&format_count_prefix(point))))
 }
 
@@ -172,7 +172,7 @@ fn impact_priority(kind: ImpactKind) -> u8 {
     }
 }
 
-fn draw_impact_point(pen: &mut Pen<'_>, point: &ImpactItem, area: Rect) -> u16 {
+fn draw_impact_item(pen: &mut Pen<'_>, point: &ImpactItem, area: Rect) -> u16 {
     let theme = *pen.theme;
     let (glyph, role, text) = match point.kind {
         ImpactKind::NewLeader => (glyphs::LEADER, ColorRole::Lead, ColorRole::Text),
@@ -182,7 +182,7 @@ fn draw_impact_point(pen: &mut Pen<'_>, point: &ImpactItem, area: Rect) -> u16 {
         ImpactKind::Quorum => (glyphs::CONTROLLER, ColorRole::Lead, ColorRole::Text),
         ImpactKind::Unknown => (glyphs::ATTENTION, ColorRole::Lag, ColorRole::Lag),
         ImpactKind::Other(severity) => {
-            let (role, glyph) = palette::severity_style(severity);
+            let (role, glyph) = palette::severity_color_and_glyph(severity);
             (glyph, role, role)
         }
     };
@@ -190,7 +190,7 @@ fn draw_impact_point(pen: &mut Pen<'_>, point: &ImpactItem, area: Rect) -> u16 {
     let head = 2 + width(&number);
     pen.draw_text(area.x, area.y, 2, glyph, theme.bold(role));
     pen.draw_text(area.x + 2, area.y, head, &number, theme.bold(role));
-    let mut lines = wrap_impact_point(point, area.width);
+    let mut lines = wrap_impact_item(point, area.width);
     let rows = usize::from(area.height);
     if lines.len() > rows && rows > 0 {
         lines[rows - 1].push('…');

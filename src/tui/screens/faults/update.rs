@@ -42,7 +42,7 @@ pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
 /// Edits the link, or opens the actions on the fault or the broker.
 pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
     match model.faults.pane {
-        FaultsPane::Links => open_traffic_form(model),
+        FaultsPane::Links => edit_link_traffic(model),
         FaultsPane::Broker => open_broker_menu(model),
         FaultsPane::Active => open_fault_menu(model),
     }
@@ -83,21 +83,21 @@ fn cut_link(model: &Model, between: &str) -> Vec<Cmd> {
 }
 
 /// Opens the form for the faults of the selected link, at its traffic.
-pub(super) fn open_traffic_form(model: &mut Model) -> Vec<Cmd> {
-    open_link_form(model, "traffic")
+pub(super) fn edit_link_traffic(model: &mut Model) -> Vec<Cmd> {
+    open_link_fault_form(model, "traffic")
 }
 
 /// Opens the form for the faults of the selected link, at its delay.
-pub(super) fn open_delay_form(model: &mut Model) -> Vec<Cmd> {
-    open_link_form(model, "delay")
+pub(super) fn edit_link_delay(model: &mut Model) -> Vec<Cmd> {
+    open_link_fault_form(model, "delay")
 }
 
 /// Opens the form for the faults of the selected link, at its loss.
-pub(super) fn open_loss_form(model: &mut Model) -> Vec<Cmd> {
-    open_link_form(model, "loss")
+pub(super) fn edit_link_loss(model: &mut Model) -> Vec<Cmd> {
+    open_link_fault_form(model, "loss")
 }
 
-fn open_link_form(model: &mut Model, label: &str) -> Vec<Cmd> {
+fn open_link_fault_form(model: &mut Model, label: &str) -> Vec<Cmd> {
     let Some((from, to)) = selected_link(model) else { return Vec::new() };
     let form = CommandForm::new(CommandFormKind::Link(from, to), &model.view).with_focus(label);
     changes::open_command_form(model, form)
@@ -105,20 +105,20 @@ fn open_link_form(model: &mut Model, label: &str) -> Vec<Cmd> {
 
 /// Opens the form for a slow disk.
 pub(super) fn open_slow_disk_form(model: &mut Model) -> Vec<Cmd> {
-    open_broker_form(model, CommandFormKind::SlowDisk)
+    open_broker_fault_form(model, CommandFormKind::SlowDisk)
 }
 
 /// Opens the form for a damaged log.
 pub(super) fn open_corrupt_form(model: &mut Model) -> Vec<Cmd> {
-    open_broker_form(model, CommandFormKind::Corrupt)
+    open_broker_fault_form(model, CommandFormKind::Corrupt)
 }
 
 /// Opens the form for a skewed clock.
 pub(super) fn open_skew_form(model: &mut Model) -> Vec<Cmd> {
-    open_broker_form(model, CommandFormKind::Skew)
+    open_broker_fault_form(model, CommandFormKind::Skew)
 }
 
-fn open_broker_form(model: &mut Model, subject: fn(BrokerId) -> CommandFormKind) -> Vec<Cmd> {
+fn open_broker_fault_form(model: &mut Model, subject: fn(BrokerId) -> CommandFormKind) -> Vec<Cmd> {
     let Some(card) = selected_broker(model) else { return Vec::new() };
     let form = CommandForm::new(subject(card.id), &model.view);
     changes::open_command_form(model, form)
@@ -145,19 +145,19 @@ fn open_link_menu(model: &mut Model) -> Vec<Cmd> {
     let (from, to) = (format_link_end(from), format_link_end(to));
     let (way, both) = (format!("{from} to {to}"), format!("{from} {to}"));
     let items = vec![
-        changes::menu_item('c', "cut one way", "the way back works", format!("link cut {way}")),
-        changes::menu_item('X', "cut both ways", "silence until healed", format!("link cut {both}")),
-        changes::menu_item(
+        changes::new_menu_item('c', "cut one way", "the way back works", format!("link cut {way}")),
+        changes::new_menu_item('X', "cut both ways", "silence until healed", format!("link cut {both}")),
+        changes::new_menu_item(
             't',
             "delay",
             "120 ms later, up to 40 more",
             format!("link delay {way} 120ms --jitter 40ms"),
         ),
-        changes::menu_item('o', "lose", "5 of 100 messages", format!("link lose {way} 5%")),
-        changes::menu_item('n', "narrow", "64 KiB a second", format!("link throttle {way} 64KiB/s")),
-        changes::menu_item('d', "hold", "kept until released", format!("link hold {way}")),
-        changes::menu_item('r', "release", "delivers what is held", format!("link release {way}")),
-        changes::menu_item('e', "heal", "both ways", format!("link heal {both}")),
+        changes::new_menu_item('o', "lose", "5 of 100 messages", format!("link lose {way} 5%")),
+        changes::new_menu_item('n', "narrow", "64 KiB a second", format!("link throttle {way} 64KiB/s")),
+        changes::new_menu_item('d', "hold", "kept until released", format!("link hold {way}")),
+        changes::new_menu_item('r', "release", "delivers what is held", format!("link release {way}")),
+        changes::new_menu_item('e', "heal", "both ways", format!("link heal {both}")),
     ];
     changes::open_menu(model, format!("Link {from} → {to}"), items)
 }
@@ -169,15 +169,15 @@ fn open_broker_menu(model: &mut Model) -> Vec<Cmd> {
     let mut items = changes::broker_menu_items(&card);
     if !card.state.is_dead() {
         items.extend([
-            changes::menu_item('W', "slow disk", "each write +200 ms", format!("disk slow {id} 200ms")),
-            changes::menu_item('F', "disk full", "appends fail", format!("disk full {id}")),
-            changes::menu_item('E', "disk fails", "reads and writes fail", format!("disk fail {id}")),
+            changes::new_menu_item('W', "slow disk", "each write +200 ms", format!("disk slow {id} 200ms")),
+            changes::new_menu_item('F', "disk full", "appends fail", format!("disk full {id}")),
+            changes::new_menu_item('E', "disk fails", "reads and writes fail", format!("disk fail {id}")),
         ]);
     }
     items.extend([
-        changes::menu_item('C', "corrupt tail", "flips a byte at the end", format!("disk corrupt {id}")),
-        changes::menu_item('T', "clock ahead", "+5 s", format!("clock skew {id} +5s")),
-        changes::menu_item('B', "clock behind", "-5 s", format!("clock skew {id} -5s")),
+        changes::new_menu_item('C', "corrupt tail", "flips a byte at the end", format!("disk corrupt {id}")),
+        changes::new_menu_item('T', "clock ahead", "+5 s", format!("clock skew {id} +5s")),
+        changes::new_menu_item('B', "clock behind", "-5 s", format!("clock skew {id} -5s")),
     ]);
     changes::open_menu(model, format!("Broker {id}"), items)
 }
@@ -185,7 +185,7 @@ fn open_broker_menu(model: &mut Model) -> Vec<Cmd> {
 fn open_fault_menu(model: &mut Model) -> Vec<Cmd> {
     let view = Arc::clone(&model.view);
     let Some(fault) = active_faults(model, &view).filter(|_| view.host.can.faults) else { return Vec::new() };
-    let item = |key, text: &str, note: &str, line: &str| changes::menu_item(key, text, note, line.to_owned());
+    let item = |key, text: &str, note: &str, line: &str| changes::new_menu_item(key, text, note, line.to_owned());
     let items = vec![
         item('e', "undo this one", &fault.undo, &fault.undo),
         item('u', "undo the last", "whatever was done last", "undo"),
@@ -216,7 +216,7 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
         }
         FaultsPane::Active => {
             let view = Arc::clone(&model.view);
-            model.faults.active.move_among_items(to, view.faults.iter().map(|fault| fault.text.clone()).collect(), 1);
+            model.faults.active.move_selection_in(to, view.faults.iter().map(|fault| fault.text.clone()).collect(), 1);
         }
     }
     Vec::new()
@@ -254,7 +254,7 @@ fn select_link_broker(model: &mut Model) -> Vec<Cmd> {
     let Some((from, to)) = selected_endpoints(model) else { return Vec::new() };
     let broker = if from == CLIENTS { to } else { from };
     model.cluster.broker = Some(broker).filter(|broker| *broker != CLIENTS);
-    changes::preview_selected(model)
+    changes::request_broker_preview(model)
 }
 
 /// A click selects; a double click opens.

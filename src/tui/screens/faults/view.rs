@@ -88,7 +88,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         let title = card.map_or("No broker selected".to_owned(), |card| format!("Broker {}", card.id));
         let details = theme.key_hint(if has_focus(FaultsPane::Broker) { "h l" } else { "Tab" }, " other broker");
         pen.draw_pane(panels.broker, &title, &details, has_focus(FaultsPane::Broker));
-        side_panel::draw_actions(pen, model, view, inner_area(panels, panels.broker));
+        side_panel::draw_broker_actions(pen, model, view, inner_area(panels, panels.broker));
     } else {
         side_panel::draw_forecast(pen, model, view, panels.broker);
     }

@@ -5,7 +5,9 @@
 //!
 //! Not here: more important headlines (no broker runs, lost records).
 
-use crate::headline::sentence::{HeadlineSeverity, StatusHeadline, headline, plain, strong, waiting_span};
+use crate::headline::sentence::{
+    HeadlineSeverity, StatusHeadline, new_headline, plain_span, strong_span, waiting_span,
+};
 use crate::numbers::{format_duration, pluralize};
 use kafkarium_observer::view::{ClusterView, ExplainSubject, GroupDetail, GroupState, StuckGroup};
 
@@ -25,13 +27,13 @@ pub(crate) fn long_transaction_headline(view: &ClusterView) -> Option<StatusHead
     let waits_for =
         format!("Consumers with read_committed wait in {}.", pluralize(open.partitions as u64, "partition"));
     Some(
-        headline(
+        new_headline(
             "OPEN TRANSACTION",
             HeadlineSeverity::Notice,
             [
                 vec![waiting_span(since.clone())],
-                vec![waiting_span(since.clone()), plain("Consumers with read_committed wait.")],
-                vec![waiting_span(since), plain(format!("{waits_for} In {left} it is aborted."))],
+                vec![waiting_span(since.clone()), plain_span("Consumers with read_committed wait.")],
+                vec![waiting_span(since), plain_span(format!("{waits_for} In {left} it is aborted."))],
             ],
         )
         .with_subject(ExplainSubject::Transaction(row.id.clone())),
@@ -63,18 +65,18 @@ fn stuck_headline(stuck: &StuckGroup) -> StatusHeadline {
     let StuckGroup { name, partition, partitions, .. } = stuck;
     let (ago, behind) = (format_duration(stuck.stalled_ms), pluralize(stuck.behind, "record"));
     let more = if *partitions > 1 { format!(" and {} more", partitions - 1) } else { String::new() };
-    headline(
+    new_headline(
         "COMMITS NOTHING",
         HeadlineSeverity::Notice,
         [
             vec![waiting_span(format!("{name} has committed nothing for {ago}."))],
             vec![
                 waiting_span(format!("{name} has committed nothing in {partition} for {ago}. ")),
-                plain(format!("{behind} wait.")),
+                plain_span(format!("{behind} wait.")),
             ],
             vec![
                 waiting_span(format!("{name} has committed nothing in {partition}{more} for {ago}, {behind} wait. ")),
-                plain("Its member is stuck, or gets no records."),
+                plain_span("Its member is stuck, or gets no records."),
             ],
         ],
     )
@@ -83,15 +85,15 @@ fn stuck_headline(stuck: &StuckGroup) -> StatusHeadline {
 fn no_coordinator_headline(group: &GroupDetail) -> StatusHeadline {
     let (name, broker) = (&group.name, group.coordinator);
     let lost = format!("{name} lost its coordinator with broker {broker}.");
-    headline(
+    new_headline(
         "NO COORDINATOR",
         HeadlineSeverity::Bad,
         [
-            vec![strong(lost.clone())],
-            vec![strong(lost.clone()), plain(" Its members keep reading, and cannot commit.")],
+            vec![strong_span(lost.clone())],
+            vec![strong_span(lost.clone()), plain_span(" Its members keep reading, and cannot commit.")],
             vec![
-                strong(lost),
-                plain(
+                strong_span(lost),
+                plain_span(
                     " Its members keep reading and cannot commit, until another broker leads its partition of \
                      __consumer_offsets.",
                 ),
@@ -119,19 +121,19 @@ fn preparing_headline(view: &ClusterView, group: &GroupDetail) -> StatusHeadline
     let left = group.state_ends_ms.map(|ends| format_duration(ends.saturating_sub(view.at_ms)));
     let at_most = left.map_or_else(String::new, |left| format!(", for {left} at most"));
     let cause = rebalance_cause(group);
-    headline(
+    new_headline(
         "REBALANCING",
         HeadlineSeverity::Notice,
         [
-            vec![strong(format!("{name} rebalances: ")), waiting_span(format!("{joined} of {all} joined."))],
+            vec![strong_span(format!("{name} rebalances: ")), waiting_span(format!("{joined} of {all} joined."))],
             vec![
-                strong(format!("{name}: {cause}. ")),
+                strong_span(format!("{name}: {cause}. ")),
                 waiting_span(format!("{joined} of {all} members {have} joined again.")),
             ],
             vec![
-                strong(format!("{name}: {cause}. ")),
+                strong_span(format!("{name}: {cause}. ")),
                 waiting_span(format!("{joined} of {all} members {have} joined again. ")),
-                plain(format!("{}{at_most}.", rebalance_pause_text(group))),
+                plain_span(format!("{}{at_most}.", rebalance_pause_text(group))),
             ],
         ],
     )
@@ -140,19 +142,19 @@ fn preparing_headline(view: &ClusterView, group: &GroupDetail) -> StatusHeadline
 fn completing_headline(group: &GroupDetail) -> StatusHeadline {
     let name = &group.name;
     let members = pluralize(group.members.len() as u64, "member");
-    headline(
+    new_headline(
         "REBALANCING",
         HeadlineSeverity::Notice,
         [
-            vec![strong(format!("{name} rebalances: ")), waiting_span("its leader assigns.")],
+            vec![strong_span(format!("{name} rebalances: ")), waiting_span("its leader assigns.")],
             vec![
-                strong(format!("{name}: {}. ", rebalance_cause(group))),
+                strong_span(format!("{name}: {}. ", rebalance_cause(group))),
                 waiting_span("Its leader assigns the partitions."),
             ],
             vec![
-                strong(format!("{name}: {}. ", rebalance_cause(group))),
+                strong_span(format!("{name}: {}. ", rebalance_cause(group))),
                 waiting_span(format!("The leader of its {members} assigns the partitions. ")),
-                plain(format!("{}.", rebalance_pause_text(group))),
+                plain_span(format!("{}.", rebalance_pause_text(group))),
             ],
         ],
     )
@@ -163,19 +165,19 @@ fn reconciling_headline(group: &GroupDetail) -> StatusHeadline {
     let awaited: usize = group.members.iter().map(|member| member.pending_assignment.len()).sum();
     let partitions = pluralize(awaited as u64, "partition");
     let are = if awaited == 1 { "is" } else { "are" };
-    headline(
+    new_headline(
         "REBALANCING",
         HeadlineSeverity::Notice,
         [
-            vec![strong(format!("{name}: ")), waiting_span(format!("{partitions} on the way."))],
+            vec![strong_span(format!("{name}: ")), waiting_span(format!("{partitions} on the way."))],
             vec![
-                strong(format!("{name}: {}. ", rebalance_cause(group))),
+                strong_span(format!("{name}: {}. ", rebalance_cause(group))),
                 waiting_span(format!("{partitions} {are} on the way.")),
             ],
             vec![
-                strong(format!("{name}: {}. ", rebalance_cause(group))),
+                strong_span(format!("{name}: {}. ", rebalance_cause(group))),
                 waiting_span(format!("{partitions} {are} on the way to another member. ")),
-                plain("The others are still read."),
+                plain_span("The others are still read."),
             ],
         ],
     )

@@ -2,12 +2,14 @@
 
 use super::GroupsPane::{self, List, Members, Partitions};
 use super::update;
-use crate::keymap::{CONSUME, HostCapability, KeyBinding, NEW_TOPIC, help_only, key_binding, pause_hint_at};
+use crate::keymap::{
+    CONSUME, HostCapability, KeyBinding, NEW_TOPIC, help_only_binding, key_binding, pause_hint_binding,
+};
 use crate::model::Model;
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[
-    help_only("j k ↓ ↑", "group, member, partition").with_hint(1, "j k", |model| match model.groups.pane {
+    help_only_binding("j k ↓ ↑", "group, member, partition").with_hint(1, "j k", |model| match model.groups.pane {
         List => "group",
         Members => "member",
         Partitions => "partition",
@@ -44,7 +46,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
         .with_hint(9, "x", |model| hint_in_pane(model, Members, "actions")),
     CONSUME,
     NEW_TOPIC,
-    pause_hint_at(10),
+    pause_hint_binding(10),
     key_binding("Esc", "", update::go_back).with_hint(11, "Esc", |model| match model.groups.pane {
         List => "",
         Members => "back",

@@ -105,7 +105,7 @@ impl GroupsLayout {
         if screen.is_member_open {
             return GroupsLayout { list, state, members: nothing, lags: nothing, rebalances: nothing, member: below };
         }
-        let head = AssignmentGrid::new(group, below).header_rows();
+        let head = AssignmentGrid::new(group, below).header_height();
         let members = u16::try_from(group.members.len()).unwrap_or(u16::MAX).saturating_add(head).min(below.height / 2);
         let members_area = Rect { height: members, ..below };
         GroupsLayout {
@@ -180,7 +180,7 @@ impl AssignmentGrid {
     }
 
     /// The rows above the first member.
-    pub(super) fn header_rows(self) -> u16 {
+    pub(super) fn header_height(self) -> u16 {
         1 + u16::from(self.has_topics)
     }
 
@@ -245,7 +245,7 @@ pub(super) fn hit_test(
     }
     if areas.members.contains(at) {
         let inside = GroupsLayout::inner_area(frame, areas.members);
-        let head = AssignmentGrid::new(group, inside).header_rows();
+        let head = AssignmentGrid::new(group, inside).header_height();
         let rows = usize::from(inside.height.saturating_sub(head));
         let first = AssignmentGrid::first_visible_member(rows, screen.selected_member_index(group));
         let row = y.checked_sub(inside.y + head).map(usize::from);

@@ -35,11 +35,11 @@ fn move_selection(model: &mut Model, pane: GroupsPane, to: SelectionMove) {
         }
         GroupsPane::Members => {
             let ids = detail.iter().flat_map(|group| &group.members).map(|member| Arc::clone(&member.id));
-            model.groups.members.move_among_items(to, ids.collect(), 10);
+            model.groups.members.move_selection_in(to, ids.collect(), 10);
         }
         GroupsPane::Partitions => {
             let names = detail.into_iter().flat_map(partitions_by_lag).map(|one| one.name.clone());
-            model.groups.partitions.move_among_items(to, names.collect(), 10);
+            model.groups.partitions.move_selection_in(to, names.collect(), 10);
         }
     }
 }
@@ -74,7 +74,7 @@ pub(super) fn prompt_delete_group(model: &mut Model) -> Vec<Cmd> {
 
 /// Opens the actions on the selected member, or describes the group.
 pub(super) fn open_actions(model: &mut Model) -> Vec<Cmd> {
-    if model.groups.pane == GroupsPane::Members { open_member_menu(model) } else { describe_group(model) }
+    if model.groups.pane == GroupsPane::Members { open_member_menu(model) } else { run_describe_group(model) }
 }
 
 pub(super) fn open_filter(model: &mut Model) -> Vec<Cmd> {
@@ -94,7 +94,7 @@ fn format_group_command(model: &Model, verb: &str) -> Option<String> {
     Some(format!("{verb} {} ", group_detail(model)?.name))
 }
 
-fn describe_group(model: &Model) -> Vec<Cmd> {
+fn run_describe_group(model: &Model) -> Vec<Cmd> {
     format_group_command(model, "group describe")
         .map_or_else(Vec::new, |line| vec![Cmd::Submit(line.trim_end().to_owned())])
 }
@@ -143,7 +143,7 @@ pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
 /// Opens the members of a group, the details of a member, or the selected partition.
 pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
     match model.groups.pane {
-        GroupsPane::List if selected_member(model).is_none() => return describe_group(model),
+        GroupsPane::List if selected_member(model).is_none() => return run_describe_group(model),
         GroupsPane::List => {
             model.groups.pane = GroupsPane::Members;
             model.groups.is_member_open = true;
@@ -155,7 +155,7 @@ pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
             };
             let committed = |group: &GroupDetail| group.partitions.iter().find(|one| one.name == name)?.committed;
             let offset = group_detail(model).and_then(committed);
-            partition::open_at(model, Some(name), offset);
+            partition::open_at_offset(model, Some(name), offset);
         }
     }
     Vec::new()
@@ -184,11 +184,11 @@ pub(super) fn toggle_consumer_pause(model: &mut Model) -> Vec<Cmd> {
 fn open_member_menu(model: &mut Model) -> Vec<Cmd> {
     let Some(name) = selected_member(model).map(|member| Arc::clone(&member.client)) else { return Vec::new() };
     let items = vec![
-        changes::menu_item('p', "pause", "it stops polling, and stays a member", format!("consume pause {name}")),
-        changes::menu_item('r', "resume", "it polls again", format!("consume resume {name}")),
-        changes::menu_item('s', "slow", "5 records a second", format!("consume slow {name} 5/s")),
-        changes::menu_item('l', "leave", "it commits, then leaves its group", format!("consume stop {name}")),
-        changes::menu_item('K', "kill", "its session times out", format!("consume kill {name}")),
+        changes::new_menu_item('p', "pause", "it stops polling, and stays a member", format!("consume pause {name}")),
+        changes::new_menu_item('r', "resume", "it polls again", format!("consume resume {name}")),
+        changes::new_menu_item('s', "slow", "5 records a second", format!("consume slow {name} 5/s")),
+        changes::new_menu_item('l', "leave", "it commits, then leaves its group", format!("consume stop {name}")),
+        changes::new_menu_item('K', "kill", "its session times out", format!("consume kill {name}")),
     ];
     changes::open_menu(model, format!("Reader {name}"), items)
 }

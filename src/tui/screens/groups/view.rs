@@ -312,7 +312,7 @@ fn group_summary(pen: &Pen<'_>, group: &GroupDetail, is_long: bool) -> Vec<Style
 /// The states in a row: the present one is highlighted, and the last stable one has its time.
 fn draw_state_machine(pen: &mut Pen<'_>, view: &ClusterView, group: &GroupDetail, area: Rect) {
     let theme = pen.theme;
-    if let Some(kind) = group.other_kind.as_ref().filter(|_| !group.has_details()) {
+    if let Some(kind) = group.other_kind.as_ref().filter(|_| !group.knows_more_than_state()) {
         let (_, role, state) = state_glyph(group.state);
         let x = pen.draw_text(area.x, area.y, area.width, &format!(" {state} "), theme.badge(role)) + 1;
         let text = format!("no details are known of a {kind} group");
@@ -385,13 +385,13 @@ fn draw_assignment(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: 
         return;
     }
     if group.members.is_empty() {
-        let text = if group.has_details() { "no members" } else { "its members are not known" };
+        let text = if group.knows_more_than_state() { "no members" } else { "its members are not known" };
         pen.draw_text(area.x, area.y, area.width, text, theme.fg(ColorRole::Dim));
         return;
     }
     let grid = AssignmentGrid::new(group, area);
     if tasks::has_tasks(group) {
-        return tasks::draw(pen, model, view, group, (grid, grid.header_rows()), area);
+        return tasks::draw(pen, model, view, group, (grid, grid.header_height()), area);
     }
     let area = if grid.has_topics {
         draw_topic_names(pen, group, grid.x, area.y, grid.cells + grid.gap, grid.shown);

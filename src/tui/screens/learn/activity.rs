@@ -8,7 +8,7 @@ use crate::numbers::format_duration;
 use crate::pen::{Pen, StyledText, styled, truncate_middle, width};
 use crate::theme::ColorRole;
 use crate::widgets::mark;
-use kafkarium_command::timeouts::{format_with_kafka_default, kafka_defaults};
+use kafkarium_command::timeouts::{format_with_kafka_default, kafka_default_config};
 use kafkarium_observer::view::{
     BrokerCard, ClusterView, NetworkEndpoint, NetworkMessageRow, NetworkMessageState, short_client_id,
 };
@@ -93,7 +93,8 @@ fn draw_fence_countdown(pen: &mut Pen<'_>, view: &ClusterView, card: &BrokerCard
     let at = pen.draw_text(x, area.y, area.width.saturating_sub(names), &text, theme.fg(ColorRole::Text));
     let timeout_ms = at_ms.saturating_sub(heartbeat_ms).max(1);
     let mut after = format!(" fences it in {}", format_duration(at_ms - view.at_ms));
-    let in_kafka = format!(" ({})", format_with_kafka_default(timeout_ms, kafka_defaults().broker_session_timeout_ms));
+    let in_kafka =
+        format!(" ({})", format_with_kafka_default(timeout_ms, kafka_default_config().broker_session_timeout_ms));
     if at + width(&after) + width(&in_kafka) + 6 <= area.right() {
         after.push_str(&in_kafka);
     }

@@ -3,51 +3,53 @@
 use super::update::{self, run_if_free_play, run_if_lesson_open};
 use crate::keymap::{
     CONSUME, CUT, DELETE_TOPIC, HostCapability, KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND,
-    help_only, hint_only, key_binding, pause_key_hint,
+    help_only_binding, hint_only_binding, key_binding, pause_key_hint,
 };
 use crate::model::Model;
-use crate::update::{changes, open_consume_form, open_produce_form, open_topic_form};
+use crate::update::{changes, open_consume_form, open_new_topic_form, open_produce_form};
 use kafkarium_observer::view::{LessonState, LessonView};
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[
-    help_only("j k ↓ ↑", "lesson, answer, text")
+    help_only_binding("j k ↓ ↑", "lesson, answer, text")
         .with_hint(1, "j k", |model| if model.view.lesson.is_some() { "" } else { "lesson" }),
-    key_binding("↵", "continue", update::advance).with_hint(2, "↵", enter_hint),
-    help_only("→", "continue"),
-    help_only("a b c …", "predict an answer").screen_handled(),
-    help_only("←", "one step back").with_hint(3, "←", |model| rewind_hint(model, "back")),
+    key_binding("↵", "continue", update::open_or_advance).with_hint(2, "↵", enter_hint),
+    help_only_binding("→", "continue"),
+    help_only_binding("a b c …", "predict an answer").screen_handled(),
+    help_only_binding("←", "one step back").with_hint(3, "←", |model| rewind_hint(model, "back")),
     key_binding("r", "repeat this step", update::replay_step)
         .overriding_global()
         .with_hint(4, "r", |model| rewind_hint(model, "again")),
-    help_only("g", "start again"),
-    help_only("1 – 8", "other screens; 9 returns").with_hint(6, "1–8", |model| lesson_hint(model, |_| "look around")),
-    key_binding("t", "try it yourself", update::toggle_free_play).with_hint(7, "t", try_out_hint),
+    help_only_binding("g", "start again"),
+    help_only_binding("1 – 8", "other screens; 9 returns")
+        .with_hint(6, "1–8", |model| lesson_hint(model, |_| "look around")),
+    key_binding("t", "try it yourself", update::toggle_free_play).with_hint(7, "t", free_play_hint),
     key_binding("/", "", update::search).with_hint(
         5,
         "/",
         |model| if model.view.lesson.is_some() { "" } else { "search" },
     ),
-    help_only("P", "presenter mode, for a class").with_hint(8, "P", |model| lesson_hint(model, |_| "presenter")),
-    help_only("#", "count hands").screen_handled(),
-    help_only("Ctrl-↑ Ctrl-↓", "text size").screen_handled(),
+    help_only_binding("P", "presenter mode, for a class")
+        .with_hint(8, "P", |model| lesson_hint(model, |_| "presenter")),
+    help_only_binding("#", "count hands").screen_handled(),
+    help_only_binding("Ctrl-↑ Ctrl-↓", "text size").screen_handled(),
     KILL.with_unlisted_action(|model| run_if_lesson_open(model, changes::kill_broker)),
     RESTART.with_unlisted_action(|model| run_if_lesson_open(model, changes::restart_broker)),
     SUSPEND.with_unlisted_action(|model| run_if_lesson_open(model, changes::toggle_suspend)),
     POWER_LOSS.with_unlisted_action(|model| run_if_lesson_open(model, changes::cut_broker_power)),
     CUT.with_unlisted_action(|model| run_if_lesson_open(model, changes::open_cut_menu)),
-    help_only("x", "all actions")
+    help_only_binding("x", "all actions")
         .with_requirement(HostCapability::Cluster)
         .live_only()
         .with_unlisted_action(|model| run_if_lesson_open(model, changes::open_actions)),
     PRODUCE.with_unlisted_action(|model| run_if_free_play(model, open_produce_form)),
     CONSUME.with_unlisted_action(|model| run_if_free_play(model, open_consume_form)),
-    NEW_TOPIC.with_unlisted_action(|model| run_if_free_play(model, open_topic_form)),
+    NEW_TOPIC.with_unlisted_action(|model| run_if_free_play(model, open_new_topic_form)),
     DELETE_TOPIC.with_unlisted_action(|model| {
         run_if_lesson_open(model, |model| run_if_free_play(model, changes::delete_topic))
     }),
-    help_only("K R S O X x", "inject faults, after t"),
-    hint_only("Space", 5, |model| {
+    help_only_binding("K R S O X x", "inject faults, after t"),
+    hint_only_binding("Space", 5, |model| {
         if model.view.host.world.is_some() { lesson_hint(model, |_| pause_key_hint(&model.view)) } else { "" }
     }),
     key_binding("Esc", "leave the lesson", update::go_back)
@@ -77,7 +79,7 @@ fn enter_hint(model: &Model) -> &'static str {
     }
 }
 
-fn try_out_hint(model: &Model) -> &'static str {
+fn free_play_hint(model: &Model) -> &'static str {
     let is_simulated = model.view.host.world.is_some();
     lesson_hint(model, |lesson| match (is_simulated, lesson.allows_experiments) {
         (false, _) => "",

@@ -14,7 +14,7 @@ pub mod votes;
 pub use state::{LearnScreen, LessonScores};
 pub use view::{cluster_pane_layout, screen_for_focus};
 
-pub(crate) use update::open;
+pub(crate) use update::open_lesson;
 pub(crate) use view::draw_headline;
 
 use super::{Screen, ScreenSpec, wire};
@@ -34,7 +34,7 @@ pub const SPEC: ScreenSpec = ScreenSpec {
         }
     },
     on_view: update::on_view,
-    on_cluster_change: |model| model.learn.reset(),
+    on_cluster_change: |model| model.learn.reset_lesson_state(),
     on_key: update::on_key,
     on_paste: |model, text| model.learn.list.on_filter_paste(text),
     filter_prompt: list::filter_prompt,

@@ -152,7 +152,7 @@ pub(crate) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, lesson:
     }
     let stage = Rect { x: area.x, width: area.width, y, height: foot.y.saturating_sub(y + 1) };
     if stage.height >= 4 {
-        super::view::draw_focused_screen(pen, model, view, lesson, ScreenLayout::for_lesson_pane(stage));
+        super::view::draw_embedded_screen(pen, model, view, lesson, ScreenLayout::for_lesson_pane(stage));
     }
     draw_keys(pen, model, lesson, area);
 }
@@ -239,7 +239,7 @@ fn draw_choices(
         y += block.height() + 1;
         if y <= area.bottom() {
             pen.draw_text(text.x, y - 1, text.width, full_text, theme.fg(ColorRole::Dim));
-            votes.draw(pen, lesson, index, Rect { y: y - 1, height: 1, ..text }, role);
+            votes.draw_bar(pen, lesson, index, Rect { y: y - 1, height: 1, ..text }, role);
         }
     }
 }

@@ -64,7 +64,7 @@ impl LearnScreen {
     }
 
     /// Another lesson starts, or this one again: its text is new.
-    pub fn reset(&mut self) {
+    pub fn reset_lesson_state(&mut self) {
         (self.focus, self.votes) = (None, QuizVotes::default());
         (self.scroll, self.last_text_state, self.first_unread_page) = (0, (0, 0, false), 0);
     }

@@ -53,7 +53,7 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     let view = Arc::clone(&model.view);
     let Some(lesson) = &view.lesson else {
         match to {
-            SelectionMove::Right => return advance(model),
+            SelectionMove::Right => return open_or_advance(model),
             SelectionMove::Left => {}
             _ => {
                 let total = model.learn.matching_lessons().len();
@@ -63,7 +63,7 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
         return Vec::new();
     };
     match to {
-        SelectionMove::Right => return advance(model),
+        SelectionMove::Right => return open_or_advance(model),
         SelectionMove::Left => return vec![Cmd::Lesson(LessonAction::Back)],
         SelectionMove::First => return vec![Cmd::Lesson(LessonAction::Restart)],
         SelectionMove::Up | SelectionMove::Down if awaits_answer(lesson) => {
@@ -97,17 +97,17 @@ pub(super) fn search(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Opens the selected lesson, or continues the open one.
-pub(super) fn advance(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn open_or_advance(model: &mut Model) -> Vec<Cmd> {
     let view = Arc::clone(&model.view);
     let Some(lesson) = &view.lesson else {
-        return model.learn.selected_lesson().map_or_else(Vec::new, |demo| open(model, demo));
+        return model.learn.selected_lesson().map_or_else(Vec::new, |demo| open_lesson(model, demo));
     };
     if !lesson.is_away && try_page_down(model, lesson) {
         return Vec::new();
     }
     if lesson.state == LessonState::Finished && !lesson.is_away {
         let next = lessons().iter().skip_while(|demo| demo.name != lesson.lesson.name).nth(1);
-        return next.map_or_else(|| vec![Cmd::Lesson(LessonAction::Leave)], |next| open(model, next));
+        return next.map_or_else(|| vec![Cmd::Lesson(LessonAction::Leave)], |next| open_lesson(model, next));
     }
     if !lesson.is_away && !matches!(lesson.state, LessonState::Running(_)) {
         // The answer to a question is on the page of the question.
@@ -155,7 +155,7 @@ pub(super) fn run_if_free_play(model: &mut Model, action: KeyAction) -> Vec<Cmd>
 }
 
 /// Opens a lesson, as `learn NAME` does.
-pub(crate) fn open(model: &mut Model, lesson: &Lesson) -> Vec<Cmd> {
+pub(crate) fn open_lesson(model: &mut Model, lesson: &Lesson) -> Vec<Cmd> {
     model.screen = Screen::Learn;
     model.learn.select_lesson(&lesson.name);
     vec![Cmd::Lesson(LessonAction::Open(lesson.name.as_str().into()))]
@@ -258,7 +258,7 @@ fn sync_with_lesson(model: &mut Model, lesson: &LessonView) {
 fn apply_focus(model: &mut Model, focus: &LessonFocus) {
     match focus {
         LessonFocus::Partition(name) => {
-            model.cluster.list.jump_to(name.clone());
+            model.cluster.list.select_item(name.clone());
             partition::update_axis(model);
         }
         LessonFocus::Group(name) => model.groups.list.selected = Some(Arc::clone(name)),
@@ -272,7 +272,7 @@ pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick
     let view = Arc::clone(&model.view);
     let Some(lesson) = &view.lesson else {
         model.learn.list.index = list::row_at(&model.learn, frame, click.at)?;
-        return Some(if click.is_double { advance(model) } else { Vec::new() });
+        return Some(if click.is_double { open_or_advance(model) } else { Vec::new() });
     };
     let area = look::layout(frame, lesson.lesson.scenes.len()).text;
     if !awaits_answer(lesson) || !area.contains(click.at.into()) {

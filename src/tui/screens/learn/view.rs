@@ -20,7 +20,7 @@ use crate::glyphs;
 use crate::keymap::ScreenKeymap;
 use crate::layout::{HeightBreakpoint, ScreenLayout, WidthBreakpoint};
 use crate::model::Model;
-use crate::numbers::{format_time, pluralize};
+use crate::numbers::{format_cluster_time, pluralize};
 use crate::pen::{Pen, StyledText, styled, styled_width};
 use crate::screens::Screen;
 use crate::screens::confirm_hint::draw_confirm_hint;
@@ -173,16 +173,16 @@ fn draw_cluster_pane(
     };
     let time = match (lesson.stopped_at_ms, view.host.world.is_some()) {
         (_, false) => "live".to_owned(),
-        (Some(at_ms), true) if !lesson.is_away => format!("paused at {}", format_time(view, at_ms, 3)),
+        (Some(at_ms), true) if !lesson.is_away => format!("paused at {}", format_cluster_time(view, at_ms, 3)),
         _ => "time runs".to_owned(),
     };
     let (title, time) = ([styled(name, theme.bold(ColorRole::Text))], [styled(time, theme.fg(ColorRole::Dim))]);
     pen.draw_rule(area.x, area.right().saturating_sub(1), area.y, &title, &time);
-    draw_focused_screen(pen, model, view, lesson, cluster_pane_layout(frame, lesson.lesson.scenes.len()));
+    draw_embedded_screen(pen, model, view, lesson, cluster_pane_layout(frame, lesson.lesson.scenes.len()));
 }
 
 /// The described part.
-pub(super) fn draw_focused_screen(
+pub(super) fn draw_embedded_screen(
     pen: &mut Pen<'_>,
     model: &Model,
     view: &ClusterView,

@@ -111,7 +111,7 @@ impl QuizVotes {
     }
 
     /// A row with the hands for a choice: a bar as long as its share of the class, and the number.
-    pub fn draw(&self, pen: &mut Pen<'_>, lesson: &LessonView, choice: usize, row: Rect, role: ColorRole) {
+    pub fn draw_bar(&self, pen: &mut Pen<'_>, lesson: &LessonView, choice: usize, row: Rect, role: ColorRole) {
         let Some(votes) = self.counts(lesson) else { return };
         let (count, all) = (votes[choice], votes.iter().sum::<u32>());
         let is_counted = self.edited_choice(lesson) == Some(choice);

@@ -3,7 +3,7 @@
 use super::update;
 use crate::keymap::{
     CONSUME, CUT, DELETE_TOPIC, HostCapability, KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND,
-    help_only, key_binding, pause_hint_at,
+    help_only_binding, key_binding, pause_hint_binding,
 };
 use crate::layout::WidthBreakpoint;
 use crate::model::Model;
@@ -11,14 +11,14 @@ use crate::update::changes;
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[
-    help_only("h l ← →", "partition").with_hint(1, "h l", |_| "partition"),
-    help_only("j k ↓ ↑", "replica").with_hint(2, "j k", |_| "replica"),
-    help_only("PgUp PgDn", "earlier, later offsets").with_hint(5, "PgUp PgDn", |_| "scroll"),
-    help_only("g G", "first, last offset"),
+    help_only_binding("h l ← →", "partition").with_hint(1, "h l", |_| "partition"),
+    help_only_binding("j k ↓ ↑", "replica").with_hint(2, "j k", |_| "replica"),
+    help_only_binding("PgUp PgDn", "earlier, later offsets").with_hint(5, "PgUp PgDn", |_| "scroll"),
+    help_only_binding("g G", "first, last offset"),
     key_binding("o", "go to an offset", update::prompt_offset).with_hint(4, "o", |_| "go to offset"),
     key_binding("z", "zoom", update::cycle_zoom).with_hint(6, "z", |_| "zoom"),
     key_binding("t", "replay the truncation", update::replay_truncation).with_hint(3, "t", replay_hint),
-    key_binding("/", "search for a partition", update::search_partition).overriding_global(),
+    key_binding("/", "search for a partition", update::open_partition_filter).overriding_global(),
     key_binding("Tab", "next table", |model| update::cycle_tables(model, 1)).with_hint(8, "Tab", tables_hint),
     key_binding("⇧Tab", "", |model| update::cycle_tables(model, 2)),
     KILL.with_hint(7, "K", |_| "kill −9"),
@@ -31,7 +31,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
     CONSUME,
     NEW_TOPIC,
     DELETE_TOPIC,
-    pause_hint_at(9),
+    pause_hint_binding(9),
     key_binding("Esc", "", update::go_back).with_hint(10, "Esc", |_| "back"),
 ];
 

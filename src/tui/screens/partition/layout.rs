@@ -132,12 +132,12 @@ pub(super) fn layout(frame: ScreenLayout, replicas: usize, selected: usize, has_
 
 /// The present layout.
 pub(super) fn current_layout(model: &Model, detail: &PartitionDetailView, frame: ScreenLayout) -> PartitionLayout {
-    let selected = selected_replica(model, detail).unwrap_or(0);
+    let selected = selected_replica_index(model, detail).unwrap_or(0);
     layout(frame, detail.replicas.len(), selected, detail.truncation.is_some())
 }
 
 /// The replica on the selected broker.
-pub(super) fn selected_replica(model: &Model, detail: &PartitionDetailView) -> Option<usize> {
+pub(super) fn selected_replica_index(model: &Model, detail: &PartitionDetailView) -> Option<usize> {
     let broker = model.cluster.broker?;
     detail.replicas.iter().position(|replica| replica.broker == broker)
 }

@@ -12,7 +12,7 @@ mod view;
 
 pub use state::PartitionScreen;
 
-pub(crate) use update::{on_view, open, open_at, update_axis};
+pub(crate) use update::{on_view, open, open_at_offset, update_axis};
 
 use super::ScreenSpec;
 use crate::keymap::{ScreenKeymap, key_binding};

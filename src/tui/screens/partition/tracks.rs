@@ -4,7 +4,7 @@
 //! Invariants: a column is the same offset in every row. The colour is the epoch of the first offset in a cell, and
 //! unknown epochs have none.
 
-use super::layout::{PartitionLayout, ReplicaRowLayout, name_width, selected_replica};
+use super::layout::{PartitionLayout, ReplicaRowLayout, name_width, selected_replica_index};
 use crate::glyphs;
 use crate::layout::{ScreenLayout, WidthBreakpoint};
 use crate::model::Model;
@@ -97,7 +97,7 @@ pub(super) fn draw(
 ) {
     draw_offset_ruler(pen, axis, layout, frame);
     // Beside a lesson there is no selected replica.
-    let selected = selected_replica(model, detail).filter(|_| !frame.is_lesson_view);
+    let selected = selected_replica_index(model, detail).filter(|_| !frame.is_lesson_view);
     let frame_shown = model.partition.current_replay_step(model.now_ms);
     for track in &layout.tracks {
         let replica = &detail.replicas[track.index];
@@ -167,7 +167,7 @@ fn draw_replica_name(
         && replica.diverges_at.is_some()
         && card.is_some_and(|card| card.state.is_responsive());
     let word = match (replica.role, card.map(|card| &card.state)) {
-        _ if is_stale_leader && is_before_stage(detail, TruncationStage::FindingDivergence) => "cut off",
+        _ if is_stale_leader && is_truncation_before(detail, TruncationStage::FindingDivergence) => "cut off",
         (ReplicaStatus::Dead | ReplicaStatus::LastComplete, _) => mark.label,
         (_, Some(BrokerState::Starting)) => "starting",
         _ if is_cutting => "truncating",
@@ -210,7 +210,7 @@ fn draw_replica_name(
     }
 }
 
-fn is_before_stage(detail: &PartitionDetailView, stage: TruncationStage) -> bool {
+fn is_truncation_before(detail: &PartitionDetailView, stage: TruncationStage) -> bool {
     detail.truncation.as_ref().is_some_and(|truncation| truncation.stage < stage)
 }
 

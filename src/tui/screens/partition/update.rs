@@ -3,7 +3,7 @@
 //! Invariants: the selected partition and broker are those of the Cluster screen. The start and the scale of the axis
 //! are computed from the newest view, once for each.
 
-use super::layout::{current_layout, selected_replica};
+use super::layout::{current_layout, selected_replica_index};
 use super::view::{self, PartitionClickTarget};
 use crate::layout::ScreenLayout;
 use crate::list::SelectionMove;
@@ -46,7 +46,7 @@ pub(super) fn prompt_offset(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Opens the filter of the list, to find another partition.
-pub(super) fn search_partition(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn open_partition_filter(model: &mut Model) -> Vec<Cmd> {
     model.screen = Screen::Cluster;
     model.cluster.list.start_filter_input();
     Vec::new()
@@ -84,7 +84,7 @@ pub(crate) fn open(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Opens a partition, at an offset.
-pub(crate) fn open_at(model: &mut Model, name: Option<PartitionName>, offset: Option<i64>) {
+pub(crate) fn open_at_offset(model: &mut Model, name: Option<PartitionName>, offset: Option<i64>) {
     if let Some(name) = name {
         model.cluster.list.filter.clear();
         select_partition(model, name);
@@ -97,7 +97,7 @@ pub(crate) fn open_at(model: &mut Model, name: Option<PartitionName>, offset: Op
 
 fn select_partition(model: &mut Model, name: PartitionName) {
     model.cluster.leave_timeline();
-    model.cluster.list.jump_to(name);
+    model.cluster.list.select_item(name);
     model.partition.replay_since_ms = None;
     follow_log_end(model);
 }
@@ -118,9 +118,9 @@ fn move_replica_selection(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     let Some(detail) = snapshot.partition_detail.as_deref().filter(|detail| !detail.replicas.is_empty()) else {
         return Vec::new();
     };
-    let next = selected_replica(model, detail).map_or(0, |now| to.apply(now, detail.replicas.len(), 1));
+    let next = selected_replica_index(model, detail).map_or(0, |now| to.apply(now, detail.replicas.len(), 1));
     model.cluster.broker = Some(detail.replicas[next].broker);
-    changes::preview_selected(model)
+    changes::request_broker_preview(model)
 }
 
 fn follow_log_end(model: &mut Model) {
@@ -161,7 +161,7 @@ pub(super) fn cycle_zoom(model: &mut Model) -> Vec<Cmd> {
     Vec::new()
 }
 
-fn zoom_by(model: &mut Model, is_closer: bool) {
+fn step_zoom(model: &mut Model, is_closer: bool) {
     let now = model.partition.per_cell.max(1);
     let was_single = std::mem::replace(&mut model.partition.shows_single_records, is_closer && now == 1);
     model.partition.zoom = match is_closer {
@@ -218,7 +218,7 @@ pub(crate) fn update_axis(model: &mut Model) {
 /// The wheel scrolls the offsets; with Ctrl it changes the scale.
 pub(super) fn on_wheel(model: &mut Model, _: ScreenLayout, wheel: MouseWheel) -> Vec<Cmd> {
     if wheel.with_control {
-        zoom_by(model, wheel.is_up)
+        step_zoom(model, wheel.is_up)
     } else {
         scroll(model, !wheel.is_up, 8)
     }
@@ -234,7 +234,7 @@ pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick
             model.cluster.broker = Some(broker);
             return Some(match click.is_double {
                 true => changes::open_actions(model),
-                false => changes::preview_selected(model),
+                false => changes::request_broker_preview(model),
             });
         }
         PartitionClickTarget::Previous => select_adjacent_partition(model, false),

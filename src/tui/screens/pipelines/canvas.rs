@@ -98,7 +98,7 @@ impl GraphEdgeCanvas {
     }
 
     /// From one box to the next: right, up or down at `turn`, and right.
-    fn connect(&mut self, (x1, y1): (u16, u16), (x2, y2): (u16, u16), turn: u16, is_heavy: bool) {
+    fn add_edge(&mut self, (x1, y1): (u16, u16), (x2, y2): (u16, u16), turn: u16, is_heavy: bool) {
         for x in x1..=x2 {
             let y = if x < turn { y1 } else { y2 };
             if x != turn || y1 == y2 {
@@ -181,7 +181,7 @@ pub(super) fn draw_edges(
     let mut wires = GraphEdgeCanvas::default();
     for one in &drawn {
         let waits = edge_of_segment(pipelines, plan, one.segment).is_some_and(|(_, waits)| waits);
-        wires.connect(one.from, one.to, one.turn, waits);
+        wires.add_edge(one.from, one.to, one.turn, waits);
         // A line passes through its own place between two boxes.
         let slot = &plan.slots[one.segment.to];
         if let Some(cells) = grid.box_area(slot).filter(|_| slot.node.is_none()) {
@@ -275,8 +275,8 @@ mod tests {
     #[test]
     fn lines_that_meet_are_joined() {
         let mut wires = GraphEdgeCanvas::default();
-        wires.connect((0, 0), (6, 0), 2, false);
-        wires.connect((0, 0), (6, 3), 2, false);
+        wires.add_edge((0, 0), (6, 0), 2, false);
+        wires.add_edge((0, 0), (6, 3), 2, false);
         let at = |x, y| line_glyph(wires.cells[&(x, y)].0, wires.cells[&(x, y)].1);
         assert_eq!([at(1, 0), at(2, 0), at(2, 1), at(2, 3), at(6, 3)], ["─", "┬", "│", "╰", "─"]);
         assert!(wires.is_free(3, 1, 4) && !wires.is_free(1, 1, 4));
@@ -285,7 +285,7 @@ mod tests {
     #[test]
     fn a_heavy_line_has_heavy_corners() {
         let mut wires = GraphEdgeCanvas::default();
-        wires.connect((0, 4), (6, 0), 3, true);
+        wires.add_edge((0, 4), (6, 0), 3, true);
         let at = |x, y| line_glyph(wires.cells[&(x, y)].0, wires.cells[&(x, y)].1);
         assert_eq!([at(0, 4), at(3, 4), at(3, 2), at(3, 0), at(5, 0)], ["━", "┛", "┃", "┏", "━"]);
     }

@@ -2,7 +2,9 @@
 //!
 //! Not here: problems of the cluster, which come first.
 
-use crate::headline::sentence::{HeadlineSeverity, StatusHeadline, headline, plain, strong, waiting_span};
+use crate::headline::sentence::{
+    HeadlineSeverity, StatusHeadline, new_headline, plain_span, strong_span, waiting_span,
+};
 use crate::numbers::{format_count, format_duration, pluralize};
 use kafkarium_observer::view::{ClusterView, ExplainSubject, PipelineBottleneck, PipelineGraph};
 use std::sync::Arc;
@@ -23,21 +25,21 @@ fn bottleneck_headline(bottleneck: &PipelineBottleneck) -> StatusHeadline {
         Some(delay_ms) => format!("a record waits {}", format_duration(delay_ms)),
         None => "it takes none".to_owned(),
     };
-    headline(
+    new_headline(
         "SLOW",
         HeadlineSeverity::Notice,
         [
             vec![waiting_span(format!("{application} is the bottleneck: {behind} wait."))],
             vec![
-                strong(format!("{application} is the bottleneck. ")),
-                plain(format!("It takes {takes} records/s of {offered}; ")),
+                strong_span(format!("{application} is the bottleneck. ")),
+                plain_span(format!("It takes {takes} records/s of {offered}; ")),
                 waiting_span(format!("{behind} wait.")),
             ],
             vec![
-                strong(format!("{application} is the bottleneck. ")),
-                plain(format!("It takes {takes} records/s of {offered} from {topic}; ")),
+                strong_span(format!("{application} is the bottleneck. ")),
+                plain_span(format!("It takes {takes} records/s of {offered} from {topic}; ")),
                 waiting_span(format!("{behind} wait")),
-                plain(format!(", and {delay}.")),
+                plain_span(format!(", and {delay}.")),
             ],
         ],
     )
@@ -51,18 +53,18 @@ fn throttled_headline(pipelines: &PipelineGraph) -> Option<StatusHeadline> {
     let worst = slowed.max_by_key(|one| one.throttle_ms)?;
     let (name, wait) = (&worst.name, format_duration(worst.throttle_ms));
     let others = if others > 0 { format!(" {} more.", format_count(others as u64)) } else { String::new() };
-    let text = headline(
+    let text = new_headline(
         "QUOTA",
         HeadlineSeverity::Notice,
         [
             vec![waiting_span(format!("A quota slows {name}: it waits {wait}."))],
             vec![
-                strong(format!("A quota slows {name}. ")),
+                strong_span(format!("A quota slows {name}. ")),
                 waiting_span(format!("It waits up to {wait} after a request.{others}")),
             ],
             vec![
-                strong(format!("A quota slows {name}. ")),
-                plain("It has used more than it may. "),
+                strong_span(format!("A quota slows {name}. ")),
+                plain_span("It has used more than it may. "),
                 waiting_span(format!("Brokers make it wait up to {wait} after a request.{others}")),
             ],
         ],
@@ -77,16 +79,16 @@ fn healthy_headline(pipelines: &PipelineGraph) -> Option<StatusHeadline> {
     let applications = pluralize(pipelines.applications.len() as u64, "application");
     let topics = pluralize(pipelines.topics.len() as u64, "topic");
     let rate: u64 = pipelines.topics.iter().map(|topic| topic.records_per_s).sum();
-    let short = || strong(format!("{applications}, {topics}, {} records/s.", format_count(rate)));
-    Some(headline(
+    let short = || strong_span(format!("{applications}, {topics}, {} records/s.", format_count(rate)));
+    Some(new_headline(
         "FLOWS",
         HeadlineSeverity::Good,
         [
             vec![short()],
-            vec![short(), plain(" Every application keeps up.")],
+            vec![short(), plain_span(" Every application keeps up.")],
             vec![
-                strong(format!("{applications} and {topics} pass {} records/s on. ", format_count(rate))),
-                plain("Every application reads as fast as it is offered records."),
+                strong_span(format!("{applications} and {topics} pass {} records/s on. ", format_count(rate))),
+                plain_span("Every application reads as fast as it is offered records."),
             ],
         ],
     ))

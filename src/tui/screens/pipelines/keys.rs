@@ -1,12 +1,12 @@
 //! The keys of the Pipelines screen.
 
 use super::update;
-use crate::keymap::{HostCapability, KeyBinding, help_only, key_binding, pause_hint_at};
-use crate::screens::back_to_cluster;
+use crate::keymap::{HostCapability, KeyBinding, help_only_binding, key_binding, pause_hint_binding};
+use crate::screens::dismiss_or_show_cluster;
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[
-    help_only("h j k l", "select").with_hint(1, "hjkl", |_| "step"),
+    help_only_binding("h j k l", "select").with_hint(1, "hjkl", |_| "step"),
     key_binding("↵", "open the group or topic", update::open_selected).with_hint(2, "↵", update::enter_key_hint),
     key_binding("b", "browse the topic's records", update::browse_topic)
         .with_requirement(HostCapability::Cluster)
@@ -17,6 +17,6 @@ pub(super) const KEYS: &[KeyBinding] = &[
         .live_only()
         .with_hint(4, "t", update::sampling_hint),
     key_binding("/", "search", update::open_search).overriding_global().with_hint(5, "/", |_| "find"),
-    pause_hint_at(6),
-    key_binding("Esc", "", back_to_cluster).with_hint(7, "Esc", |_| "cluster"),
+    pause_hint_binding(6),
+    key_binding("Esc", "", dismiss_or_show_cluster).with_hint(7, "Esc", |_| "cluster"),
 ];

@@ -58,7 +58,7 @@ pub(super) fn neighbours(plan: &PipelineGraphLayout, node: &PipelineNode, forwar
 }
 
 /// All items with a place, in the direction of the data.
-pub(super) fn rows(plan: &PipelineGraphLayout) -> Vec<PipelineTreeRow> {
+pub(super) fn build_rows(plan: &PipelineGraphLayout) -> Vec<PipelineTreeRow> {
     let mut begins: Vec<&GraphSlot> = plan.slots.iter().filter(|slot| slot.node.is_some()).collect();
     begins.sort_by_key(|slot| (slot.column, slot.row));
     let mut rows: Vec<PipelineTreeRow> = Vec::new();
@@ -90,7 +90,7 @@ pub(super) fn node_at(
     frame: ScreenLayout,
     (_, y): (u16, u16),
 ) -> Option<PipelineNode> {
-    let rows = rows(plan);
+    let rows = build_rows(plan);
     let shown = visible_rows(&rows, selected, frame);
     let at = usize::from(y.checked_sub(frame.body.y)?);
     rows.into_iter().skip(shown.first).take(shown.count).nth(at).map(|row| row.node)
@@ -125,7 +125,7 @@ fn row_summary<'a>(pipelines: &'a PipelineGraph, row: &PipelineTreeRow) -> (Opti
 pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, selected: &PipelineNode, frame: ScreenLayout) {
     let theme = pen.theme;
     let Some(pipelines) = view.pipelines.as_deref() else { return };
-    let rows = rows(&PipelineGraphLayout::new(pipelines));
+    let rows = build_rows(&PipelineGraphLayout::new(pipelines));
     let shown = visible_rows(&rows, selected, frame);
     let area = Rect { x: frame.body.x + 1, width: frame.body.width.saturating_sub(2), ..frame.body };
     let mut y = area.y;

@@ -14,7 +14,7 @@ mod view;
 
 pub use state::{PipelineNode, PipelinesScreen, RecordSampling, SampleRequest};
 
-pub(crate) use update::{on_records, request_records};
+pub(crate) use update::{on_sample_reply, request_sample};
 
 use super::{Screen, ScreenSpec};
 use crate::keymap::{ScreenKeymap, key_binding};

@@ -37,8 +37,8 @@ pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, sampling: &RecordSampl
     let theme = pen.theme;
     let tap = match sampling.result_for(name) {
         Some(Ok(tap)) => tap,
-        Some(Err(reason)) => return draw_message(pen, reason, ColorRole::Lag, area),
-        None => return draw_message(pen, "Its last records are being read.", ColorRole::Dim, area),
+        Some(Err(reason)) => return draw_notice(pen, reason, ColorRole::Lag, area),
+        None => return draw_notice(pen, "Its last records are being read.", ColorRole::Dim, area),
     };
     let mut rows = area;
     if let Some(note) = tap.notes.first().filter(|_| area.height > 2) {
@@ -46,12 +46,12 @@ pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, sampling: &RecordSampl
         rows = Rect { y: area.y + 1, height: area.height - 1, ..area };
     }
     if tap.passages.is_empty() {
-        return draw_message(pen, "No record has passed it that is still there.", ColorRole::Dim, rows);
+        return draw_notice(pen, "No record has passed it that is still there.", ColorRole::Dim, rows);
     }
     draw_table(pen, view, tap, rows);
 }
 
-fn draw_message(pen: &mut Pen<'_>, text: &str, role: ColorRole, area: Rect) {
+fn draw_notice(pen: &mut Pen<'_>, text: &str, role: ColorRole, area: Rect) {
     pen.draw_paragraph(area, area.y, text, pen.theme.fg(role));
 }
 
@@ -88,7 +88,7 @@ fn draw_table(pen: &mut Pen<'_>, view: &ClusterView, tap: &InputOutputSample, ar
                 .before
                 .as_ref()
                 .map_or_else(|| NO_RECORD.to_owned(), |record| format_value(record.value.as_deref()));
-            pen.draw_text(before_at, y, cells, &truncate(&before, cells), theme.fg(ColorRole::Text));
+            pen.draw_text(before_at, y, cells, &truncate_text(&before, cells), theme.fg(ColorRole::Text));
         }
         if is_split {
             pen.draw_text(after_at - 2, y, 1, "►", theme.fg(ColorRole::Focus));
@@ -98,13 +98,13 @@ fn draw_table(pen: &mut Pen<'_>, view: &ClusterView, tap: &InputOutputSample, ar
                 (_, None) => (NO_RECORD.to_owned(), ColorRole::Dim),
                 (before, Some(after)) => (format_output_record(before.as_ref(), after), ColorRole::Text),
             };
-            pen.draw_text(after_at, y, cells, &truncate(&text, cells), theme.fg(role));
+            pen.draw_text(after_at, y, cells, &truncate_text(&text, cells), theme.fg(role));
         }
     }
 }
 
 /// The part of a text that fits.
-fn truncate(text: &str, cells: u16) -> String {
+fn truncate_text(text: &str, cells: u16) -> String {
     if width(text) <= cells {
         return text.to_owned();
     }
@@ -181,6 +181,6 @@ mod tests {
         }
         assert_eq!(format_output_record(None, &record(r#"{"a":1}"#)), "{a: 1}");
         assert_eq!(format_output_record(None, &SampledRecord::default()), "– tombstone");
-        assert_eq!((truncate("abcdef", 4), truncate("abcd", 4)), ("abc…".to_owned(), "abcd".to_owned()));
+        assert_eq!((truncate_text("abcdef", 4), truncate_text("abcd", 4)), ("abc…".to_owned(), "abcd".to_owned()));
     }
 }

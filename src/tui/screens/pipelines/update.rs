@@ -23,7 +23,7 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     let Some(selected) = model.pipelines.selected_node(pipelines) else { return Vec::new() };
     let is_list = model.layout().is_some_and(view::uses_list_layout);
     if let Some(next) =
-        if is_list { row_after_move(&plan, &selected, to) } else { node_after_move(&plan, &selected, to) }
+        if is_list { list_node_after_move(&plan, &selected, to) } else { node_after_move(&plan, &selected, to) }
     {
         model.pipelines.chosen = Some(next);
     }
@@ -31,8 +31,12 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
 }
 
 /// The target of a movement in the list, where data flows from top to bottom.
-fn row_after_move(plan: &PipelineGraphLayout, selected: &PipelineNode, to: SelectionMove) -> Option<PipelineNode> {
-    let rows = list::rows(plan);
+fn list_node_after_move(
+    plan: &PipelineGraphLayout,
+    selected: &PipelineNode,
+    to: SelectionMove,
+) -> Option<PipelineNode> {
+    let rows = list::build_rows(plan);
     let at = rows.iter().position(|row| row.node == *selected)?;
     match to {
         SelectionMove::Left => rows[at].from.clone(),
@@ -88,12 +92,12 @@ pub(super) fn browse_key_hint(model: &Model) -> &'static str {
 pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
     match selected_node(model) {
         Some(PipelineNode::Topic(name)) => {
-            model.topics.list.jump_to(name);
+            model.topics.list.select_item(name);
             model.screen = Screen::Topics;
         }
         Some(PipelineNode::Application(name)) => {
             if let Some(group) = application_group(model, &name) {
-                model.groups.list.jump_to(group);
+                model.groups.list.select_item(group);
                 model.screen = Screen::Groups;
             }
         }
@@ -126,7 +130,7 @@ pub(super) fn toggle_sampling(model: &mut Model) -> Vec<Cmd> {
         None => Some(RecordSampling::default()),
         Some(_) => None,
     };
-    request_records(model)
+    request_sample(model)
 }
 
 /// The interval between requests for newer records, in milliseconds; it is shorter in a simulated cluster, where they cost nothing.
@@ -138,7 +142,7 @@ const REQUEST_TIMEOUT_MS: u64 = 30_000;
 const RECORDS: usize = 60;
 
 /// Requests the records of the selected application, if they are shown and there may be newer ones.
-pub(crate) fn request_records(model: &mut Model) -> Vec<Cmd> {
+pub(crate) fn request_sample(model: &mut Model) -> Vec<Cmd> {
     if model.screen != Screen::Pipelines || model.past.is_some() || model.pipelines.sampling.is_none() {
         return Vec::new();
     }
@@ -165,12 +169,12 @@ pub(crate) fn request_records(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Handles the response to [`Cmd::Query`].
-pub(crate) fn on_records(model: &mut Model, reply: Reply) -> Vec<Cmd> {
+pub(crate) fn on_sample_reply(model: &mut Model, reply: Reply) -> Vec<Cmd> {
     if let Some(sampling) = &mut model.pipelines.sampling {
         sampling.on_response(reply);
     }
     // The user may have selected another application meanwhile.
-    request_records(model)
+    request_sample(model)
 }
 
 /// Starts the search for an application or a topic.
@@ -184,7 +188,7 @@ pub(super) fn on_key(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
     if !model.pipelines.search.on_filter_key(key) {
         return None;
     }
-    if let Some(first) = search_matches(model).into_iter().next() {
+    if let Some(first) = matching_nodes(model).into_iter().next() {
         model.pipelines.chosen = Some(first);
     }
     if model.pipelines.search.filter_input.is_none() {
@@ -194,10 +198,10 @@ pub(super) fn on_key(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
 }
 
 /// The items whose name contains the typed text; none without a text.
-fn search_matches(model: &Model) -> Vec<PipelineNode> {
+fn matching_nodes(model: &Model) -> Vec<PipelineNode> {
     let filter = model.pipelines.search.active_filter().trim();
     let Some(pipelines) = model.view.pipelines.as_deref().filter(|_| !filter.is_empty()) else { return Vec::new() };
-    let nodes = list::rows(&PipelineGraphLayout::new(pipelines)).into_iter().map(|row| row.node);
+    let nodes = list::build_rows(&PipelineGraphLayout::new(pipelines)).into_iter().map(|row| row.node);
     nodes.filter(|node| matches_search(filter, &[node.name()])).collect()
 }
 
@@ -219,5 +223,5 @@ pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick
 /// The search, while the user types it.
 pub(super) fn filter_prompt(model: &Model) -> Option<FilterPrompt<'_>> {
     let input = model.pipelines.search.filter_input.as_ref()?;
-    Some(FilterPrompt { input, match_count: search_matches(model).len(), escape_hint: " close" })
+    Some(FilterPrompt { input, match_count: matching_nodes(model).len(), escape_hint: " close" })
 }

@@ -1,13 +1,13 @@
 //! The keys of the SQL editor.
 
 use super::update;
-use crate::keymap::{KeyBinding, help_only, key_binding, pause_hint_at};
+use crate::keymap::{KeyBinding, help_only_binding, key_binding, pause_hint_binding};
 use crate::model::Model;
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[
-    help_only("j k ↓ ↑", "row").with_hint(3, "j k", |_| "row"),
-    help_only("h l ← →", "column"),
+    help_only_binding("j k ↓ ↑", "row").with_hint(3, "j k", |_| "row"),
+    help_only_binding("h l ← →", "column"),
     key_binding("e ↵", "edit the query", update::focus_editor).with_hint(1, "e", |_| "edit"),
     key_binding("/", "edit the query", update::focus_editor).overriding_global(),
     key_binding("v", "table, chart", update::toggle_chart).with_hint(2, "v", chart_hint),
@@ -18,7 +18,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
         "y",
         |_| "copy",
     ),
-    pause_hint_at(7),
+    pause_hint_binding(7),
     key_binding("Esc", "", update::go_back).with_hint(8, "Esc", |_| "topics"),
 ];
 

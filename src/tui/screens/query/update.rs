@@ -13,7 +13,7 @@ use crate::msg::Cmd;
 use crate::overlays::menu::MenuItem;
 use crate::screens::{MouseClick, Screen};
 use crate::text_input::{edit_input, insert_text};
-use crate::update::{changes, dismiss_notices, refuse, time};
+use crate::update::{changes, dismiss_notices, show_refusal, time};
 use kafkarium_observer::view::{TailStart, TopicReadRequest};
 use tui_input::Input;
 
@@ -48,7 +48,7 @@ fn open_editor(model: &mut Model, topic: &str, sql: String) -> Vec<Cmd> {
         return Vec::new();
     }
     if !model.view.host.can.sql {
-        return refuse(model, "SQL does not work on this cluster: no client can connect to it.");
+        return show_refusal(model, "SQL does not work on this cluster: no client can connect to it.");
     }
     model.screen = Screen::Topics;
     model.query = Some(SqlScreen::new(topic, sql));
@@ -181,7 +181,7 @@ pub(super) fn on_key(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
         KeyCode::Enter if begins_line => insert_text(&mut query.input, "\n"),
         KeyCode::Enter => return Some(run_query(model)),
         KeyCode::Tab => accept_suggestion(query),
-        KeyCode::Up | KeyCode::Down => move_cursor_line(query, key.code == KeyCode::Down),
+        KeyCode::Up | KeyCode::Down => move_cursor_vertically(query, key.code == KeyCode::Down),
         _ => {
             if edit_input(&mut query.input, key) {
                 return Some(request_topics(query));
@@ -213,7 +213,7 @@ fn accept_suggestion(query: &mut SqlScreen) {
 }
 
 /// Moves the cursor to the same place of the line above or below.
-fn move_cursor_line(query: &mut SqlScreen, down: bool) {
+fn move_cursor_vertically(query: &mut SqlScreen, down: bool) {
     let lines: Vec<usize> = query.input.value().split('\n').map(|line| line.chars().count()).collect();
     let (mut line, mut column) = (0, query.input.cursor());
     while column > lines[line] {
@@ -238,7 +238,7 @@ pub(super) fn on_paste(model: &mut Model, text: &str) {
 /// Opens a menu with the saved queries.
 pub(crate) fn open_saved_menu(model: &mut Model, names: &[String]) -> Vec<Cmd> {
     if names.is_empty() {
-        return refuse(model, "No query is saved yet: s saves this one.");
+        return show_refusal(model, "No query is saved yet: s saves this one.");
     }
     // Only nine have a digit. The arrow keys select the others.
     let keys = ('1'..='9').chain(std::iter::repeat(' '));

@@ -1,7 +1,9 @@
 //! Headlines about the metadata quorum: a controller that is cut off, a lost quorum, a split vote, an election; on the
 //! Quorum screen also the healthy state.
 
-use crate::headline::sentence::{HeadlineSeverity, StatusHeadline, bad, headline, plain, strong, waiting_span};
+use crate::headline::sentence::{
+    HeadlineSeverity, StatusHeadline, error_span, new_headline, plain_span, strong_span, waiting_span,
+};
 use crate::numbers::{format_duration, pluralize};
 use kafkarium_observer::view::{BrokerId, ClusterView, ElectionStatus, ExplainSubject, QuorumReachability};
 
@@ -48,15 +50,20 @@ fn quorum_lost_headline(view: &ClusterView, election: &ElectionStatus, ago: &str
             format!("{leaderless} have no leader, and no controller can elect one."),
         ),
     };
-    headline(
+    new_headline(
         "NO CONTROLLER",
         HeadlineSeverity::Bad,
         [
-            vec![bad(format!("{have} of {voters} voters {short}, {needed} needed"))],
-            vec![bad(format!("Only {have} of {voters} voters {word} and {needed} are needed. ")), plain(gone)],
+            vec![error_span(format!("{have} of {voters} voters {short}, {needed} needed"))],
             vec![
-                bad(format!("No controller for {ago}: {have} of {voters} voters {word} and {needed} are needed. ")),
-                plain(consequence),
+                error_span(format!("Only {have} of {voters} voters {word} and {needed} are needed. ")),
+                plain_span(gone),
+            ],
+            vec![
+                error_span(format!(
+                    "No controller for {ago}: {have} of {voters} voters {word} and {needed} are needed. "
+                )),
+                plain_span(consequence),
             ],
         ],
     )
@@ -73,15 +80,20 @@ fn isolated_leader_headline(
         |at_ms| format!("It resigns in {}.", format_duration(at_ms.saturating_sub(view.at_ms))),
     );
     let Some((broker, votes, _)) = election.candidates.iter().find(|(broker, ..)| *broker != leader) else {
-        return headline(
+        return new_headline(
             "CUT OFF",
             HeadlineSeverity::Bad,
             [
-                vec![bad(format!("Controller {leader} reaches no majority of voters."))],
-                vec![bad(format!("Controller {leader} reaches no majority of voters. ")), plain(resigns.clone())],
+                vec![error_span(format!("Controller {leader} reaches no majority of voters."))],
                 vec![
-                    bad(format!("The controller on broker {leader} reaches no majority, so it can commit nothing. ")),
-                    plain(resigns),
+                    error_span(format!("Controller {leader} reaches no majority of voters. ")),
+                    plain_span(resigns.clone()),
+                ],
+                vec![
+                    error_span(format!(
+                        "The controller on broker {leader} reaches no majority, so it can commit nothing. "
+                    )),
+                    plain_span(resigns),
                 ],
             ],
         );
@@ -94,19 +106,19 @@ fn isolated_leader_headline(
         1 => "with its own vote".to_owned(),
         votes => format!("with {votes} votes"),
     };
-    headline(
+    new_headline(
         "ELECTION",
         HeadlineSeverity::Election,
         [
-            vec![strong(format!("{leader} is cut off; {broker} has {votes} of {needed} votes."))],
+            vec![strong_span(format!("{leader} is cut off; {broker} has {votes} of {needed} votes."))],
             vec![
-                strong(format!("Controller {leader} is cut off. ")),
-                plain(format!("Broker {broker} is a candidate in epoch {epoch}: ")),
+                strong_span(format!("Controller {leader} is cut off. ")),
+                plain_span(format!("Broker {broker} is a candidate in epoch {epoch}: ")),
                 waiting_span(format!("{votes} of {needed} votes.")),
             ],
             vec![
-                strong(format!("The controller on broker {leader} is cut off. ")),
-                plain(format!("Broker {broker} is a candidate in epoch {epoch} {own}; ")),
+                strong_span(format!("The controller on broker {leader} is cut off. ")),
+                plain_span(format!("Broker {broker} is a candidate in epoch {epoch} {own}; ")),
                 waiting_span(makes),
             ],
         ],
@@ -127,14 +139,17 @@ fn split_vote_headline(view: &ClusterView, election: &ElectionStatus, split: &[(
         }
         None => "Each tries again after a wait of its own.".to_owned(),
     };
-    headline(
+    new_headline(
         "SPLIT VOTE",
         HeadlineSeverity::Election,
         [
-            vec![strong(format!("Epoch {epoch}: votes split {}, no winner.", score.join(" to ")))],
-            vec![strong(format!("No winner in epoch {epoch}: {tally}, {needed} needed. ")), waiting_span(next.clone())],
+            vec![strong_span(format!("Epoch {epoch}: votes split {}, no winner.", score.join(" to ")))],
             vec![
-                strong(format!("The votes for epoch {epoch} are split: {tally}, and {needed} are needed. ")),
+                strong_span(format!("No winner in epoch {epoch}: {tally}, {needed} needed. ")),
+                waiting_span(next.clone()),
+            ],
+            vec![
+                strong_span(format!("The votes for epoch {epoch} are split: {tally}, and {needed} are needed. ")),
                 waiting_span(next),
             ],
         ],
@@ -149,38 +164,40 @@ fn election_headline(election: &ElectionStatus, ago: &str) -> StatusHeadline {
         if missing == 1 { "one more makes a majority".to_owned() } else { format!("{missing} more are needed") };
     let stands = if is_pre_vote { "asks for pre-votes in" } else { "is a candidate in" };
     let own = if votes == 1 { "with its own vote".to_owned() } else { format!("with {votes} votes") };
-    headline(
+    new_headline(
         "ELECTION",
         HeadlineSeverity::Election,
         [
-            vec![strong(format!("Broker {broker} is a candidate in epoch {epoch}: {votes} of {needed}."))],
+            vec![strong_span(format!("Broker {broker} is a candidate in epoch {epoch}: {votes} of {needed}."))],
             vec![
-                strong(format!("No controller for {ago}. ")),
-                plain(format!("Broker {broker} {stands} epoch {epoch}: {votes} of {needed} votes.")),
+                strong_span(format!("No controller for {ago}. ")),
+                plain_span(format!("Broker {broker} {stands} epoch {epoch}: {votes} of {needed} votes.")),
             ],
             vec![
-                strong(format!("No controller for {ago}. ")),
-                plain(format!("Broker {broker} {stands} epoch {epoch} {own}; ")),
+                strong_span(format!("No controller for {ago}. ")),
+                plain_span(format!("Broker {broker} {stands} epoch {epoch} {own}; ")),
                 waiting_span(format!("{makes}. ")),
-                plain("Leaders serve."),
+                plain_span("Leaders serve."),
             ],
         ],
     )
 }
 
 fn no_controller_headline(ago: &str) -> StatusHeadline {
-    headline(
+    new_headline(
         "ELECTION",
         HeadlineSeverity::Election,
         [
-            vec![strong(format!("No controller for {ago}; the voters elect one."))],
+            vec![strong_span(format!("No controller for {ago}; the voters elect one."))],
             vec![
-                strong(format!("No controller for {ago}. ")),
-                plain("The voters elect a new one. Leaders serve meanwhile."),
+                strong_span(format!("No controller for {ago}. ")),
+                plain_span("The voters elect a new one. Leaders serve meanwhile."),
             ],
             vec![
-                strong(format!("No controller for {ago}. ")),
-                plain("The voters elect a new one. Leaders serve meanwhile, but no partition can get a new leader."),
+                strong_span(format!("No controller for {ago}. ")),
+                plain_span(
+                    "The voters elect a new one. Leaders serve meanwhile, but no partition can get a new leader.",
+                ),
             ],
         ],
     )
@@ -210,13 +227,19 @@ pub(crate) fn new_controller_headline(view: &ClusterView) -> Option<StatusHeadli
         let granted = ballot.granted_count();
         format!(" with {granted} of {} votes", ballot.votes.len())
     });
-    Some(headline(
+    Some(new_headline(
         "ELECTED",
         HeadlineSeverity::Election,
         [
-            vec![strong(format!("Broker {leader} has led epoch {epoch} for {ago}."))],
-            vec![strong(format!("Broker {leader} was elected for epoch {epoch} {ago} ago{votes}. ")), plain(took)],
-            vec![strong(format!("Broker {leader} was elected for epoch {epoch} {ago} ago{votes}. ")), plain(gap)],
+            vec![strong_span(format!("Broker {leader} has led epoch {epoch} for {ago}."))],
+            vec![
+                strong_span(format!("Broker {leader} was elected for epoch {epoch} {ago} ago{votes}. ")),
+                plain_span(took),
+            ],
+            vec![
+                strong_span(format!("Broker {leader} was elected for epoch {epoch} {ago} ago{votes}. ")),
+                plain_span(gap),
+            ],
         ],
     ))
 }
@@ -233,14 +256,14 @@ pub(crate) fn no_spare_voter_headline(view: &ClusterView) -> Option<StatusHeadli
     let missing = voters().find(|replica| replica.reach != QuorumReachability::Majority).map(|replica| replica.broker);
     let fine = format!("{up} of {all} voters are up and connected, just a majority");
     Some(
-        headline(
+        new_headline(
             "NO SPARE VOTER",
             HeadlineSeverity::Notice,
             [
                 vec![waiting_span(format!("{up} of {all} voters: one more loss stops it."))],
-                vec![strong(format!("{fine}. ")), waiting_span("One more loss stops every change.")],
+                vec![strong_span(format!("{fine}. ")), waiting_span("One more loss stops every change.")],
                 vec![
-                    strong(format!("{fine}. ")),
+                    strong_span(format!("{fine}. ")),
                     waiting_span("One more loss, and nothing can be elected or changed."),
                 ],
             ],
@@ -260,18 +283,18 @@ pub(crate) fn healthy(view: &ClusterView) -> Option<StatusHeadline> {
     let voters = quorum.replicas.iter().filter(|replica| replica.is_voter).count();
     let spare = voters.saturating_sub(quorum.needed);
     let may = if spare == 1 { "1 may fail".to_owned() } else { format!("{spare} may fail") };
-    let healthy_headline = headline(
+    let healthy_headline = new_headline(
         "QUORUM",
         HeadlineSeverity::Good,
         [
-            vec![strong(format!("{leader} is the controller, epoch {epoch}, for {since}."))],
+            vec![strong_span(format!("{leader} is the controller, epoch {epoch}, for {since}."))],
             vec![
-                strong(format!("Broker {leader} has been the controller for {since}, epoch {epoch}. ")),
-                plain(format!("Of {voters} voters {may}.")),
+                strong_span(format!("Broker {leader} has been the controller for {since}, epoch {epoch}. ")),
+                plain_span(format!("Of {voters} voters {may}.")),
             ],
             vec![
-                strong(format!("Broker {leader} has been the active controller for {since}, in epoch {epoch}. ")),
-                plain(format!("All {voters} voters follow; {may} before changes stop.")),
+                strong_span(format!("Broker {leader} has been the active controller for {since}, in epoch {epoch}. ")),
+                plain_span(format!("All {voters} voters follow; {may} before changes stop.")),
             ],
         ],
     );

@@ -2,16 +2,16 @@
 
 use super::update;
 use crate::keymap::{
-    CONSUME, CUT, HostCapability, KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND, help_only,
-    hint_only, key_binding, pause_hint_at,
+    CONSUME, CUT, HostCapability, KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND,
+    help_only_binding, hint_only_binding, key_binding, pause_hint_binding,
 };
 use crate::model::Model;
-use crate::screens::back_to_cluster;
+use crate::screens::dismiss_or_show_cluster;
 use crate::update::open_help;
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[
-    help_only("h l ← →", "voter").with_hint(1, "h l", |_| "voter"),
+    help_only_binding("h l ← →", "voter").with_hint(1, "h l", |_| "voter"),
     key_binding("↵ x", "all actions", update::open_actions)
         .with_requirement(HostCapability::Cluster)
         .live_only()
@@ -22,14 +22,14 @@ pub(super) const KEYS: &[KeyBinding] = &[
     RESTART,
     SUSPEND,
     POWER_LOSS,
-    help_only(".", "next step").with_requirement(HostCapability::Step).with_hint(2, ".", |_| "next step"),
+    help_only_binding(".", "next step").with_requirement(HostCapability::Step).with_hint(2, ".", |_| "next step"),
     PRODUCE,
     CONSUME,
     NEW_TOPIC,
     key_binding("/", "search the help", open_help).overriding_global(),
-    pause_hint_at(7),
-    hint_only("[ ]", 8, |_| "±1 s").with_requirement(HostCapability::Rewind),
-    key_binding("Esc", "", back_to_cluster).with_hint(9, "Esc", |_| "cluster"),
+    pause_hint_binding(7),
+    hint_only_binding("[ ]", 8, |_| "±1 s").with_requirement(HostCapability::Rewind),
+    key_binding("Esc", "", dismiss_or_show_cluster).with_hint(9, "Esc", |_| "cluster"),
 ];
 
 fn toggle_votes_hint(model: &Model) -> &'static str {

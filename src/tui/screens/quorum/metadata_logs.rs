@@ -66,7 +66,7 @@ impl MetadataLogAxis {
     }
 
     /// The first column of a record.
-    fn column(&self, offset: i64) -> u16 {
+    fn column_of(&self, offset: i64) -> u16 {
         let index = (offset - self.first).clamp(0, self.count) * i64::from(self.cells) / self.count;
         self.x + u16::try_from(index).unwrap_or(self.cells) + u16::from(offset >= self.committed)
     }
@@ -184,7 +184,7 @@ fn draw_ruler(pen: &mut Pen<'_>, axis: MetadataLogAxis, y: u16) {
     let style = pen.theme.fg(ColorRole::Dim);
     let mut at = (axis.first + step - 1) / step * step;
     while at < axis.first + axis.count {
-        let x = axis.column(at);
+        let x = axis.column_of(at);
         let cells = (axis.x + axis.cells + 1).saturating_sub(x);
         let text = format_offset(at);
         if width(&text) <= cells {
@@ -256,11 +256,11 @@ fn draw_records(pen: &mut Pen<'_>, replica: &QuorumMemberView, axis: MetadataLog
         }
         before = Some((at, cell));
     }
-    draw_labels(pen, replica, axis, lane);
+    draw_epoch_labels(pen, replica, axis, lane);
 }
 
 /// The epoch at its first records, and the part that is only in a snapshot.
-fn draw_labels(pen: &mut Pen<'_>, replica: &QuorumMemberView, axis: MetadataLogAxis, lane: Rect) {
+fn draw_epoch_labels(pen: &mut Pen<'_>, replica: &QuorumMemberView, axis: MetadataLogAxis, lane: Rect) {
     let theme = pen.theme;
     let end = axis.first + axis.count;
     for (index, (epoch, first)) in replica.epochs.iter().enumerate() {
@@ -270,7 +270,8 @@ fn draw_labels(pen: &mut Pen<'_>, replica: &QuorumMemberView, axis: MetadataLogA
         if from >= until {
             continue;
         }
-        let cells = (axis.column(until - 1) + axis.cells_per_record().max(1)).saturating_sub(axis.column(from) + 1);
+        let cells =
+            (axis.column_of(until - 1) + axis.cells_per_record().max(1)).saturating_sub(axis.column_of(from) + 1);
         let long = format!("epoch {epoch}");
         let short = format!("e{epoch}");
         let text = if width(&long) < cells { long } else { short };
@@ -279,14 +280,14 @@ fn draw_labels(pen: &mut Pen<'_>, replica: &QuorumMemberView, axis: MetadataLogA
                 Some(_) => theme.epoch_style(*epoch),
                 None => theme.bold(ColorRole::Text),
             };
-            pen.draw_text(axis.column(from) + 1, lane.y, cells, &text, style);
+            pen.draw_text(axis.column_of(from) + 1, lane.y, cells, &text, style);
         }
     }
     if replica.log_end <= axis.first {
         let text = format!(" its log ends at {} ", format_offset(replica.log_end));
         pen.draw_text(axis.x, lane.y, axis.cells, &text, theme.fg(ColorRole::Dim));
     } else if replica.log_start > axis.first {
-        let cells = axis.column(replica.log_start.min(end)).saturating_sub(axis.x);
+        let cells = axis.column_of(replica.log_start.min(end)).saturating_sub(axis.x);
         let text = "in a snapshot";
         if width(text) < cells {
             pen.draw_text(axis.x, lane.y, cells, text, theme.fg(ColorRole::Dim));

@@ -19,7 +19,7 @@ pub(super) fn open(model: &mut Model) -> Vec<Cmd> {
     match voters.first() {
         Some(first) if !model.cluster.broker.is_some_and(|id| voters.contains(&id)) => {
             model.cluster.broker = Some(*first);
-            changes::preview_selected(model)
+            changes::request_broker_preview(model)
         }
         _ => Vec::new(),
     }
@@ -34,7 +34,7 @@ pub(super) fn toggle_votes(model: &mut Model) -> Vec<Cmd> {
 /// A click on a voter's card selects it; a double click opens its actions.
 pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
     model.cluster.broker = Some(view::card_at(&model.view, frame, click.at)?);
-    Some(if click.is_double { open_actions(model) } else { changes::preview_selected(model) })
+    Some(if click.is_double { open_actions(model) } else { changes::request_broker_preview(model) })
 }
 
 fn voters(model: &Model) -> Vec<BrokerId> {
@@ -54,7 +54,7 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
         now => to.apply(now.unwrap_or(0), voters.len(), 1),
     };
     model.cluster.broker = Some(voters[next]);
-    changes::preview_selected(model)
+    changes::request_broker_preview(model)
 }
 
 /// Opens the actions on the selected voter.
@@ -64,29 +64,29 @@ pub(super) fn open_actions(model: &mut Model) -> Vec<Cmd> {
     let Some(card) = card.filter(|_| can.faults) else { return vec![Cmd::Submit("quorum describe".to_owned())] };
     let id = card.id;
     let mut items = match card.state.is_dead() {
-        true => vec![changes::menu_item('R', "start", "same id, port and log", format!("start {id}"))],
+        true => vec![changes::new_menu_item('R', "start", "same id, port and log", format!("start {id}"))],
         false => vec![
-            changes::menu_item('K', "kill −9", "process ends, the cache stays", format!("kill {id}")),
-            changes::menu_item('O', "power loss", "unsynced records go too", format!("powerloss {id}")),
-            changes::menu_item('R', "restart", "clean stop: it hands over first", format!("restart {id}")),
+            changes::new_menu_item('K', "kill −9", "process ends, the cache stays", format!("kill {id}")),
+            changes::new_menu_item('O', "power loss", "unsynced records go too", format!("powerloss {id}")),
+            changes::new_menu_item('R', "restart", "clean stop: it hands over first", format!("restart {id}")),
         ],
     };
     if card.state == BrokerState::Suspended {
-        items.push(changes::menu_item('S', "resume", "continues where it stopped", format!("resume {id}")));
+        items.push(changes::new_menu_item('S', "resume", "continues where it stopped", format!("resume {id}")));
     } else if !card.state.is_dead() {
-        items.push(changes::menu_item('S', "suspend", "frozen, sockets stay open", format!("suspend {id}")));
+        items.push(changes::new_menu_item('S', "suspend", "frozen, sockets stay open", format!("suspend {id}")));
     }
     let others: Vec<String> =
         voters(model).into_iter().filter(|other| *other != id).map(|other| other.to_string()).collect();
     if !others.is_empty() {
         let line = format!("link cut {id} {}", others.join(","));
-        items.push(changes::menu_item('i', "cut off", "from all other voters, both ways", line));
+        items.push(changes::new_menu_item('i', "cut off", "from all other voters, both ways", line));
     }
     if model.view.host.world.is_some() {
         let line = "elect align".to_owned();
-        items.push(changes::menu_item('v', "split the vote", "all election timers end at once", line));
+        items.push(changes::new_menu_item('v', "split the vote", "all election timers end at once", line));
     }
-    items.push(changes::menu_item('N', "wipe", "its disk is replaced by an empty one", format!("wipe {id}")));
-    items.push(changes::menu_item('d', "describe", "the quorum as a client sees it", "quorum describe".to_owned()));
+    items.push(changes::new_menu_item('N', "wipe", "its disk is replaced by an empty one", format!("wipe {id}")));
+    items.push(changes::new_menu_item('d', "describe", "the quorum as a client sees it", "quorum describe".to_owned()));
     changes::open_menu(model, format!("Voter {id}"), items)
 }

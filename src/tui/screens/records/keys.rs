@@ -1,11 +1,13 @@
 //! The keys of a topic's records.
 
 use super::update;
-use crate::keymap::{CONSUME, HostCapability, KeyBinding, NEW_TOPIC, PRODUCE, help_only, key_binding, pause_hint_at};
+use crate::keymap::{
+    CONSUME, HostCapability, KeyBinding, NEW_TOPIC, PRODUCE, help_only_binding, key_binding, pause_hint_binding,
+};
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[
-    help_only("j k ↓ ↑", "record").with_hint(1, "j k", |_| "record"),
+    help_only_binding("j k ↓ ↑", "record").with_hint(1, "j k", |_| "record"),
     key_binding("/", "filter", update::prompt_condition).with_hint(2, "/", |_| "where"),
     key_binding("o", "go to an offset", update::prompt_offset).with_hint(3, "o", |_| "offset"),
     key_binding("t", "go to a time", update::prompt_time).with_hint(4, "t", |_| "time"),
@@ -20,15 +22,15 @@ pub(super) const KEYS: &[KeyBinding] = &[
         .overriding_global()
         .live_only()
         .with_hint(7, "r", |_| "send again"),
-    key_binding("b", "resend a dead letter", update::open_dead_letter_form)
+    key_binding("b", "resend a dead letter", update::open_dead_letter_resend)
         .with_requirement(HostCapability::Change)
         .live_only(),
     key_binding("y", "copy it", update::copy_value).overriding_global().with_hint(9, "y", |_| "copy"),
-    key_binding("Tab", "next pane", update::toggle_pane).with_hint(10, "Tab", |_| "pane"),
-    key_binding("⇧Tab ↵", "", update::toggle_pane),
+    key_binding("Tab", "next pane", update::switch_focus).with_hint(10, "Tab", |_| "pane"),
+    key_binding("⇧Tab ↵", "", update::switch_focus),
     key_binding("End", "the newest", update::go_to_newest).overriding_global(),
     CONSUME,
     NEW_TOPIC,
     key_binding("Esc", "", update::go_back).with_hint(11, "Esc", |_| "topics"),
-    pause_hint_at(12),
+    pause_hint_binding(12),
 ];

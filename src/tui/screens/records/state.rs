@@ -153,7 +153,7 @@ impl RecordsScreen {
     }
 
     /// Drops all records before they are read again.
-    pub fn reset(&mut self) {
+    pub fn clear_records(&mut self) {
         self.records.clear();
         self.formatted = ValueLinesCache::default();
         (self.list.selected, self.detail_line) = (None, 0);
@@ -183,24 +183,24 @@ impl RecordsScreen {
 
     /// The records in the order of the list.
     pub fn iter_in_list_order(&self) -> Box<dyn Iterator<Item = (&RecordSortKey, &DisplayRecord)> + '_> {
-        if self.is_following() { Box::new(self.visible_records().rev()) } else { Box::new(self.visible_records()) }
+        if self.is_following() { Box::new(self.listed_records().rev()) } else { Box::new(self.listed_records()) }
     }
 
     /// The visible records, in the order of time. In the past these are the older ones of those that were read.
-    fn visible_records(&self) -> std::collections::btree_map::Range<'_, RecordSortKey, DisplayRecord> {
+    fn listed_records(&self) -> std::collections::btree_map::Range<'_, RecordSortKey, DisplayRecord> {
         match self.until_ms {
             Some(until_ms) => self.records.range(..=(until_ms, i32::MAX, i64::MAX)),
             None => self.records.range(..),
         }
     }
 
-    pub fn visible_count(&self) -> usize {
-        self.visible_records().count()
+    pub fn listed_count(&self) -> usize {
+        self.listed_records().count()
     }
 
     /// Whether there is nothing to show.
     pub fn is_empty(&self) -> bool {
-        self.visible_records().next().is_none()
+        self.listed_records().next().is_none()
     }
 
     /// The selected record, if it is shown.
@@ -213,7 +213,7 @@ impl RecordsScreen {
         match self.selected_sort_key() {
             None => 0,
             Some(position) if self.is_following() => {
-                self.visible_records().rev().take_while(|(shown, _)| **shown > position).count()
+                self.listed_records().rev().take_while(|(shown, _)| **shown > position).count()
             }
             Some(position) => self.records.range(..position).count(),
         }
@@ -221,7 +221,7 @@ impl RecordsScreen {
 
     /// Selects the record at an index of the list. The first index means the newest record in follow mode.
     pub fn select(&mut self, index: usize) {
-        let index = index.min(self.visible_count().saturating_sub(1));
+        let index = index.min(self.listed_count().saturating_sub(1));
         let position = self.iter_in_list_order().nth(index).map(|(position, _)| *position);
         self.list.selected = position.filter(|_| index > 0);
         self.detail_line = 0;
@@ -277,8 +277,8 @@ impl RecordsScreen {
                     _ => self.start_label.clone(),
                 }
             }
-            RecordFilterField::Offset => parse_offset(text, &mut request)?,
-            RecordFilterField::Time => parse_time(text, &mut request, view)?,
+            RecordFilterField::Offset => apply_offset_input(text, &mut request)?,
+            RecordFilterField::Time => apply_time_input(text, &mut request, view)?,
         };
         Ok((request, from))
     }
@@ -288,7 +288,7 @@ impl RecordsScreen {
         self.request.from = TailStart::Last(INITIAL_RECORDS);
         self.request.partitions.clear();
         self.start_label = default_start_label();
-        self.reset();
+        self.clear_records();
     }
 
     /// Whether there is a condition.
@@ -302,7 +302,7 @@ fn default_start_label() -> String {
 }
 
 /// `12,840` in every partition, `3:12840` in one, or `start`, `end`.
-fn parse_offset(text: &str, request: &mut TopicReadRequest) -> Result<String, String> {
+fn apply_offset_input(text: &str, request: &mut TopicReadRequest) -> Result<String, String> {
     let (partition, number) = text.split_once([':', '@']).map_or((None, text), |(left, right)| (Some(left), right));
     let partitions = match partition.map(|text| text.trim().parse::<i32>()) {
         None => Vec::new(),
@@ -323,7 +323,7 @@ fn parse_offset(text: &str, request: &mut TopicReadRequest) -> Result<String, St
 }
 
 /// `10m` or `-10m` ago, or a time of the day.
-fn parse_time(text: &str, request: &mut TopicReadRequest, view: &ClusterView) -> Result<String, String> {
+fn apply_time_input(text: &str, request: &mut TopicReadRequest, view: &ClusterView) -> Result<String, String> {
     if let (Some(virtual_time), true) = (text.strip_prefix('T'), view.host.world.is_some()) {
         let joined: String = virtual_time.split_whitespace().collect();
         let since = parse_duration(&joined).ok().and_then(|since| i64::try_from(since.as_millis()).ok());
@@ -387,7 +387,7 @@ mod tests {
             let prompt = RecordFilterPrompt { field: RecordFilterField::Where, input: Input::new(text.to_owned()) };
             let read = screen.parse_prompt(&prompt, &ClusterView::default()).expect("a condition");
             (screen.request, screen.start_label) = read;
-            screen.reset();
+            screen.clear_records();
             screen.request.from
         };
         assert_eq!(submit(&mut screen, "eu-"), TailStart::Start);

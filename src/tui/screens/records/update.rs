@@ -14,7 +14,7 @@ use crate::msg::Cmd;
 use crate::overlays::{Dialog, form};
 use crate::screens::{MouseClick, Screen, query};
 use crate::text_input::{edit_input, insert_text};
-use crate::update::{dismiss_notices, refuse, show_toast, time};
+use crate::update::{dismiss_notices, show_refusal, show_toast, time};
 use kafkarium_client::dead_letter::{DeadLetterOrigin, is_error_header};
 use kafkarium_command::DisplayRecord;
 use std::sync::Arc;
@@ -40,13 +40,13 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
         screen.detail_line = to.apply(screen.detail_line.min(last), last + 1, 10);
     } else {
         let page = frame.map_or(10, visible_row_count).max(1);
-        screen.select(to.apply(screen.selected_index(), screen.visible_count(), page));
+        screen.select(to.apply(screen.selected_index(), screen.listed_count(), page));
     }
     Vec::new()
 }
 
 /// Between the records and the selected one.
-pub(super) fn toggle_pane(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn switch_focus(model: &mut Model) -> Vec<Cmd> {
     if let Some(screen) = &mut model.records {
         screen.is_detail_focused = !screen.is_detail_focused;
     }
@@ -139,11 +139,11 @@ pub(super) fn open_resend_form(model: &mut Model) -> Vec<Cmd> {
     let Some(screen) = &model.records else { return Vec::new() };
     let Some(record) = screen.selected_record().cloned() else { return Vec::new() };
     let topic = screen.topic.to_string();
-    open_form(model, &topic, &record)
+    open_record_form(model, &topic, &record)
 }
 
 /// Opens the form that sends a record of a dead letter topic back to its first topic, without the error headers.
-pub(super) fn open_dead_letter_form(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn open_dead_letter_resend(model: &mut Model) -> Vec<Cmd> {
     let Some(record) = model.records.as_ref().and_then(RecordsScreen::selected_record) else { return Vec::new() };
     let headers = record.headers.iter().map(|(name, value)| (name.as_str(), value.as_bytes()));
     let Some(origin) = DeadLetterOrigin::from_headers(headers) else {
@@ -153,12 +153,12 @@ pub(super) fn open_dead_letter_form(model: &mut Model) -> Vec<Cmd> {
     };
     let headers = record.headers.iter().filter(|(name, _)| !is_error_header(name)).cloned().collect();
     let record = DisplayRecord { partition: origin.partition.unwrap_or(-1), headers, ..record.clone() };
-    open_form(model, &origin.topic, &record)
+    open_record_form(model, &origin.topic, &record)
 }
 
-fn open_form(model: &mut Model, topic: &str, record: &DisplayRecord) -> Vec<Cmd> {
+fn open_record_form(model: &mut Model, topic: &str, record: &DisplayRecord) -> Vec<Cmd> {
     if record.is_binary {
-        return refuse(model, "This record holds bytes that are no text: it cannot be sent from here.");
+        return show_refusal(model, "This record holds bytes that are no text: it cannot be sent from here.");
     }
     let form = form::TopicForm::for_resend(topic, record, &model.view);
     model.overlays.push(Dialog::Form(Box::new(form)));
@@ -189,7 +189,7 @@ fn on_prompt_key(model: &mut Model, key: &KeyEvent) -> Vec<Cmd> {
                 screen.condition = prompt.input.value().trim().to_owned();
             }
             (screen.request, screen.start_label, screen.prompt) = (request, from, None);
-            screen.reset();
+            screen.clear_records();
             return vec![Cmd::Read(screen.request.clone())];
         }
         _ => {
@@ -237,6 +237,6 @@ pub(crate) fn on_view(model: &mut Model) -> Vec<Cmd> {
     if !went_back {
         return Vec::new();
     }
-    screen.reset();
+    screen.clear_records();
     vec![Cmd::Read(screen.request.clone())]
 }

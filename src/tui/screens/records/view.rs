@@ -17,7 +17,7 @@ use crate::keymap::ScreenKeymap;
 use crate::layout::{ScreenLayout, WidthBreakpoint};
 use crate::list::{index_at_row, visible_range};
 use crate::model::Model;
-use crate::numbers::{format_count, format_duration, format_offset, format_time, format_time_of_day};
+use crate::numbers::{format_cluster_time, format_count, format_duration, format_offset, format_time_of_day};
 use crate::pen::{Pen, StyledText, styled, to_single_line, truncate_middle, width, wrap};
 use crate::theme::{BackgroundRole, ColorRole};
 use crate::widgets::hints::KeyHintRow;
@@ -56,11 +56,11 @@ pub(super) fn visible_row_count(frame: ScreenLayout) -> usize {
 pub(super) fn row_at(screen: &RecordsScreen, frame: ScreenLayout, (x, y): (u16, u16)) -> Option<usize> {
     let (list, capacity) = (areas(frame).0, visible_row_count(frame));
     let row = usize::from(y.checked_sub(list.y + 2).filter(|_| x < list.right())?);
-    index_at_row(row, first_row(screen, capacity), capacity, screen.records.len())
+    index_at_row(row, first_visible_row(screen, capacity), capacity, screen.records.len())
 }
 
-fn first_row(screen: &RecordsScreen, capacity: usize) -> usize {
-    visible_range(0, screen.selected_index(), capacity, screen.visible_count()).first
+fn first_visible_row(screen: &RecordsScreen, capacity: usize) -> usize {
+    visible_range(0, screen.selected_index(), capacity, screen.listed_count()).first
 }
 
 /// The area for a form beside the list on a wide terminal, so that both are visible.
@@ -89,7 +89,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
         draw_record_panel(pen, screen, record, view, detail, frame);
     }
     if let Some((text, role)) = validation {
-        draw_validation(
+        draw_input_feedback(
             pen,
             &text,
             role,
@@ -99,7 +99,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
 }
 
 /// The verdict on the typed text, if it does not fit beside it: below the bar, over the list.
-fn draw_validation(pen: &mut Pen<'_>, text: &str, role: ColorRole, area: Rect) {
+fn draw_input_feedback(pen: &mut Pen<'_>, text: &str, role: ColorRole, area: Rect) {
     for (line, y) in wrap(text, area.width.saturating_sub(2)).iter().zip(area.y..area.bottom()) {
         pen.clear(Rect { y, height: 1, ..area }, BackgroundRole::Raised);
         pen.draw_text(area.x + 1, y, area.width.saturating_sub(2), line, pen.theme.fg(role));
@@ -240,7 +240,7 @@ fn draw_list(pen: &mut Pen<'_>, screen: &RecordsScreen, view: &ClusterView, area
     }
     let rows = usize::from(area.height - 1);
     let chosen = screen.selected_index();
-    let shown = visible_range(0, chosen, rows, screen.visible_count());
+    let shown = visible_range(0, chosen, rows, screen.listed_count());
     let listed = screen.iter_in_list_order().enumerate().skip(shown.first).take(shown.count);
     pen.draw_more_line(area.x + 2, area.bottom() - 1, area.width, shown.below);
     for (y, (index, (_, record))) in (area.y + 1..).zip(listed) {
@@ -270,7 +270,7 @@ pub(in crate::screens) fn format_timestamp(view: &ClusterView, timestamp_ms: i64
         .checked_add_unsigned(view.at_ms)
         .and_then(|ms| u64::try_from(ms).ok());
     match since {
-        Some(at_ms) if view.host.world.is_some() => format_time(view, at_ms, 3),
+        Some(at_ms) if view.host.world.is_some() => format_cluster_time(view, at_ms, 3),
         _ => format_time_of_day(timestamp_ms, view.utc_offset_s, 3),
     }
 }
@@ -326,7 +326,7 @@ fn draw_detail(pen: &mut Pen<'_>, screen: &RecordsScreen, record: &DisplayRecord
     if let Some(partition) = selected_partition_view(screen, view) {
         lines.extend(gap.then(Vec::new));
         lines.push(replicas_text(pen, partition, record.offset));
-        lines.push(read_by_text(pen, partition, record.offset));
+        lines.push(reading_groups_text(pen, partition, record.offset));
     }
     let all = lines.len() + value.len();
     debug_assert_eq!(all, detail_line_count(screen, record, view, usize::from(area.height)));
@@ -396,7 +396,7 @@ fn replicas_text(pen: &Pen<'_>, partition: &PartitionView, record: i64) -> Vec<S
 }
 
 /// The groups that have read the record.
-fn read_by_text(pen: &Pen<'_>, partition: &PartitionView, record: i64) -> Vec<StyledText<'static>> {
+fn reading_groups_text(pen: &Pen<'_>, partition: &PartitionView, record: i64) -> Vec<StyledText<'static>> {
     let theme = pen.theme;
     let mut pieces = vec![styled("read by  ", theme.fg(ColorRole::Dim))];
     if partition.groups.is_empty() {

@@ -1,13 +1,15 @@
 //! The keys of the Topics screen.
 
 use super::update;
-use crate::keymap::{HostCapability, KeyBinding, NEW_TOPIC, PRODUCE, help_only, key_binding, pause_hint_at};
+use crate::keymap::{
+    HostCapability, KeyBinding, NEW_TOPIC, PRODUCE, help_only_binding, key_binding, pause_hint_binding,
+};
 use crate::model::Model;
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[
-    help_only("j k ↓ ↑", "topic, setting").with_hint(1, "j k", |model| hint_by_pane(model, "topic", "setting")),
-    key_binding("Tab", "topics, settings", update::toggle_pane)
+    help_only_binding("j k ↓ ↑", "topic, setting").with_hint(1, "j k", |model| hint_by_pane(model, "topic", "setting")),
+    key_binding("Tab", "topics, settings", update::switch_focus)
         .with_hint(8, "Tab", |model| hint_by_pane(model, "settings", "topics")),
     key_binding("↵", "open its partitions", update::open_selected)
         .with_hint(6, "↵", |model| hint_by_pane(model, "partitions", "")),
@@ -41,8 +43,8 @@ pub(super) const KEYS: &[KeyBinding] = &[
         "x",
         |model| hint_by_pane(model, "", "actions"),
     ),
-    key_binding("⇧Tab", "", update::toggle_pane),
-    pause_hint_at(11),
+    key_binding("⇧Tab", "", update::switch_focus),
+    pause_hint_binding(11),
     key_binding("Esc", "", update::go_back).with_hint(12, "Esc", |model| hint_by_pane(model, "", "topics")),
 ];
 

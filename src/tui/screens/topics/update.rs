@@ -10,7 +10,7 @@ use crate::model::Model;
 use crate::msg::Cmd;
 use crate::overlays::{Dialog, form};
 use crate::screens::{MouseClick, Screen, cluster, query, records};
-use crate::update::{changes, dismiss_notices, open_topic_form, reject_if_read_only};
+use crate::update::{changes, dismiss_notices, open_new_topic_form, reject_if_read_only};
 use kafkarium_observer::view::{PartitionName, SettingSource, TopicDetail, TopicSort, TopicsView};
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     };
     if model.topics.is_settings_focused {
         let settings = topics.detail.iter().flat_map(|detail| &detail.settings);
-        model.topics.settings.move_among_items(to, settings.map(|setting| setting.name).collect(), 10);
+        model.topics.settings.move_selection_in(to, settings.map(|setting| setting.name).collect(), 10);
     } else {
         let index = to.apply(model.topics.list.index, topics.total, visible_row_count(model, topics));
         select_topic(model, topics, index);
@@ -117,7 +117,7 @@ pub(super) fn cycle_sort(model: &mut Model) -> Vec<Cmd> {
 }
 
 /// Between the topics and the settings of one.
-pub(super) fn toggle_pane(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn switch_focus(model: &mut Model) -> Vec<Cmd> {
     model.topics.is_settings_focused = !model.topics.is_settings_focused;
     Vec::new()
 }
@@ -134,7 +134,7 @@ pub(super) fn edit_topic(model: &mut Model) -> Vec<Cmd> {
     }
     let view = Arc::clone(&model.view);
     if view.topics.as_ref().is_none_or(|topics| topics.total == 0) {
-        return open_topic_form(model);
+        return open_new_topic_form(model);
     }
     let Some(detail) = selected_topic_detail(model) else {
         model.topics.is_edit_pending = true;
@@ -153,8 +153,13 @@ pub(super) fn open_actions(model: &mut Model) -> Vec<Cmd> {
     let Some(detail) = selected_topic_detail(model) else { return Vec::new() };
     let name = &detail.row.name;
     let mut items = vec![
-        changes::menu_item('i', "describe", "partitions with leaders and offsets", format!("topic describe {name}")),
-        changes::menu_item(
+        changes::new_menu_item(
+            'i',
+            "describe",
+            "partitions with leaders and offsets",
+            format!("topic describe {name}"),
+        ),
+        changes::new_menu_item(
             's',
             "settings",
             "all of them, with where they are set",
@@ -164,21 +169,21 @@ pub(super) fn open_actions(model: &mut Model) -> Vec<Cmd> {
     let setting = &detail.settings.get(model.topics.selected_setting_index(detail));
     if let Some(setting) = setting.filter(|setting| setting.set_by == SettingSource::Topic) {
         let line = format!("config alter topic {name} --delete {}", setting.name);
-        items.push(changes::menu_item('b', format!("{} back", setting.name), "as the cluster has it", line));
+        items.push(changes::new_menu_item('b', format!("{} back", setting.name), "as the cluster has it", line));
     }
     let replicas = detail.row.replicas;
     if (replicas as usize) < model.view.brokers.len() {
         let line = format!("topic replicate {name} {}", replicas + 1);
-        items.push(changes::menu_item('+', "one replica more", "of every partition", line));
+        items.push(changes::new_menu_item('+', "one replica more", "of every partition", line));
     }
     if replicas > 1 {
         let line = format!("topic replicate {name} {}", replicas - 1);
-        items.push(changes::menu_item('-', "one replica fewer", "of every partition", line));
+        items.push(changes::new_menu_item('-', "one replica fewer", "of every partition", line));
     }
     if model.view.brokers.len() > 1 {
-        items.push(changes::menu_item('m', "spread", "equal shares for all brokers", format!("spread {name}")));
+        items.push(changes::new_menu_item('m', "spread", "equal shares for all brokers", format!("spread {name}")));
     }
-    items.push(changes::menu_item('D', "delete", "with all its records", format!("topic delete {name}")));
+    items.push(changes::new_menu_item('D', "delete", "with all its records", format!("topic delete {name}")));
     let title = format!("Topic {name}");
     changes::open_menu(model, title, items)
 }

@@ -2,8 +2,10 @@
 //!
 //! Not here: problems of the cluster, which come first unless the user steps through messages.
 
-use super::view::in_flight;
-use crate::headline::sentence::{HeadlineSeverity, StatusHeadline, headline, key_hint_span, plain, strong};
+use super::view::in_flight_messages;
+use crate::headline::sentence::{
+    HeadlineSeverity, StatusHeadline, key_hint_span, new_headline, plain_span, strong_span,
+};
 use crate::numbers::{format_duration, pluralize};
 use kafkarium_observer::view::{ClockMode, ClusterView, NetworkMessageState, NetworkMessagesView};
 
@@ -13,50 +15,56 @@ pub(crate) fn paused_headline(view: &ClusterView) -> Option<StatusHeadline> {
     if matches!(view.clock, ClockMode::Live { .. }) {
         return None;
     }
-    let messages = in_flight(wire);
+    let messages = in_flight_messages(wire);
     let many = pluralize(messages.len() as u64, "message");
     let Some(next) = messages.first() else {
         let long = "Time is paused, and no message shown is in flight. ";
-        return Some(headline(
+        return Some(new_headline(
             "STEP",
             HeadlineSeverity::Notice,
             [
-                vec![strong("Paused, nothing in flight. "), key_hint_span(". steps.")],
-                vec![strong("Time is paused, nothing is in flight. "), key_hint_span(". steps to the next message.")],
-                vec![strong(long), key_hint_span(". steps to the arrival of the next message, Space runs.")],
+                vec![strong_span("Paused, nothing in flight. "), key_hint_span(". steps.")],
+                vec![
+                    strong_span("Time is paused, nothing is in flight. "),
+                    key_hint_span(". steps to the next message."),
+                ],
+                vec![strong_span(long), key_hint_span(". steps to the arrival of the next message, Space runs.")],
             ],
         ));
     };
     let what = if next.is_response { format!("{} answer", next.api) } else { next.api.to_owned() };
     if next.state == NetworkMessageState::Held {
-        return Some(headline(
+        return Some(new_headline(
             "STEP",
             HeadlineSeverity::Notice,
             [
-                vec![strong(format!("Links hold {many}. ")), key_hint_span("x releases.")],
-                vec![strong(format!("Time is paused, and links hold {many}. ")), key_hint_span("x releases them.")],
+                vec![strong_span(format!("Links hold {many}. ")), key_hint_span("x releases.")],
                 vec![
-                    strong(format!("Time is paused, and links hold {many}. ")),
-                    plain(format!("The first: {what} to {}. ", next.to)),
+                    strong_span(format!("Time is paused, and links hold {many}. ")),
+                    key_hint_span("x releases them."),
+                ],
+                vec![
+                    strong_span(format!("Time is paused, and links hold {many}. ")),
+                    plain_span(format!("The first: {what} to {}. ", next.to)),
                     key_hint_span("x releases it, H heals all."),
                 ],
             ],
         ));
     }
-    Some(headline(
+    Some(new_headline(
         "STEP",
         HeadlineSeverity::Notice,
         [
-            vec![strong(format!("{many} in flight. ")), key_hint_span(format!(". delivers {what}."))],
+            vec![strong_span(format!("{many} in flight. ")), key_hint_span(format!(". delivers {what}."))],
             vec![
-                strong(format!("Time is paused with {many} in flight. ")),
+                strong_span(format!("Time is paused with {many} in flight. ")),
                 key_hint_span(". delivers the next: "),
-                plain(format!("{what} to {}.", next.to)),
+                plain_span(format!("{what} to {}.", next.to)),
             ],
             vec![
-                strong(format!("Time is paused with {many} in flight. ")),
+                strong_span(format!("Time is paused with {many} in flight. ")),
                 key_hint_span(". delivers the next one: "),
-                plain(format!("{} reaches {}.", next.summary, next.to)),
+                plain_span(format!("{} reaches {}.", next.summary, next.to)),
             ],
         ],
     ))
@@ -70,14 +78,14 @@ pub(crate) fn healthy_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let span = format_duration(last.sent_us.saturating_sub(first.sent_us) / 1_000);
     let losses = format_losses(wire);
     let stops = if view.host.can.step { "b stops it at the next such message, " } else { "" };
-    Some(headline(
+    Some(new_headline(
         "MESSAGES",
         HeadlineSeverity::Good,
         [
-            vec![strong(format!("{many} in {span}, {losses}."))],
-            vec![strong(format!("{many} in the last {span}, {losses}. ")), key_hint_span("Space stops them.")],
+            vec![strong_span(format!("{many} in {span}, {losses}."))],
+            vec![strong_span(format!("{many} in the last {span}, {losses}. ")), key_hint_span("Space stops them.")],
             vec![
-                strong(format!("{many} in the last {span}, {losses}. ")),
+                strong_span(format!("{many} in the last {span}, {losses}. ")),
                 key_hint_span(format!("Space stops time, {stops}/ filters.")),
             ],
         ],

@@ -93,7 +93,7 @@ impl SequenceLifelines {
     }
 
     /// The column of an end's lifeline, if it has one.
-    fn column(&self, end: &NetworkEndpoint) -> Option<u16> {
+    fn column_of(&self, end: &NetworkEndpoint) -> Option<u16> {
         let others = NetworkEndpoint::Client(OTHERS.into());
         let is_client = matches!(end, NetworkEndpoint::Client(_));
         let index = self.ends.iter().position(|lane| lane == end);
@@ -196,7 +196,7 @@ fn build_rows<'a>(
             rows.push(SequenceDiagramRow::Event(event));
         }
         hidden += message.hidden_before;
-        if lifelines.column(&message.from).is_none() || lifelines.column(&message.to).is_none() {
+        if lifelines.column_of(&message.from).is_none() || lifelines.column_of(&message.to).is_none() {
             hidden += 1;
             continue;
         }
@@ -214,7 +214,7 @@ fn build_rows<'a>(
 
 fn draw_headers(pen: &mut Pen<'_>, view: &ClusterView, lifelines: &SequenceLifelines, area: Rect) {
     for end in &lifelines.ends {
-        let Some(x) = lifelines.column(end) else { continue };
+        let Some(x) = lifelines.column_of(end) else { continue };
         let (text, role) = match end {
             NetworkEndpoint::Client(name) => (format!("▸ {}", short_client_id(name)), ColorRole::Client),
             NetworkEndpoint::Broker(id) => {
@@ -243,7 +243,7 @@ fn is_dead(view: &ClusterView, id: BrokerId) -> bool {
 
 fn draw_lifelines(pen: &mut Pen<'_>, view: &ClusterView, lifelines: &SequenceLifelines, y: u16) {
     for end in &lifelines.ends {
-        let Some(x) = lifelines.column(end) else { continue };
+        let Some(x) = lifelines.column_of(end) else { continue };
         let is_dead = matches!(end, NetworkEndpoint::Broker(id) if is_dead(view, *id));
         let (glyph, role) = if is_dead { ("┊", ColorRole::DeadLow) } else { ("│", ColorRole::Line) };
         pen.draw_text(x, y, 1, glyph, pen.theme.fg(role));
@@ -270,7 +270,7 @@ fn draw_arrow(
     row: Rect,
     faint: Option<&str>,
 ) {
-    let (Some(from), Some(to)) = (lifelines.column(&message.from), lifelines.column(&message.to)) else { return };
+    let (Some(from), Some(to)) = (lifelines.column_of(&message.from), lifelines.column_of(&message.to)) else { return };
     let theme = pen.theme;
     let role = if faint.is_some() { ColorRole::Faint } else { message_color(message) };
     let when = faint.map_or_else(|| lifelines.format_time(message.sent_us), str::to_owned);
@@ -359,7 +359,7 @@ fn draw_gap(pen: &mut Pen<'_>, silence_us: u64, hidden: u32, row: Rect) {
 
 /// An event of a broker, on its lifeline.
 fn draw_event(pen: &mut Pen<'_>, lifelines: &SequenceLifelines, event: &TimelineEvent, row: Rect) {
-    let Some(x) = event.broker.and_then(|broker| lifelines.column(&NetworkEndpoint::Broker(broker))) else { return };
+    let Some(x) = event.broker.and_then(|broker| lifelines.column_of(&NetworkEndpoint::Broker(broker))) else { return };
     let mark = mark::for_event(event.kind);
     let available = (row.right().saturating_sub(x)).saturating_mul(2).min(row.width.saturating_sub(TIME_CELLS)).max(8);
     let text = format!(" {} {} ", mark.glyph, truncate_middle(&event.text, available.saturating_sub(4)));

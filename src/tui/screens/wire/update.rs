@@ -51,7 +51,7 @@ fn select_message(model: &mut Model, message: Option<u64>) {
 }
 
 /// Between the messages and the fields of one.
-pub(super) fn toggle_pane(model: &mut Model) -> Vec<Cmd> {
+pub(super) fn switch_focus(model: &mut Model) -> Vec<Cmd> {
     model.wire.is_detail_focused = !model.wire.is_detail_focused;
     Vec::new()
 }
@@ -156,23 +156,23 @@ pub(super) fn open_actions(model: &mut Model) -> Vec<Cmd> {
     }
     let link = format!("{} to {}", endpoint_name(&message.from), endpoint_name(&message.to));
     let mut items = vec![
-        changes::menu_item(
+        changes::new_menu_item(
             'd',
             format!("drop the next {}", format_message_kind(message)),
             "one message, never seen again",
             format_drop_command(message),
         ),
-        changes::menu_item('o', "hold the link", "kept until released", format!("link hold {link}")),
-        changes::menu_item('r', "release the link", "delivers what is held", format!("link release {link}")),
-        changes::menu_item(
+        changes::new_menu_item('o', "hold the link", "kept until released", format!("link hold {link}")),
+        changes::new_menu_item('r', "release the link", "delivers what is held", format!("link release {link}")),
+        changes::new_menu_item(
             't',
             "delay the link",
             "120 ms later, up to 40 more",
             format!("link delay {link} 120ms --jitter 40ms"),
         ),
     ];
-    items.push(changes::menu_item('c', "cut the link", "the way back works", format!("link cut {link}")));
-    items.push(changes::menu_item('e', "heal the link", "as if nothing had been", format!("link heal {link}")));
+    items.push(changes::new_menu_item('c', "cut the link", "the way back works", format!("link cut {link}")));
+    items.push(changes::new_menu_item('e', "heal the link", "as if nothing had been", format!("link heal {link}")));
     changes::open_menu(model, format!("{} to {}", message.api, endpoint_name(&message.to)), items)
 }
 

@@ -41,7 +41,7 @@ impl WireScreenLayout {
         let has_flight = !matches!(view.clock, ClockMode::Live { .. }) || !wire.breaks.is_empty();
         if frame.width < WidthBreakpoint::Medium || frame.height < HeightBreakpoint::Middle {
             let rows = u16::from(has_flight && !model.wire.is_detail_focused);
-            let (list, flight) = split_below(body, rows);
+            let (list, flight) = split_bottom_rows(body, rows);
             return match model.wire.is_detail_focused {
                 true => WireScreenLayout { diagram: None, in_flight: None, detail: Some(narrow(body)) },
                 false => WireScreenLayout { diagram: Some(narrow(list)), in_flight: flight.map(narrow), detail: None },
@@ -50,13 +50,13 @@ impl WireScreenLayout {
         let right = (body.width / 3).clamp(36, 56);
         let left = Rect { width: body.width - right - 1, ..body };
         let side = Rect { x: left.right() + 1, width: right, ..body };
-        let (list, flight) = split_below(left, if has_flight { IN_FLIGHT_ROWS } else { 0 });
+        let (list, flight) = split_bottom_rows(left, if has_flight { IN_FLIGHT_ROWS } else { 0 });
         WireScreenLayout { diagram: Some(framed(list)), in_flight: flight.map(framed), detail: Some(framed(side)) }
     }
 }
 
 /// An area without its last rows, and these rows, if any.
-fn split_below(area: Rect, rows: u16) -> (Rect, Option<Rect>) {
+fn split_bottom_rows(area: Rect, rows: u16) -> (Rect, Option<Rect>) {
     let above = Rect { height: area.height.saturating_sub(rows), ..area };
     let below = Rect { y: above.bottom(), height: rows, ..area };
     (above, (rows > 0).then_some(below))
@@ -92,7 +92,7 @@ pub(super) fn hit_test(model: &Model, view: &ClusterView, frame: ScreenLayout, (
     if let Some((_, inside)) = is_in(panes.in_flight) {
         let first = inside.y;
         let index = y.checked_sub(first).map(usize::from);
-        let message = index.and_then(|index| in_flight(wire).into_iter().nth(index));
+        let message = index.and_then(|index| in_flight_messages(wire).into_iter().nth(index));
         return message.map_or(WireClickTarget::Nothing, |message| WireClickTarget::Message(message.id));
     }
     match is_in(panes.detail) {
@@ -138,7 +138,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
 }
 
 /// The messages in flight, in the order of arrival; those that a link holds come last.
-pub(super) fn in_flight(wire: &NetworkMessagesView) -> Vec<&NetworkMessageRow> {
+pub(super) fn in_flight_messages(wire: &NetworkMessagesView) -> Vec<&NetworkMessageRow> {
     let mut messages: Vec<&NetworkMessageRow> =
         wire.messages.iter().filter(|message| message.state.is_in_flight()).collect();
     let arrives = |message: &NetworkMessageRow| match message.state {
@@ -152,7 +152,7 @@ pub(super) fn in_flight(wire: &NetworkMessagesView) -> Vec<&NetworkMessageRow> {
 /// `next  Produce orders-0  orders-app → broker 1  62 % of 5 ms`, a row for each message; at the right the keys, and the APIs that pause time.
 fn draw_in_flight(pen: &mut Pen<'_>, view: &ClusterView, wire: &NetworkMessagesView, area: Rect) {
     let theme = pen.theme;
-    let messages = in_flight(wire);
+    let messages = in_flight_messages(wire);
     let keys = [(".", " next  "), (">", " deliver  "), ("d", " drop  "), ("t", " delay")];
     for y in area.y..area.bottom() {
         let index = usize::from(y - area.y);

@@ -64,13 +64,13 @@ impl SimWorkloadClient {
     }
 
     /// Gives its client new work before it is polled.
-    pub(in crate::sim::clients) fn prepare(&mut self, cx: &ClientContext) {
+    pub(in crate::sim::clients) fn feed_client(&mut self, cx: &ClientContext) {
         match self {
             SimWorkloadClient::Load(load) => {
                 let partitions = cx.ledger.positioned_partition_count(&load.topics());
                 load.send_due(cx.now, cx.wall.0, ClockSpeed::default(), partitions);
             }
-            SimWorkloadClient::Writer(writer) => writer.prepare(cx),
+            SimWorkloadClient::Writer(writer) => writer.feed_client(cx),
             SimWorkloadClient::LedgerReader(_)
             | SimWorkloadClient::GroupMember(_)
             | SimWorkloadClient::Reader(_)

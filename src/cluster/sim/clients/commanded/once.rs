@@ -33,7 +33,7 @@ impl SimOneShotProducer {
         self.begins_at
     }
 
-    pub(super) fn prepare(&mut self, cx: &ClientContext) {
+    pub(super) fn feed_client(&mut self, cx: &ClientContext) {
         self.begins_at = None;
         self.client.queue_records(cx.now.as_millis(), cx.wall.0);
     }

@@ -44,7 +44,7 @@ impl WorkloadClients for SimWorkload<'_> {
             return false;
         }
         let now = self.0.now();
-        let are_there = partition_count(self.0.world(), &demo_topics(), 0) > 0;
+        let are_there = count_read_partitions(self.0.world(), &demo_topics(), 0) > 0;
         let world = &mut self.0.run_mut().world;
         add_client(world, SimClientRole::TopicCreator(Box::new(SimTopicCreator::from_request(create_demo_topics()))));
         for number in 1..=DEMO_READERS {
@@ -57,9 +57,13 @@ impl WorkloadClients for SimWorkload<'_> {
     }
 
     fn start_load(&mut self, produce: &ProduceOptions) -> bool {
-        let is_free = !is_load_running(self.0.world(), produce.load_name());
+        let is_free = !is_load_running(self.0.world(), produce.workload_name());
         if is_free {
-            start_load_with_reader(self.0, produce.load_name(), LoadRecordSource::Command(Box::new(produce.clone())));
+            start_load_with_reader(
+                self.0,
+                produce.workload_name(),
+                LoadRecordSource::Command(Box::new(produce.clone())),
+            );
         }
         is_free
     }
@@ -155,7 +159,7 @@ impl WorkloadClients for SimWorkload<'_> {
         true
     }
 
-    fn consume_once(&mut self, consume: &ConsumeOptions) -> Reply {
+    fn consume_until_done(&mut self, consume: &ConsumeOptions) -> Reply {
         let now = self.0.now();
         let world = &mut self.0.run_mut().world;
         let start = to_start_offset(consume.from, wall_time(now).0);
@@ -193,7 +197,7 @@ impl WorkloadClients for SimWorkload<'_> {
         let world = &mut self.0.run_mut().world;
         for client in world.clients.values_mut() {
             if let Some(SimWorkloadClient::Reassignment(inner)) = client.as_workload_mut() {
-                inner.stop();
+                inner.cancel_pending_moves();
             }
         }
     }
@@ -228,8 +232,8 @@ fn workload_clients(world: &World) -> impl Iterator<Item = (SimClientId, &SimWor
 /// Starts a load and its reader.
 fn start_load_with_reader(timeline: &mut SimTimeline, name: &str, source: LoadRecordSource) {
     let now = timeline.now();
-    let (topics, partitions) = (source.topics(), source.partitions());
-    let count = partition_count(timeline.world(), &topics, partitions.len());
+    let (topics, partitions) = (source.topics(), source.target_partitions());
+    let count = count_read_partitions(timeline.world(), &topics, partitions.len());
     // Skips older records of existing topics, but reads new topics from their first record.
     let start = if count > 0 { StartOffset::Latest } else { StartOffset::Earliest };
     let world = &mut timeline.run_mut().world;
@@ -250,7 +254,7 @@ fn start_load_with_reader(timeline: &mut SimTimeline, name: &str, source: LoadRe
 }
 
 /// How many partitions a reader will read: all of the topics, or `named` at most if that is not 0.
-fn partition_count(world: &World, topics: &[String], named: usize) -> usize {
+fn count_read_partitions(world: &World, topics: &[String], named: usize) -> usize {
     let Some(image) = newest_image(world) else { return 0 };
     let count = topics.iter().filter_map(|topic| image.topic_by_name(topic)).map(|topic| topic.partitions.len()).sum();
     if named > 0 { named.min(count) } else { count }
@@ -320,7 +324,10 @@ fn group_members(world: &World) -> impl Iterator<Item = (SimClientId, &RateLimit
 /// Advances virtual time until a client is done, and removes the client.
 fn run_until_done(timeline: &mut SimTimeline, id: SimClientId) -> Option<SimWorkloadClient> {
     let is_done = |world: &World| {
-        world.clients.get(&id).is_none_or(|client| client.is_done(world.now) && !client.connections.has_queued())
+        world
+            .clients
+            .get(&id)
+            .is_none_or(|client| client.is_done(world.now) && !client.connections.has_calls_awaiting_versions())
     };
     advance_until(timeline, ONE_SHOT_TIMEOUT_MS, is_done);
     match timeline.run_mut().world.remove_client(id)?.role {

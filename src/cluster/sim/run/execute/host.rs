@@ -1,7 +1,7 @@
 //! The simulated host's part of commands.
 
 use super::clients::SimWorkload;
-use super::query::{self, leader_of, newest_image, pipelines};
+use super::query::{self, build_pipeline_graph, newest_image, serving_leader};
 use super::tail::SimTailReader;
 use super::{COMMAND_TIMEOUT_MS, SimTransport, advance_until, align_election_timers, resolve_brokers};
 use crate::execute::{BrokerListEntry, BrokerProcessState, BrokerStopMode, ClusterHost, DiskFault, NOT_SECURED_ERROR};
@@ -78,12 +78,12 @@ impl ClusterHost for SimTimeline {
         resolve_brokers(self.world(), selector)
     }
 
-    fn query_cluster<T>(&mut self, _: &ReportScope, query: impl FnOnce(&dyn ClusterStateSource) -> T) -> T {
+    fn query_state<T>(&mut self, _: &ReportScope, query: impl FnOnce(&dyn ClusterStateSource) -> T) -> T {
         query(self.world())
     }
 
     fn pipelines(&mut self) -> PipelineGraph {
-        pipelines(self.world())
+        build_pipeline_graph(self.world())
     }
 
     /// Reads records without a trace in the run, and without virtual time.
@@ -94,8 +94,8 @@ impl ClusterHost for SimTimeline {
 
     fn wait_until(&mut self, predicate: &ClusterPredicate, within: Duration) -> PredicateResult {
         let within_ms = u64::try_from(within.as_millis()).unwrap_or(u64::MAX / 2_000_000);
-        advance_until(self, within_ms, |world| predicate.check(world).holds);
-        predicate.check(self.world())
+        advance_until(self, within_ms, |world| predicate.evaluate_on(world).holds);
+        predicate.evaluate_on(self.world())
     }
 
     fn metadata_image(&mut self) -> Option<Arc<MetadataImage>> {
@@ -126,7 +126,7 @@ impl ClusterHost for SimTimeline {
             id: *id,
             port: node.config.port,
             state: broker_state(self, *id),
-            leaders: count(&|state| leader_of(world, state) == Some(*id)),
+            leaders: count(&|state| serving_leader(world, state) == Some(*id)),
             replicas: count(&|state| state.replicas.contains(id)),
             rack: node.config.rack.clone(),
         };
@@ -202,7 +202,7 @@ impl ClusterHost for SimTimeline {
 
     fn apply_link_command(&mut self, command: &LinkCommand) {
         let world = &mut self.run_mut().world;
-        for (from, to) in command.link().directed_links() {
+        for (from, to) in command.link_selector().directed_links() {
             let released = world.links.update_faults((from, to), |faults| command.apply_to(faults));
             if matches!(command, LinkCommand::Heal { .. }) && from != CLIENTS && to != CLIENTS {
                 world.network.link_mut(from, to).is_cut = false;
@@ -307,7 +307,7 @@ impl ClusterHost for SimTimeline {
         Box::new(SimWorkload(self))
     }
 
-    fn transport(&mut self) -> Result<Box<dyn Transport + '_>, String> {
+    fn new_transport(&mut self) -> Result<Box<dyn Transport + '_>, String> {
         Ok(Box::new(SimTransport::new(self)))
     }
 }

@@ -77,7 +77,7 @@ fn align_election_timers(timeline: &mut SimTimeline) -> Reply {
     advance_until(timeline, IN_FLIGHT_MS, |_| false);
     let world = &mut timeline.run_mut().world;
     let at = world.now.plus_millis(ALIGNED_AFTER_MS);
-    world.align_elections(at);
+    world.align_election_timers(at);
     Reply::done(format!("The voters' timers end together in {ALIGNED_AFTER_MS} ms."))
 }
 

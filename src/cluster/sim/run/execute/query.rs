@@ -35,7 +35,7 @@ fn is_serving(world: &World, id: BrokerId) -> bool {
 }
 
 /// A partition's leader, if it serves clients.
-pub(super) fn leader_of(world: &World, state: &PartitionState) -> Option<BrokerId> {
+pub(super) fn serving_leader(world: &World, state: &PartitionState) -> Option<BrokerId> {
     state.reachable_leader(|broker| is_serving(world, broker))
 }
 
@@ -61,7 +61,7 @@ pub(super) fn partition_id(world: &World, partition: &PartitionArg) -> Option<Pa
 /// The coordinator of a group: the leader of its partition.
 pub(super) fn coordinator_of(world: &World, group: &str) -> Option<BrokerId> {
     let image = newest_image(world)?;
-    leader_of(world, image.partition(group::partition_of(image, group)?)?)
+    serving_leader(world, image.partition(group::partition_of(image, group)?)?)
 }
 
 /// Whether `__consumer_offsets` exists.
@@ -70,7 +70,7 @@ pub(super) fn has_offsets_topic(world: &World) -> bool {
 }
 
 /// What clients do with topics.
-pub(super) fn pipelines(world: &World) -> PipelineGraph {
+pub(super) fn build_pipeline_graph(world: &World) -> PipelineGraph {
     let Some(image) = newest_image(world) else { return PipelineGraph::default() };
     let mut groups = Vec::new();
     for (id, broker) in world.nodes.iter().filter_map(|(id, node)| Some((*id, node.broker.as_ref()?))) {
@@ -100,13 +100,13 @@ pub(super) fn pipelines(world: &World) -> PipelineGraph {
 }
 
 /// The partitions that a share group reads, as their leaders report them.
-fn share_partitions(world: &World, group: &str) -> Vec<SharePartitionView> {
+fn share_partition_views(world: &World, group: &str) -> Vec<SharePartitionView> {
     let Some(image) = newest_image(world) else { return Vec::new() };
     let brokers = world.nodes.iter().filter_map(|(id, node)| Some((*id, node.broker.as_ref()?)));
     let snapshots =
         brokers.flat_map(|(id, broker)| broker.share_partition_snapshots(group).into_iter().map(move |one| (id, one)));
     let shared = |(id, one): (BrokerId, SharePartitionSnapshot)| {
-        let leader = leader_of(world, image.partition(one.partition)?);
+        let leader = serving_leader(world, image.partition(one.partition)?);
         let topic = image.topics.get(&one.partition.topic).filter(|_| leader == Some(id))?;
         let partition = PartitionArg { topic: topic.name.clone(), partition: one.partition.partition };
         let name = PartitionName::new(&partition.topic, partition.partition);
@@ -121,7 +121,7 @@ fn share_partitions(world: &World, group: &str) -> Vec<SharePartitionView> {
 
 impl ClusterStateSource for World {
     fn leader(&self, partition: &PartitionArg) -> Option<Option<BrokerId>> {
-        Some(leader_of(self, newest_image(self)?.partition(partition_id(self, partition)?)?))
+        Some(serving_leader(self, newest_image(self)?.partition(partition_id(self, partition)?)?))
     }
 
     fn controller(&self) -> Option<Option<BrokerId>> {
@@ -150,7 +150,7 @@ impl ClusterStateSource for World {
         let node = self.nodes.get(&on.or(state.leader)?)?;
         let replica = || {
             let scope = BrokerSnapshotScope { partitions: Some(vec![id]), ..BrokerSnapshotScope::default() };
-            node.broker.as_ref()?.replicas().snapshot(&scope).into_iter().next()
+            node.broker.as_ref()?.replica_manager().snapshot(&scope).into_iter().next()
         };
         match metric {
             PartitionMetric::LeaderEpoch => replica().map(|replica| i64::from(replica.leader_epoch)),
@@ -175,7 +175,7 @@ impl ClusterStateSource for World {
                 return u64::try_from(epochs.max()?).ok();
             }
             ClusterMetric::UnderReplicated => states().filter(|(_, _, state)| state.is_under_replicated()).count(),
-            ClusterMetric::Leaderless => states().filter(|(_, _, state)| leader_of(self, state).is_none()).count(),
+            ClusterMetric::Leaderless => states().filter(|(_, _, state)| serving_leader(self, state).is_none()).count(),
             ClusterMetric::Faults => observer_feed::find_faults(self).len(),
             ClusterMetric::Acked => return Some(self.ledger_report()?.counts.acked),
             ClusterMetric::Readable => return Some(self.ledger_report()?.counts.readable),
@@ -188,7 +188,7 @@ impl ClusterStateSource for World {
 
     fn topic_applications(&self, access: TopicAccessKind, topic: &str) -> Option<Vec<String>> {
         newest_image(self)?.topic_by_name(topic)?;
-        Some(pipelines(self).applications_of(access, topic))
+        Some(build_pipeline_graph(self).applications_accessing(access, topic))
     }
 
     fn group_metrics(&self, name: &str) -> Option<GroupMetrics> {
@@ -201,7 +201,7 @@ impl ClusterStateSource for World {
         };
         Some(
             group_stats(&snapshot, group_state(&snapshot), end)?
-                .with_share_stats(shares::sum_share_stats(&share_partitions(self, name))),
+                .with_share_stats(shares::sum_share_stats(&share_partition_views(self, name))),
         )
     }
 }

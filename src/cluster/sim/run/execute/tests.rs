@@ -27,7 +27,7 @@ fn run_script_on(brokers: i32, seed: u64, lines: &str) {
         let output = format!("{reply:?}");
         assert!(output.contains(expected.trim()), "{input}: {output}");
     }
-    assert_eq!(timeline.violation(), None, "{lines}");
+    assert_eq!(timeline.first_violation(), None, "{lines}");
 }
 
 const SETUP: &str = "topic create orders --partitions 1 --replicas 3 --config min.insync.replicas=2

@@ -14,7 +14,7 @@ use bytes::Bytes;
 use kafkarium_engine::io::{DIR_META_PREFIX, LogReadError, LogReader, LogStore, StorageOp, StoreLogSummary};
 use kafkarium_engine::mutant::Mutant;
 use kafkarium_engine::prng::Prng;
-use kafkarium_engine::replica::moves::{current_logs, future_marker_key, parse_future_marker};
+use kafkarium_engine::replica::moves::{current_logs, future_marker_key, parse_future_marker_key};
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::ids::{LogDirNumber, LogId, PartitionId};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -129,7 +129,7 @@ impl SimDiskImage {
                 log.start_offset = log.start_offset.max(*start_offset);
                 log.end_offset = log.end_offset.max(*start_offset);
                 let removed = log.batch_index(*start_offset);
-                log.batches.remove_first(removed);
+                log.batches.remove_prefix(removed);
             }
             StorageOp::Rewrite { log, first_offset, end_offset, batches } => {
                 let log = self.log_mut(*log);
@@ -148,7 +148,7 @@ impl SimDiskImage {
             StorageOp::DeleteMeta { key } => {
                 self.meta.remove(key);
                 // The log becomes the current one, unless the mark is removed after it.
-                if let Some(id) = parse_future_marker(key)
+                if let Some(id) = parse_future_marker_key(key)
                     && let Some(log) = self.logs.get(&id)
                 {
                     self.partitions.insert(log.partition, id);
@@ -242,13 +242,13 @@ impl SimDisk {
     }
 
     /// Everything up to a step is in the operating system's cache: it survives a kill.
-    pub fn persist(&mut self, seq: u64) {
+    pub fn persist_up_to(&mut self, seq: u64) {
         self.persisted = self.persisted.max(seq);
     }
 
     /// Everything up to a step is synced: it survives a power loss.
-    pub fn sync(&mut self, seq: u64) {
-        self.persist(seq);
+    pub fn sync_up_to(&mut self, seq: u64) {
+        self.persist_up_to(seq);
         while self.unsynced.front().is_some_and(|(step, _)| *step <= seq) {
             let (_, op) = self.unsynced.pop_front().expect("just seen");
             self.synced.apply(&op);
@@ -267,14 +267,14 @@ impl SimDisk {
         let written: BTreeSet<Option<LogDirNumber>> = of_step.map(|(_, op)| op.dir()).collect();
         // Notes about losses are in every directory.
         if self.dirs == 1 || self.unsynced.iter().any(|(_, op)| op.dir().is_none()) {
-            return self.sync(seq);
+            return self.sync_up_to(seq);
         }
-        self.persist(seq);
+        self.persist_up_to(seq);
         let (due, left) = std::mem::take(&mut self.unsynced)
             .into_iter()
             .partition(|(step, op)| *step <= seq && written.contains(&op.dir()));
         self.unsynced = due;
-        self.sync(seq);
+        self.sync_up_to(seq);
         self.unsynced = left;
     }
 
@@ -287,11 +287,11 @@ impl SimDisk {
             Some(_) if self.has_mutant(Mutant::WriteErrorIgnored) => self.drop_batches(seq),
             Some(fault) => return Err(fault),
             None if is_synced && self.has_mutant(Mutant::SyncNotAwaited) => {
-                self.sync(seq.saturating_sub(1));
-                self.persist(seq);
+                self.sync_up_to(seq.saturating_sub(1));
+                self.persist_up_to(seq);
             }
             None if is_synced => self.sync_written_dirs(seq),
-            None => self.persist(seq),
+            None => self.persist_up_to(seq),
         }
         Ok(())
     }
@@ -303,7 +303,7 @@ impl SimDisk {
             step > persisted && step <= seq && matches!(op, StorageOp::Append { log, .. } if *log != LogId::METADATA)
         };
         self.unsynced.retain(|(step, op)| !is_refused(*step, op));
-        self.persist(seq);
+        self.persist_up_to(seq);
     }
 
     fn has_mutant(&self, mutant: Mutant) -> bool {
@@ -313,26 +313,26 @@ impl SimDisk {
     /// Syncs what is persisted: what a store does each second.
     pub fn sync_persisted(&mut self) {
         if self.fault.is_none() {
-            self.sync(self.persisted);
+            self.sync_up_to(self.persisted);
         }
     }
 
     /// Whether a power loss can remove data records, or restore removed ones.
     pub fn has_unsynced_data(&self) -> bool {
         let is_of_data = |op: &StorageOp| {
-            op.log().is_some_and(|log| log != LogId::METADATA) && !matches!(op, StorageOp::CreateLog { .. })
+            op.log_id().is_some_and(|log| log != LogId::METADATA) && !matches!(op, StorageOp::CreateLog { .. })
         };
         self.unsynced.iter().any(|(_, op)| is_of_data(op))
     }
 
     /// The process ends: persisted writes stay, and a random prefix of the others.
-    pub fn kill(&mut self, rng: &mut Prng) -> DiskCrashOutcome {
+    pub fn on_process_killed(&mut self, rng: &mut Prng) -> DiskCrashOutcome {
         let persisted = self.unsynced.iter().take_while(|(step, _)| *step <= self.persisted).count();
         self.crash(persisted, rng)
     }
 
     /// The machine loses power: synced writes stay, and a random prefix of the others.
-    pub fn power_loss(&mut self, rng: &mut Prng) -> DiskCrashOutcome {
+    pub fn on_power_loss(&mut self, rng: &mut Prng) -> DiskCrashOutcome {
         self.crash(0, rng)
     }
 
@@ -345,7 +345,7 @@ impl SimDisk {
             _ => self.take_lost_writes(surviving_min, extra, rng),
         };
         let lost = before - self.unsynced.len();
-        let mut changed: BTreeSet<LogId> = removed.iter().filter_map(|(_, op)| op.log()).collect();
+        let mut changed: BTreeSet<LogId> = removed.iter().filter_map(|(_, op)| op.log_id()).collect();
         self.torn = removed.pop_front().map(|(_, op)| op).filter(|_| self.has_torn_writes);
         if self.has_mutant(Mutant::ReplayPastTornRecord) {
             self.drop_torn_batch(surviving_min);
@@ -395,7 +395,7 @@ impl SimDisk {
         }
         for (_, op) in &self.unsynced {
             // The deletion of a log also deletes named values.
-            let is_due = op.log().is_none_or(|log| changed.contains(&log));
+            let is_due = op.log_id().is_none_or(|log| changed.contains(&log));
             if is_due || matches!(op, StorageOp::DeleteLog { .. }) {
                 self.live.apply(op);
             }
@@ -403,7 +403,7 @@ impl SimDisk {
     }
 
     /// Recovers as a start does: truncates the log before an incomplete write. Returns whether there was one.
-    pub fn recover(&mut self) -> bool {
+    pub fn recover_torn_write(&mut self) -> bool {
         let Some(torn) = self.torn.take() else { return false };
         if let StorageOp::Append { log, batch } = torn
             && self.has_mutant(Mutant::TornTailKept)
@@ -466,13 +466,13 @@ impl SimDisk {
     }
 
     /// The last step that has ended.
-    pub fn last_step(&self) -> u64 {
+    pub fn last_ended_step(&self) -> u64 {
         self.current_step - 1
     }
 
     /// A clean stop: everything is synced, and the disk is marked as clean.
     pub fn close(&mut self) {
-        self.sync(u64::MAX);
+        self.sync_up_to(u64::MAX);
         (self.current_step, self.persisted, self.was_clean) = (1, 0, true);
     }
 
@@ -630,15 +630,15 @@ mod tests {
         for seed in 0..50 {
             let mut disk = SimDisk::new();
             put(&mut disk, "synced", 1);
-            disk.sync(1);
+            disk.sync_up_to(1);
             put(&mut disk, "persisted", 2);
-            disk.persist(2);
+            disk.persist_up_to(2);
             put(&mut disk, "visible", 3);
             let mut killed = disk.clone();
-            killed.kill(&mut Prng::new(seed));
+            killed.on_process_killed(&mut Prng::new(seed));
             assert!(killed.meta("synced").is_some() && killed.meta("persisted").is_some());
             survived[0] += usize::from(killed.meta("visible").is_some());
-            disk.power_loss(&mut Prng::new(seed));
+            disk.on_power_loss(&mut Prng::new(seed));
             assert!(disk.meta("synced").is_some());
             assert!(disk.meta("persisted").is_some() || disk.meta("visible").is_none(), "a prefix survives");
             survived[1] += usize::from(disk.meta("persisted").is_some());
@@ -659,7 +659,7 @@ mod tests {
         disk.write(StorageOp::CreateLog { log: LOG, partition, topic: "orders".to_owned() });
         disk.write(StorageOp::Append { log: LOG, batch: batch(0) });
         disk.end_step(1);
-        disk.sync(1);
+        disk.sync_up_to(1);
         for offset in 1..=unsynced {
             disk.write(StorageOp::Append { log: LOG, batch: batch(offset) });
         }
@@ -687,10 +687,10 @@ mod tests {
             }
             disk.end_step(2);
             if rng.chance(1, 2) {
-                disk.persist(2);
-                disk.kill(&mut rng);
+                disk.persist_up_to(2);
+                disk.on_process_killed(&mut rng);
             } else {
-                disk.power_loss(&mut rng);
+                disk.on_power_loss(&mut rng);
             }
             let mut expected = disk.synced.clone();
             disk.unsynced.iter().for_each(|(_, op)| expected.apply(op));
@@ -709,13 +709,13 @@ mod tests {
         let mut torn = 0;
         for seed in 0..20 {
             let mut disk = with_batches(3);
-            let lost = disk.power_loss(&mut Prng::new(seed)).lost;
+            let lost = disk.on_power_loss(&mut Prng::new(seed)).lost;
             let mut other = disk.clone();
             other.mutant = Some(Mutant::TornTailKept);
             let before = end_offset(&disk);
-            assert_eq!(disk.recover(), lost > 0, "what is cut within a write is torn");
-            assert_eq!((end_offset(&disk), disk.recover()), (before, false), "once");
-            other.recover();
+            assert_eq!(disk.recover_torn_write(), lost > 0, "what is cut within a write is torn");
+            assert_eq!((end_offset(&disk), disk.recover_torn_write()), (before, false), "once");
+            other.recover_torn_write();
             torn += usize::from(lost > 0);
             assert_eq!(end_offset(&other), before + i64::from(lost > 0));
         }
@@ -725,14 +725,14 @@ mod tests {
     #[test]
     fn a_damaged_tail_costs_the_last_batch_and_nothing_that_only_this_disk_has() {
         let mut disk = with_batches(0);
-        disk.power_loss(&mut Prng::new(1));
+        disk.on_power_loss(&mut Prng::new(1));
         assert_eq!((disk.damage_tail(), end_offset(&disk)), (Some(true), 0));
         assert_eq!(disk.damage_tail(), None, "what comes before is no batch");
-        disk.kill(&mut Prng::new(1));
+        disk.on_process_killed(&mut Prng::new(1));
         assert_eq!(end_offset(&disk), 0, "the synced twin has lost it too");
         let mut disk = with_batches(0);
         put(&mut disk, "vote", 2);
-        disk.sync(2);
+        disk.sync_up_to(2);
         assert_eq!(disk.damage_tail(), None);
     }
 

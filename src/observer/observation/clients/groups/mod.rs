@@ -268,7 +268,7 @@ impl ObservedGroups {
     }
 
     /// At most `limit` groups that have committed an offset in a partition, by name.
-    pub(crate) fn partition_readers(&self, name: &PartitionName, limit: usize) -> Vec<(Arc<str>, i64)> {
+    pub(crate) fn committed_offsets_in(&self, name: &PartitionName, limit: usize) -> Vec<(Arc<str>, i64)> {
         let committed =
             |known: &ObservedGroup| Some(known.snapshot.offsets.get(&name.topic)?.get(&name.partition)?.offset);
         let readers = self.known.iter().filter_map(|(group, known)| Some((Arc::clone(group), committed(known)?)));
@@ -277,7 +277,11 @@ impl ObservedGroups {
 
     /// The groups that have committed an offset for a topic or read it: their names, numbers of members and lags there. Groups with members come
     /// first.
-    pub(crate) fn groups_using(&self, topic: &str, context: &dyn GroupDataSource) -> Vec<(Arc<str>, usize, u64)> {
+    pub(crate) fn groups_reading_topic(
+        &self,
+        topic: &str,
+        context: &dyn GroupDataSource,
+    ) -> Vec<(Arc<str>, usize, u64)> {
         let user = |(name, known): (&Arc<str>, &Arc<ObservedGroup>)| {
             let reads = known.snapshot.members.iter().any(|member| member.owns.iter().any(|(owned, _)| owned == topic));
             let committed = known.snapshot.offsets.get(topic);
@@ -332,7 +336,7 @@ impl ObservedGroups {
 
     /// The state of a group, its present or last coordinator, the time of its last change of state, and the event of its last
     /// rebalance.
-    pub(crate) fn status(&self, group: &str, context: &dyn GroupDataSource) -> Option<GroupStateInfo> {
+    pub(crate) fn state_info(&self, group: &str, context: &dyn GroupDataSource) -> Option<GroupStateInfo> {
         let known = self.known.get(group)?;
         Some(GroupStateInfo {
             state: known.current_state(context),
@@ -534,7 +538,7 @@ impl ObservedGroup {
         if committed >= end {
             return Some(0);
         }
-        let history = self.histories.get(&(Arc::clone(&name.topic), name.partition))?.newest(PARTITION_SAMPLES);
+        let history = self.histories.get(&(Arc::clone(&name.topic), name.partition))?.newest_samples(PARTITION_SAMPLES);
         let slots = history.iter().rev().position(|(_, end)| *end <= committed);
         match slots {
             Some(slots) => Some(slots as u64 * PARTITION_SAMPLE_MS),
@@ -547,7 +551,7 @@ impl ObservedGroup {
     /// How long nothing was committed while the partition grew; 0 if the group usually waits that long: some commit only twice a minute.
     fn stalled_ms(&self, name: &PartitionName, committed: i64) -> u64 {
         let Some(history) = self.histories.get(&(Arc::clone(&name.topic), name.partition)) else { return 0 };
-        let history = history.newest(PARTITION_SAMPLES);
+        let history = history.newest_samples(PARTITION_SAMPLES);
         let stalled_at = |(lag, end): &(u64, i64)| i64::try_from(*lag).ok().filter(|lag| *lag > 0).map(|lag| end - lag);
         let slots = history.iter().rev().take_while(|sample| stalled_at(sample) == Some(committed)).count();
         let (before, now) = history.split_at(history.len() - slots);
@@ -561,7 +565,7 @@ impl ObservedGroup {
     fn committed_records_per_s(&self, topic: &Arc<str>) -> Option<u64> {
         let of_topic = self.histories.range((Arc::clone(topic), 0)..).take_while(|((name, _), _)| name == topic);
         let rates = of_topic.filter_map(|(_, history)| {
-            let recent = history.newest(COMMITS_SAMPLES);
+            let recent = history.newest_samples(COMMITS_SAMPLES);
             let (first, last) = (recent.first()?, recent.last()?);
             let committed = |(lag, end): &(u64, i64)| end - i64::try_from(*lag).unwrap_or(0);
             let passed_ms = (recent.len() as u64 - 1) * PARTITION_SAMPLE_MS;
@@ -575,7 +579,7 @@ impl ObservedGroup {
         let Some(history) = self.histories.get(&(Arc::clone(&name.topic), name.partition)) else { return Vec::new() };
         let most = |samples: &[(u64, i64)]| samples.iter().copied().max_by_key(|(lag, _)| *lag).unwrap_or((0, 0));
         let window_ms = PARTITION_SAMPLE_MS * PARTITION_SAMPLES as u64;
-        history.downsample(window_ms, samples.max(1), most).into_iter().map(|(lag, _)| lag).collect()
+        history.downsample_latest(window_ms, samples.max(1), most).into_iter().map(|(lag, _)| lag).collect()
     }
 
     fn record_rebalance(&mut self, rebalance: GroupRebalance) {
@@ -605,7 +609,7 @@ impl ObservedGroup {
             lag: self.lag,
             is_lag_awaited: false,
             is_stuck: self.is_stuck && self.current_state(context) == GroupState::Stable,
-            lag_history: self.lag_history.downsample(window_ms, samples.max(1), most),
+            lag_history: self.lag_history.downsample_latest(window_ms, samples.max(1), most),
         }
     }
 

@@ -28,8 +28,8 @@ fn killed_disk() -> SimDisk {
         disk.write(StorageOp::PutMeta { key: QUORUM_STATE_KEY.to_owned(), value: Bytes::from(value) });
     }
     disk.end_step(1);
-    disk.persist(1);
-    disk.kill(&mut Prng::new(1));
+    disk.persist_up_to(1);
+    disk.on_process_killed(&mut Prng::new(1));
     disk
 }
 
@@ -37,7 +37,7 @@ fn killed_disk() -> SimDisk {
 fn a_damaged_record_costs_its_log_what_follows_and_survives_the_next_loss_of_power() {
     let mut disk = killed_disk();
     assert!(disk.inject_damage(DiskDamageKind::Record, 7, true));
-    disk.power_loss(&mut Prng::new(1));
+    disk.on_power_loss(&mut Prng::new(1));
     let losses = StoreDataLoss::read(&disk);
     let (partition, loss) = losses.partitions.iter().next().expect("a note");
     assert_eq!((*partition, loss.from, loss.until), (disk.log(LOG).expect("a log").partition, 1, Some(4)));
