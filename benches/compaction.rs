@@ -6,7 +6,7 @@
 
 use kafkarium_engine::config::TopicConfig;
 use kafkarium_engine::io::{BrokerSeqCounters, Ctx, LogReader};
-use kafkarium_engine::log::{CleaningProgress, PartitionLog};
+use kafkarium_engine::log::{CleaningStepResult, PartitionLog};
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::{self, WallTime};
 use kafkarium_protocol::ids::{BrokerId, LogId, PartitionId, TopicId};
@@ -78,9 +78,9 @@ fn measure(codec: Compression, megabytes: usize) {
         let progress = bench.step(|cx| log.continue_cleaning(cx, &mut cleaning, &config)).expect("readable");
         slices.push(started.elapsed());
         match progress {
-            CleaningProgress::InProgress => {}
-            CleaningProgress::Done(done) => break done,
-            CleaningProgress::Aborted => panic!("there is something to do"),
+            CleaningStepResult::InProgress => {}
+            CleaningStepResult::Done(done) => break done,
+            CleaningStepResult::Aborted => panic!("there is something to do"),
         }
     };
     let took = start.elapsed().as_secs_f64();

@@ -9,7 +9,7 @@ use fake::{FakeCluster, Scenario};
 use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::{DisplayRecord, parse_line};
-use kafkarium_observer::view::{ConsoleBackend, TailBatch};
+use kafkarium_observer::view::{ConsoleBackend, TailUpdate};
 use kafkarium_tui::commands;
 use kafkarium_tui::draw::draw;
 use kafkarium_tui::model::{Model, Screen};
@@ -92,7 +92,7 @@ fn frame_of_two_thousand_messages(bencher: Bencher<'_, '_>) {
         ..DisplayRecord::default()
     };
     let mut messages = RecordsScreen::new("orders");
-    messages.add_batch(TailBatch { records: (0..MAX_RECORDS as i64).map(record).collect(), ..TailBatch::default() });
+    messages.add_batch(TailUpdate { records: (0..MAX_RECORDS as i64).map(record).collect(), ..TailUpdate::default() });
     messages.select(MAX_RECORDS / 2);
     model.records = Some(messages);
     let view = cluster.view(&model.view_request());

@@ -17,11 +17,13 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::RequestTarget;
 use kafkarium_client::metadata::MetadataCache;
-use kafkarium_command::access::{AclChange, AclFilter, AclJson, AclOperations, AclResource, resource_type_name};
+use kafkarium_command::access::{
+    AclChangeArgs, AclJson, AclOperations, AclResource, AclResourceFilter, resource_type_name,
+};
 use kafkarium_command::values::format_counted_noun;
 use kafkarium_command::{AclCommand, Reply};
 use kafkarium_engine::access::acl::{
-    AccessConfig, Acl, AclClient, AclDecision, AclIndex, Operation, PatternType, Permission, ResourceType, WILDCARD,
+    AccessConfig, Acl, AclDecision, AclIndex, AclSubject, Operation, PatternType, Permission, ResourceType, WILDCARD,
 };
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
@@ -105,7 +107,7 @@ impl AclListing {
 }
 
 /// The request for the ACLs that apply to a resource, or for all.
-pub fn build_describe_request(filter: &AclFilter, principal: Option<&str>) -> DescribeAclsRequest {
+pub fn build_describe_request(filter: &AclResourceFilter, principal: Option<&str>) -> DescribeAclsRequest {
     DescribeAclsRequest::default()
         .with_resource_type_filter(filter.kind.map_or(ANY, ResourceType::code))
         .with_resource_name_filter(filter.name.as_deref().map(str_bytes))
@@ -118,7 +120,7 @@ pub fn build_describe_request(filter: &AclFilter, principal: Option<&str>) -> De
 
 /// The ACLs that apply to a resource, or all.
 fn describe_acls(
-    filter: &AclFilter,
+    filter: &AclResourceFilter,
     principal: Option<&str>,
     transport: &mut dyn Transport,
 ) -> Result<AclListing, AdminError> {
@@ -129,7 +131,7 @@ fn describe_acls(
 }
 
 fn list(
-    filter: &AclFilter,
+    filter: &AclResourceFilter,
     principal: Option<&str>,
     operation: Option<Operation>,
     transport: &mut dyn Transport,
@@ -249,7 +251,7 @@ fn format_verdict(decision: AclDecision<'_>) -> &'static str {
 
 fn explain(query: AccessQuery<'_>, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     let AccessQuery { principal, operation, resource, host } = query;
-    let filter = AclFilter { kind: Some(resource.kind), name: Some(resource.name.clone()) };
+    let filter = AclResourceFilter { kind: Some(resource.kind), name: Some(resource.name.clone()) };
     let found = describe_acls(&filter, None, transport)?;
     let AuthorizerConfig { settings, mut unreported } = AuthorizerConfig::fetch_or_default(transport);
     unreported.extend(found.unknown_acls_note());
@@ -257,7 +259,7 @@ fn explain(query: AccessQuery<'_>, transport: &mut dyn Transport) -> Result<Repl
     let hosts: BTreeSet<String> = hosts.collect();
     let acls: AclIndex = found.acls.into_iter().collect();
     let decide =
-        |host| acls.authorize(&settings, AclClient { principal, host }, operation, (resource.kind, &resource.name));
+        |host| acls.authorize(&settings, AclSubject { principal, host }, operation, (resource.kind, &resource.name));
     let decision = decide(host.unwrap_or(UNKNOWN_HOST));
     // Without an address, each address in the ACLs gets its own result.
     let others = hosts.iter().map(|host| (host, decide(host)));
@@ -274,7 +276,7 @@ fn explain(query: AccessQuery<'_>, transport: &mut dyn Transport) -> Result<Repl
     lines.extend(others.iter().map(other));
     lines.extend(unreported.iter().map(|unreported| format!("{unreported}.")));
     if !decision.is_allowed() && !matches!(decision, AclDecision::Denied(_)) {
-        let change = AclChange {
+        let change = AclChangeArgs {
             principal: principal.to_owned(),
             operations: AclOperations(vec![operation]),
             resource: resource.clone(),
@@ -319,17 +321,17 @@ fn decision_json(query: AccessQuery<'_>, decision: AclDecision<'_>) -> Value {
 }
 
 /// The equivalent command of Kafka's own tool; `None`: it cannot reach the cluster.
-fn kafka_acls_command(change: &AclChange, verb: &str, transport: &dyn Transport) -> Option<String> {
+fn kafka_acls_command(change: &AclChangeArgs, verb: &str, transport: &dyn Transport) -> Option<String> {
     let server = transport.kafka_tool_options()?;
     Some(format!("kafka-acls.sh --bootstrap-server {server} {}", change.format_kafka_acls_flags(verb)))
 }
 
 /// The ACLs of a change that exist, and those that do not.
 fn fetch_existing_and_missing(
-    change: &AclChange,
+    change: &AclChangeArgs,
     transport: &mut dyn Transport,
 ) -> Result<(Vec<Acl>, Vec<Acl>), AdminError> {
-    let filter = AclFilter { kind: Some(change.resource.kind), name: None };
+    let filter = AclResourceFilter { kind: Some(change.resource.kind), name: None };
     let known = describe_acls(&filter, Some(&change.principal), transport)?.acls;
     Ok(change.acls().into_iter().partition(|acl| known.contains(acl)))
 }
@@ -338,7 +340,7 @@ fn fetch_existing_and_missing(
 ///
 /// # Errors
 /// Why this is not known.
-pub fn preview_removal(change: &AclChange, transport: &mut dyn Transport) -> Result<String, String> {
+pub fn preview_removal(change: &AclChangeArgs, transport: &mut dyn Transport) -> Result<String, String> {
     let compared = with_retries(transport, |transport| fetch_existing_and_missing(change, transport));
     compared.map(|(existing, _)| format_acls(&existing)).map_err(|error| error.into_message(transport))
 }
@@ -370,7 +372,7 @@ pub fn to_acl_creation(acl: &Acl) -> AclCreation {
         .with_permission_type(acl.permission.code())
 }
 
-fn add(change: &AclChange, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+fn add(change: &AclChangeArgs, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     let acls = change.acls();
     let request = CreateAclsRequest::default().with_creations(acls.iter().map(to_acl_creation).collect());
     let response = send_request!(transport, RequestTarget::Any, CreateAcls, request)?;
@@ -380,7 +382,7 @@ fn add(change: &AclChange, transport: &mut dyn Transport) -> Result<Reply, Admin
     Ok(changed_acls_reply("Added", &acls, kafka_acls_command(change, "add", transport)))
 }
 
-fn remove(change: &AclChange, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
+fn remove(change: &AclChangeArgs, transport: &mut dyn Transport) -> Result<Reply, AdminError> {
     let (existing, missing) = fetch_existing_and_missing(change, transport)?;
     if existing.is_empty() {
         return Err(AdminError::new(format!("there is no such ACL:\n{}", format_acls(&missing))));

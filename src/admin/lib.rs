@@ -29,7 +29,7 @@ use kafkarium_client::metadata::MetadataCache;
 use kafkarium_client::{RequestError, RequestErrorKind, RequestTarget};
 use kafkarium_command::values::format_counted_noun;
 use kafkarium_command::{
-    Command, ConfigCommand, CredentialCommand, ElectCommand, QuorumCommand, ReassignCommand, Reply, TopicCommand,
+    Command, ConfigCommand, ElectCommand, QuorumCommand, ReassignCommand, Reply, ScramUserCommand, TopicCommand,
     UserCommand,
 };
 use kafkarium_protocol::codec::{Request, Response};
@@ -61,7 +61,7 @@ pub trait Transport {
     }
 
     /// Lists or removes SCRAM users.
-    fn run_scram_command(&mut self, _command: &CredentialCommand) -> Reply {
+    fn run_scram_command(&mut self, _command: &ScramUserCommand) -> Reply {
         Reply::failed("a simulated cluster has no SCRAM users")
     }
 

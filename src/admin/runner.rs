@@ -19,31 +19,31 @@ const PAUSE_MS_MIN: u64 = 100;
 
 /// A past event of the command.
 #[derive(Debug, Clone)]
-enum CompletedStep {
+enum CompletedAdminStep {
     Response(Box<Response>),
     Waited,
 }
 
 /// What the command needs next.
 #[derive(Debug, Clone)]
-enum PendingStep {
+enum PendingAdminStep {
     Send(RequestTarget, Box<Request>),
     Pause(Duration),
 }
 
 /// Replays the past events, and stops after the last one.
 struct ReplayTransport<'a> {
-    steps: std::slice::Iter<'a, CompletedStep>,
-    next_action: Option<PendingStep>,
+    steps: std::slice::Iter<'a, CompletedAdminStep>,
+    next_action: Option<PendingAdminStep>,
     has_time: bool,
 }
 
 impl Transport for ReplayTransport<'_> {
     fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, RequestError> {
         match self.steps.next() {
-            Some(CompletedStep::Response(response)) => return Ok((**response).clone()),
-            Some(CompletedStep::Waited) => panic!("the same responses lead to the same requests"),
-            None => _ = self.next_action.get_or_insert(PendingStep::Send(to, Box::new(request))),
+            Some(CompletedAdminStep::Response(response)) => return Ok((**response).clone()),
+            Some(CompletedAdminStep::Waited) => panic!("the same responses lead to the same requests"),
+            None => _ = self.next_action.get_or_insert(PendingAdminStep::Send(to, Box::new(request))),
         }
         Err(RequestError::connection_failed("the request is not sent yet"))
     }
@@ -51,7 +51,7 @@ impl Transport for ReplayTransport<'_> {
     fn wait(&mut self, pause: Duration) -> bool {
         let has_waited = self.steps.next().is_some();
         if !has_waited && self.has_time {
-            self.next_action.get_or_insert(PendingStep::Pause(pause));
+            self.next_action.get_or_insert(PendingAdminStep::Pause(pause));
         }
         has_waited
     }
@@ -82,7 +82,7 @@ impl AdminOperation for Command {
 #[derive(Debug, Clone)]
 pub struct AdminRunner<D: AdminOperation = Command> {
     operation: D,
-    steps: Vec<CompletedStep>,
+    steps: Vec<CompletedAdminStep>,
     deadline_ms: u64,
     not_before_ms: u64,
     request_id: u64,
@@ -133,15 +133,15 @@ impl<D: AdminOperation> Client for AdminRunner<D> {
         let reply = self.operation.execute(&mut replay);
         match replay.next_action {
             None => self.reply = Some(reply),
-            Some(PendingStep::Send(to, request)) => {
+            Some(PendingAdminStep::Send(to, request)) => {
                 self.request_id += 1;
                 self.is_in_flight = true;
                 let (id, timeout_ms) = (self.request_id, REQUEST_TIMEOUT_MS);
                 output.requests.push(OutgoingRequest { id, to, request: *request, timeout_ms, expects_response: true });
             }
-            Some(PendingStep::Pause(pause)) => {
+            Some(PendingAdminStep::Pause(pause)) => {
                 let pause_ms = u64::try_from(pause.as_millis()).unwrap_or(PAUSE_MS_MIN).max(PAUSE_MS_MIN);
-                self.steps.push(CompletedStep::Waited);
+                self.steps.push(CompletedAdminStep::Waited);
                 self.not_before_ms = now_ms + pause_ms;
                 output.wake_at(self.not_before_ms);
             }
@@ -156,7 +156,7 @@ impl<D: AdminOperation> Client for AdminRunner<D> {
         match result {
             RequestResult::Response(response) => {
                 self.addresses = MetadataCache::default().update(&response);
-                self.steps.push(CompletedStep::Response(response));
+                self.steps.push(CompletedAdminStep::Response(response));
             }
             RequestResult::Failed(reason) if now_ms >= self.deadline_ms => {
                 self.reply = Some(self.operation.failure_outcome(reason.message))

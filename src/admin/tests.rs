@@ -329,7 +329,7 @@ fn a_member_repeats_its_commit_with_the_generation_after_a_rebalance() {
         let generation = std::cell::Cell::new(0);
         let membership = || {
             generation.set(generation.get() + 1);
-            groups::topic_lock::MemberGeneration { member_id: "a".to_owned(), generation: generation.get() }
+            groups::topic_lock::MemberIdAndGeneration { member_id: "a".to_owned(), generation: generation.get() }
         };
         let offsets = [(kafkarium_client::metadata::TopicPartition::new("orders", 0), (0, String::new()))].into();
         let result = groups::offsets::commit_as_member("copy", &offsets, membership, &mut script);

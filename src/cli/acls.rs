@@ -7,15 +7,15 @@
 
 use super::exit::{CliError, CliResult};
 use super::input;
-use super::remote_args::ClusterCommandArgs;
+use super::remote_args::AdminCommandArgs;
 use clap::{Arg, ArgAction, ArgMatches, Command, FromArgMatches, Subcommand};
 use kafkarium_admin::acls;
 use kafkarium_command::AclCommand;
-use kafkarium_command::access::AclChange;
+use kafkarium_command::access::AclChangeArgs;
 use std::io::{self, IsTerminal};
 
 /// Arguments of `acls`.
-pub type AclsArgs = ClusterCommandArgs<AclSubcommand>;
+pub type AclsArgs = AdminCommandArgs<AclSubcommand>;
 
 /// A command of the language, and whether it asks for confirmation.
 #[derive(Debug)]
@@ -68,7 +68,7 @@ impl AclsArgs {
     }
 
     /// Shows what is removed, and asks.
-    fn confirm_removal(&self, change: &AclChange) -> CliResult {
+    fn confirm_removal(&self, change: &AclChangeArgs) -> CliResult {
         self.cluster.check_writable()?;
         let matching = acls::preview_removal(change, &mut self.cluster.connect()?).map_err(CliError::failed)?;
         if matching.is_empty() {

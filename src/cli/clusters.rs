@@ -9,7 +9,7 @@ use clap::{Args, Subcommand};
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_net::client_config::ConnectOverrides;
 use kafkarium_net::client_config::clusters::{self, ClusterEntry};
-use kafkarium_net::connection_check::{self, ConnectionCheckResult};
+use kafkarium_net::connection_check::{self, ConnectionCheckStep};
 use serde_json::json;
 
 /// Arguments of `clusters`.
@@ -31,7 +31,7 @@ enum ClustersSubcommand {
     /// List the names
     List,
     /// Test the connection, and report which step fails: name, port, TLS, login, version, rights or brokers
-    Test(ClusterTestArgs),
+    Test(ConnectionTestArgs),
     /// Remove a name
     Remove {
         /// The name
@@ -54,7 +54,7 @@ struct ClusterAddArgs {
 }
 
 #[derive(Debug, Args)]
-struct ClusterTestArgs {
+struct ConnectionTestArgs {
     /// The name; without it use --bootstrap-server or --command-config
     name: Option<String>,
     #[command(flatten)]
@@ -124,7 +124,7 @@ impl ClustersArgs {
         Ok(())
     }
 
-    fn test(&self, test: &ClusterTestArgs) -> CliResult {
+    fn test(&self, test: &ConnectionTestArgs) -> CliResult {
         let config = match &test.name {
             Some(name) => test.cluster.with_cluster_name(name).connection_config()?,
             None => test.cluster.connection_config()?,
@@ -151,7 +151,7 @@ impl ClustersArgs {
     }
 }
 
-fn format_check(check: &ConnectionCheckResult) -> String {
+fn format_check(check: &ConnectionCheckStep) -> String {
     format!("{:7}  {:6}  {}", check.step, if check.ok { "ok" } else { "FAILS" }, check.text)
 }
 

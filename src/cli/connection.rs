@@ -10,7 +10,7 @@ use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, FromArgMatches};
 use kafkarium_admin::Transport;
 use kafkarium_admin::permissions::RequiredAcl;
-use kafkarium_admin::reassignment::{self, Reassigner, ReassignmentOutcome};
+use kafkarium_admin::reassignment::{self, ReassignmentOutcome, ReassignmentStateMachine};
 use kafkarium_client::RequestTarget;
 use kafkarium_client::metadata::MetadataCache;
 use kafkarium_command::{Command, Reply};
@@ -308,7 +308,7 @@ impl ConnectionArgs {
 /// Waits until all moves have ended, and prints the progress to standard error.
 ///
 /// The process can end at any time. Moves in progress still complete, and the same command moves the rest.
-fn await_reassignment(mut reassigner: Reassigner, transport: &mut dyn Transport) -> CliResult {
+fn await_reassignment(mut reassigner: ReassignmentStateMachine, transport: &mut dyn Transport) -> CliResult {
     let mut reported = None;
     let mut polls = 0_u32;
     loop {

@@ -20,7 +20,7 @@ use kafkarium_client::ConsumerError;
 use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord, StartOffset};
 use kafkarium_client::member::MembershipEvent;
 use kafkarium_client::metadata::INTERACTIVE_MAX_AGE_MS;
-use kafkarium_command::values::{StartPosition, unescape};
+use kafkarium_command::values::{ConsumeStartPosition, unescape};
 use kafkarium_command::{AutoOffsetReset, ConsumeOptions, GroupMemberOptions, GroupProtocol};
 use kafkarium_net::{TcpDriver, wall_ms};
 use kafkarium_protocol::codec::Request;
@@ -59,14 +59,14 @@ pub struct ConsumeArgs {
 }
 
 /// The start position of a consumer.
-pub fn to_start_offset(from: StartPosition) -> StartOffset {
+pub fn to_start_offset(from: ConsumeStartPosition) -> StartOffset {
     match from {
-        StartPosition::Earliest => StartOffset::Earliest,
-        StartPosition::Latest => StartOffset::Latest,
-        StartPosition::Offset(offset) => StartOffset::Offset(offset),
-        StartPosition::Last(records) => StartOffset::BeforeEnd(i64::from(records)),
-        StartPosition::Timestamp(at_ms) => StartOffset::Timestamp(at_ms),
-        StartPosition::Ago(ago) => {
+        ConsumeStartPosition::Earliest => StartOffset::Earliest,
+        ConsumeStartPosition::Latest => StartOffset::Latest,
+        ConsumeStartPosition::Offset(offset) => StartOffset::Offset(offset),
+        ConsumeStartPosition::Last(records) => StartOffset::BeforeEnd(i64::from(records)),
+        ConsumeStartPosition::Timestamp(at_ms) => StartOffset::Timestamp(at_ms),
+        ConsumeStartPosition::Ago(ago) => {
             StartOffset::Timestamp(wall_ms().saturating_sub(i64::try_from(ago.as_millis()).unwrap_or(i64::MAX)).max(0))
         }
     }
@@ -158,7 +158,7 @@ impl ConsumeArgs {
     ) -> CliResult {
         let ConsumeOptions { from, follow, max, membership, .. } = &self.wanted;
         // Records after the end do not exist yet.
-        let follows = *follow || *from == StartPosition::Latest || membership.reset == AutoOffsetReset::Latest;
+        let follows = *follow || *from == ConsumeStartPosition::Latest || membership.reset == AutoOffsetReset::Latest;
         let max_records = usize::try_from(max.unwrap_or(u64::MAX)).unwrap_or(usize::MAX);
         let (mut last_record, mut last_assigned) = (Instant::now(), Instant::now());
         let mut progress = ProgressPrinter::new_terminal_only(TERMINAL_INTERVAL);

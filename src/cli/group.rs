@@ -9,16 +9,16 @@ use super::exit::{CliError, CliResult};
 use super::formulas::{CsvFormulaEscaper, EXACT_CELLS_HELP};
 use super::offsets_file;
 use super::output::{self, OutputFormat};
-use super::remote_args::ClusterCommandArgs;
+use super::remote_args::AdminCommandArgs;
 use clap::{Arg, ArgAction, ArgMatches, Command, FromArgMatches, Subcommand, value_parser};
 use kafkarium_admin::groups::offsets;
 use kafkarium_command::GroupCommand;
-use kafkarium_command::values::StartPosition;
+use kafkarium_command::values::ConsumeStartPosition;
 use serde_json::json;
 use std::path::PathBuf;
 
 /// Arguments of `group`.
-pub type GroupArgs = ClusterCommandArgs<GroupSubcommand>;
+pub type GroupArgs = AdminCommandArgs<GroupSubcommand>;
 
 /// A command of the language, or one of those that only a command line has.
 #[derive(Debug)]
@@ -28,7 +28,7 @@ pub enum GroupSubcommand {
     /// `reset GROUP --from-file FILE`.
     ResetFromFile { name: String, file: PathBuf, execute: bool },
     /// `reset GROUP --all-topics --to PLACE`.
-    ResetAll { name: String, to: StartPosition, execute: bool },
+    ResetAll { name: String, to: ConsumeStartPosition, execute: bool },
     /// `export GROUP`.
     Export { name: String, exact_cells: bool },
 }
@@ -88,7 +88,7 @@ impl FromArgMatches for GroupSubcommand {
             }),
             Some(("reset", reset)) if reset.get_flag(ALL_TOPICS) => Ok(GroupSubcommand::ResetAll {
                 name: name(reset),
-                to: reset.get_one::<StartPosition>("to").copied().unwrap_or(StartPosition::Earliest),
+                to: reset.get_one::<ConsumeStartPosition>("to").copied().unwrap_or(ConsumeStartPosition::Earliest),
                 execute: reset.get_flag("execute"),
             }),
             _ => GroupCommand::from_arg_matches(matches).map(GroupSubcommand::Language),

@@ -9,7 +9,9 @@ use super::exit::CliError;
 use super::http::{HttpArgs, RegistryServerArgs};
 use clap::{Args, ValueEnum};
 use kafkarium_cluster::listeners;
-use kafkarium_cluster::options::{AdvertisedListener, ClusterOptions, DataDirLocation, Durability, ListenerOptions};
+use kafkarium_cluster::options::{
+    ClusterOptions, DataDirLocation, Durability, ExtraAdvertisedListener, ExtraListenerOptions,
+};
 use kafkarium_cluster::racks::Racks;
 use kafkarium_command::values::{ByteSize, KeyValueArg, SpeedFactor};
 use kafkarium_engine::config::Timing;
@@ -75,7 +77,7 @@ pub struct LiveClusterArgs {
     pub advertise: Option<String>,
     /// A second listener for each broker, from PORT on, that advertises HOST: for clients on the host and in containers
     #[arg(long, value_name = "HOST:PORT", value_parser = parse_second_listener, help_heading = "Network")]
-    pub also_advertise: Option<AdvertisedListener>,
+    pub also_advertise: Option<ExtraAdvertisedListener>,
     /// A second listener for each broker, from PORT on, with TLS, logins and ACLs [default: 1000 above --port]
     #[arg(long, value_name = "PORT", num_args = 0..=1, require_equals = true, help_heading = "Network")]
     pub secure: Option<Option<u16>>,
@@ -132,11 +134,11 @@ fn parse_advertised_host(text: &str) -> Result<String, String> {
     }
 }
 
-fn parse_second_listener(text: &str) -> Result<AdvertisedListener, String> {
+fn parse_second_listener(text: &str) -> Result<ExtraAdvertisedListener, String> {
     let wrong = || "write a host name and the first broker's second port, as kafka:19092".to_owned();
     let (host, port) = text.rsplit_once(':').ok_or_else(wrong)?;
     let first_port = port.parse().map_err(|_| wrong())?;
-    Ok(AdvertisedListener { host: parse_advertised_host(host).map_err(|_| wrong())?, first_port })
+    Ok(ExtraAdvertisedListener { host: parse_advertised_host(host).map_err(|_| wrong())?, first_port })
 }
 
 impl LiveClusterArgs {
@@ -169,7 +171,7 @@ impl LiveClusterArgs {
             secured_listen: None,
             advertise: self.advertise.clone(),
             advertised_listener: self.also_advertise.clone(),
-            listeners: self.secure.map(|port| ListenerOptions::sasl_ssl(port, self.port)).into_iter().collect(),
+            listeners: self.secure.map(|port| ExtraListenerOptions::sasl_ssl(port, self.port)).into_iter().collect(),
             is_secure: self.secure.is_some(),
             durability,
             timing,
@@ -252,7 +254,7 @@ mod tests {
         assert_eq!(options.log_dirs, Some(2));
         assert_eq!(
             options.advertised_listener,
-            Some(AdvertisedListener { host: "fd00::2".to_owned(), first_port: 19_092 })
+            Some(ExtraAdvertisedListener { host: "fd00::2".to_owned(), first_port: 19_092 })
         );
     }
 

@@ -59,7 +59,7 @@ use kafkarium_command::{
     TransactionCommand,
 };
 use kafkarium_text::escape;
-use remote_args::ClusterCommandArgs;
+use remote_args::AdminCommandArgs;
 use std::ffi::OsString;
 use std::io;
 use std::process::ExitCode;
@@ -92,32 +92,32 @@ enum CliCommand {
     Ctl(ctl::CtlArgs),
     /// List, describe, create, alter and delete topics
     #[command(visible_alias = "topic")]
-    Topics(ClusterCommandArgs<TopicCommand>),
+    Topics(AdminCommandArgs<TopicCommand>),
     /// Spread partitions evenly over the brokers and racks
     Spread(reassign::SpreadArgs),
     /// Move all leaders and replicas off a running broker
     Drain(reassign::DrainArgs),
     /// Move partitions, show the moves in progress, cancel moves
-    Reassign(ClusterCommandArgs<ReassignCommand>),
+    Reassign(AdminCommandArgs<ReassignCommand>),
     /// List, describe, reset, export and delete consumer groups
     #[command(visible_alias = "groups")]
     Group(group::GroupArgs),
     /// Show and change settings of topics, brokers and groups
-    Config(ClusterCommandArgs<ConfigCommand>),
+    Config(AdminCommandArgs<ConfigCommand>),
     /// Elect partition leaders: preferred or unclean
-    Elect(ClusterCommandArgs<ElectCommand>),
+    Elect(AdminCommandArgs<ElectCommand>),
     /// Show the metadata quorum
-    Quorum(ClusterCommandArgs<QuorumCommand>),
+    Quorum(AdminCommandArgs<QuorumCommand>),
     /// List, explain, add and remove ACLs
     #[command(visible_alias = "acl")]
     Acls(acls::AclsArgs),
     /// List, add and remove SCRAM users
     Users(users::UsersArgs),
     /// List, set and remove quotas of users and clients
-    Quotas(ClusterCommandArgs<QuotaCommand>),
+    Quotas(AdminCommandArgs<QuotaCommand>),
     /// List, describe and abort transactions
     #[command(visible_alias = "transactions")]
-    Transaction(ClusterCommandArgs<TransactionCommand>),
+    Transaction(AdminCommandArgs<TransactionCommand>),
     /// Write records from a file, standard input or generated
     Produce(Box<produce::ProduceArgs>),
     /// Read records

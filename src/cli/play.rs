@@ -15,7 +15,7 @@ use clap::Args;
 use kafkarium_cluster::attached::{AttachedLessonHost, NodeShellCommand, unplayable_reason};
 use kafkarium_cluster::data_dir::DataDir;
 use kafkarium_cluster::live::{LiveBackend, LiveCluster, LiveLesson, LiveLessonHost};
-use kafkarium_cluster::options::{ClusterOptions, DataDirLocation, Durability, ListenerOptions};
+use kafkarium_cluster::options::{ClusterOptions, DataDirLocation, Durability, ExtraListenerOptions};
 use kafkarium_cluster::player::{self, LessonBackend, LessonHost, LessonMismatch, LessonPlayer, initial_timeline};
 use kafkarium_cluster::sim::backend::SimBackend;
 use kafkarium_cluster::sim::interactive::InteractiveSim;
@@ -125,7 +125,7 @@ impl PlayArgs {
             durability: Durability::Memory,
             demo_load: false,
             settings: lesson.settings.clone(),
-            listeners: lesson.is_secure.then(|| ListenerOptions::sasl_ssl(None, 0)).into_iter().collect(),
+            listeners: lesson.is_secure.then(|| ExtraListenerOptions::sasl_ssl(None, 0)).into_iter().collect(),
             is_secure: lesson.is_secure,
             ..ClusterOptions::default()
         };

@@ -13,7 +13,7 @@ use super::connection::ConnectionArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::output::{self, OutputFormat};
 use super::progress::{ProgressPrinter, TERMINAL_INTERVAL, format_rate};
-use super::records::{InputFormat, InputRecordParser, SchemaEncoders, expand_template};
+use super::records::{InputFormat, InputRecordParser, KeyValueSerializers, expand_template};
 use super::schemas::RegistryUrlArgs;
 use super::send_window::InFlightWindow;
 use super::{csv_input, input, new_runtime};
@@ -238,9 +238,9 @@ impl ProduceArgs {
     }
 
     /// The encoders for records with schemas.
-    fn load_schema_encoders(&self) -> Result<SchemaEncoders, CliError> {
+    fn load_schema_encoders(&self) -> Result<KeyValueSerializers, CliError> {
         if self.schema.is_none() && self.key_schema.is_none() {
-            return Ok(SchemaEncoders::default());
+            return Ok(KeyValueSerializers::default());
         }
         let cache = self.schemas.build_schema_cache(&self.cluster)?.ok_or_else(|| {
             CliError::usage(
@@ -249,13 +249,13 @@ impl ProduceArgs {
         })?;
         let writer =
             |subject: &Option<String>| subject.as_ref().map(|subject| cache.fetch_serializer(subject)).transpose();
-        Ok(SchemaEncoders {
+        Ok(KeyValueSerializers {
             key: writer(&self.key_schema).map_err(CliError::failed)?,
             value: writer(&self.schema).map_err(CliError::failed)?,
         })
     }
 
-    fn build_record_parser(&self, encoders: SchemaEncoders, bytes_max: Option<usize>) -> InputRecordParser {
+    fn build_record_parser(&self, encoders: KeyValueSerializers, bytes_max: Option<usize>) -> InputRecordParser {
         let header = |header: &KeyValueArg| (header.key.clone(), Some(Bytes::from(header.value.clone())));
         InputRecordParser {
             encoders,

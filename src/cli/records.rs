@@ -52,21 +52,21 @@ pub struct InputRecordParser {
     /// In a table, a column `value` is a field as any other.
     pub is_object: bool,
     /// The encoders for keys and values with schemas.
-    pub encoders: SchemaEncoders,
+    pub encoders: KeyValueSerializers,
     /// How many bytes a batch of the topic may have (`max.message.bytes`), where records are sent as they are.
     pub bytes_max: Option<usize>,
 }
 
 /// Schemas for the keys and the values of records, where they have some.
 #[derive(Debug, Clone, Default)]
-pub struct SchemaEncoders {
+pub struct KeyValueSerializers {
     /// For keys.
     pub key: Option<SchemaSerializer>,
     /// For values.
     pub value: Option<SchemaSerializer>,
 }
 
-impl SchemaEncoders {
+impl KeyValueSerializers {
     /// Puts key and value into the form of their schemas.
     ///
     /// # Errors

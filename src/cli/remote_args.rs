@@ -11,7 +11,7 @@ use kafkarium_command::Command;
 
 /// The arguments of such a noun.
 #[derive(Debug, Args)]
-pub struct ClusterCommandArgs<V: Subcommand> {
+pub struct AdminCommandArgs<V: Subcommand> {
     #[command(flatten)]
     pub(super) cluster: ConnectionArgs,
     /// The format of the result
@@ -23,7 +23,7 @@ pub struct ClusterCommandArgs<V: Subcommand> {
     pub(super) verb: V,
 }
 
-impl<V: Subcommand + Clone> ClusterCommandArgs<V> {
+impl<V: Subcommand + Clone> AdminCommandArgs<V> {
     /// Runs the subcommand, which `noun` makes a command of the language.
     pub fn run_as_command(&self, noun: fn(V) -> Command) -> CliResult {
         self.cluster.execute(&noun(self.verb.clone()), self.output)

@@ -7,26 +7,26 @@
 
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::output;
-use super::remote_args::ClusterCommandArgs;
+use super::remote_args::AdminCommandArgs;
 use clap::{Subcommand, ValueEnum};
 use kafkarium_client::sasl::SaslMechanism;
 use kafkarium_client::secret::Secret;
-use kafkarium_command::{Command, CredentialCommand, UserCommand};
+use kafkarium_command::{Command, ScramUserCommand, UserCommand};
 use kafkarium_net::scram_users::DEFAULT_ITERATIONS;
-use kafkarium_observer::view::NewPassword;
+use kafkarium_observer::view::NewScramCredential;
 use std::io::{IsTerminal, Read};
 use std::num::NonZeroU32;
 use std::path::PathBuf;
 
 /// Arguments of `users`.
-pub type UsersArgs = ClusterCommandArgs<UsersSubcommand>;
+pub type UsersArgs = AdminCommandArgs<UsersSubcommand>;
 
 /// A verb.
 #[derive(Debug, Subcommand)]
 pub enum UsersSubcommand {
     /// One of the command language.
     #[command(flatten)]
-    Spoken(CredentialCommand),
+    Spoken(ScramUserCommand),
     /// Add a user or change a password, which is read from standard input
     Add {
         /// The user
@@ -96,7 +96,7 @@ impl UsersArgs {
         };
         self.cluster.check_writable()?;
         let password = read_password(password_file.as_ref())?;
-        let new = NewPassword { user: name.clone(), mechanism: mechanism.mechanism(), password };
+        let new = NewScramCredential { user: name.clone(), mechanism: mechanism.mechanism(), password };
         output::print_reply(self.cluster.connect()?.set_scram_password(&new, *iterations), self.output)
     }
 }

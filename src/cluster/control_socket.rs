@@ -43,7 +43,7 @@ const MAX_PATH_BYTES: usize = 104;
 
 /// A request: one line of the command language.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ControlRequest {
+pub struct ControlSocketRequest {
     pub line: String,
     /// Returns the recording that the line names, in `data` as base64, instead of executing it. The client writes the file.
     #[serde(default)]
@@ -53,7 +53,7 @@ pub struct ControlRequest {
     pub facts: bool,
 }
 
-fn handle_request(request: &ControlRequest, api: &dyn ClusterApi) -> Reply {
+fn handle_request(request: &ControlSocketRequest, api: &dyn ClusterApi) -> Reply {
     if request.facts {
         return api
             .recent_events()
@@ -217,9 +217,9 @@ fn serve_connection(stream: UnixStream, api: &dyn ClusterApi) -> io::Result<()> 
             return Ok(());
         }
         let is_complete = line.last() == Some(&b'\n');
-        let reply = match serde_json::from_slice::<ControlRequest>(&line) {
+        let reply = match serde_json::from_slice::<ControlSocketRequest>(&line) {
             Ok(request) => handle_request(&request, api),
-            Err(error) => Reply::failed_with_code(Reply::USAGE, format!("no request: {error}")),
+            Err(error) => Reply::failed_with_exit_code(Reply::USAGE, format!("no request: {error}")),
         };
         write_line(&mut responses, &CommandReplyJson::from(reply))?;
         if !is_complete {
@@ -251,12 +251,12 @@ impl ControlSocketClient {
 
     /// Executes one line there and waits for its response, however long it takes.
     pub fn execute(&mut self, line: &str) -> io::Result<CommandReplyJson> {
-        self.send(&ControlRequest { line: line.to_owned(), ..ControlRequest::default() })
+        self.send(&ControlSocketRequest { line: line.to_owned(), ..ControlSocketRequest::default() })
     }
 
     /// Requests the recording that a line names. `Err`: the error response.
     pub fn fetch_recording(&mut self, line: &str) -> io::Result<Result<Vec<u8>, CommandReplyJson>> {
-        let response = self.send(&ControlRequest { line: line.to_owned(), recording: true, facts: false })?;
+        let response = self.send(&ControlSocketRequest { line: line.to_owned(), recording: true, facts: false })?;
         match response.data.as_str().filter(|_| response.ok) {
             Some(file) => BASE64_STANDARD.decode(file).map(Ok).map_err(io::Error::other),
             None => Ok(Err(response)),
@@ -265,7 +265,7 @@ impl ControlSocketClient {
 
     /// Requests its recent events. `Err`: the error message.
     pub fn fetch_events(&mut self) -> io::Result<Result<Vec<Value>, String>> {
-        let response = self.send(&ControlRequest { facts: true, ..ControlRequest::default() })?;
+        let response = self.send(&ControlSocketRequest { facts: true, ..ControlSocketRequest::default() })?;
         match response.data {
             Value::Array(events) if response.ok => Ok(Ok(events)),
             // An older version takes the request for an empty line.
@@ -276,7 +276,7 @@ impl ControlSocketClient {
         }
     }
 
-    fn send(&mut self, request: &ControlRequest) -> io::Result<CommandReplyJson> {
+    fn send(&mut self, request: &ControlSocketRequest) -> io::Result<CommandReplyJson> {
         write_line(&mut self.requests, request)?;
         let mut response = String::new();
         if self.responses.read_line(&mut response)? == 0 {

@@ -5,7 +5,7 @@
 use kafkarium_engine::log::CleanerStats;
 use kafkarium_engine::observe::EventKind::{AuthenticationFailed, AuthorizationFailed, ClientThrottled};
 use kafkarium_engine::observe::{
-    ElectionReason, EventKind, GroupEvent, QuorumRole, TransactionEvent, TruncationReason,
+    EventKind, GroupEvent, PartitionElectionReason, QuorumRole, TransactionEvent, TruncationReason,
 };
 use kafkarium_protocol::ids::{PartitionId, TopicId};
 use serde_json::{Value, json};
@@ -203,16 +203,16 @@ fn role_name(quorum_role: QuorumRole) -> &'static str {
     }
 }
 
-fn election_reason_name(reason: ElectionReason) -> &'static str {
+fn election_reason_name(reason: PartitionElectionReason) -> &'static str {
     match reason {
-        ElectionReason::Created => "created",
-        ElectionReason::InSync => "in_sync",
-        ElectionReason::EligibleLeaderReplica => "eligible_leader_replica",
-        ElectionReason::LastKnownLeader => "last_known_leader",
-        ElectionReason::Preferred => "preferred",
-        ElectionReason::Unclean => "unclean",
-        ElectionReason::Reassignment => "reassignment",
-        ElectionReason::NoneEligible => "none_eligible",
+        PartitionElectionReason::Created => "created",
+        PartitionElectionReason::InSync => "in_sync",
+        PartitionElectionReason::EligibleLeaderReplica => "eligible_leader_replica",
+        PartitionElectionReason::LastKnownLeader => "last_known_leader",
+        PartitionElectionReason::Preferred => "preferred",
+        PartitionElectionReason::Unclean => "unclean",
+        PartitionElectionReason::Reassignment => "reassignment",
+        PartitionElectionReason::NoneEligible => "none_eligible",
     }
 }
 

@@ -7,7 +7,7 @@
 //! Invariants: an unsupported setting is refused, never ignored. One listener is `PLAINTEXT`, because the console uses
 //! it.
 
-use super::options::{ClusterOptions, ListenerOptions};
+use super::options::{ClusterOptions, ExtraListenerOptions};
 use crate::security::cert_resolver::SslClientAuth;
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_engine::access::SaslMechanism;
@@ -102,9 +102,9 @@ pub fn apply_listener_configs(mut options: ClusterOptions) -> Result<ClusterOpti
             options.advertise = host.or(options.advertise);
             continue;
         }
-        let default = ListenerOptions::sasl_ssl(Some(port), port);
+        let default = ExtraListenerOptions::sasl_ssl(Some(port), port);
         let mechanisms = enabled.clone().unwrap_or(default.mechanisms);
-        options.listeners.push(ListenerOptions { name, protocol, host, first_port: port, mechanisms, ..default });
+        options.listeners.push(ExtraListenerOptions { name, protocol, host, first_port: port, mechanisms, ..default });
     }
     if !is_plain_known {
         return Err(format!("--set {LISTENERS}: one of them has to speak PLAINTEXT, since the console comes by it"));

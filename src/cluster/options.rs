@@ -29,14 +29,14 @@ pub enum DataDirLocation {
 
 /// A second port of each broker, whose clients know the cluster by another name: a further one of Kafka's `advertised.listeners`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct AdvertisedListener {
+pub struct ExtraAdvertisedListener {
     /// The host name or address that clients on these ports receive, without brackets.
     pub host: String,
     /// Broker 1's second port; the others follow by their ids.
     pub first_port: u16,
 }
 
-impl AdvertisedListener {
+impl ExtraAdvertisedListener {
     /// A broker's second port.
     pub fn port_of(&self, broker: BrokerId) -> u16 {
         self.first_port.saturating_add(u16::try_from(broker.0 - 1).unwrap_or(0))
@@ -45,7 +45,7 @@ impl AdvertisedListener {
 
 /// A listener that each broker has beside the plain one.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ListenerOptions {
+pub struct ExtraListenerOptions {
     /// Its name in `listeners`.
     pub name: String,
     /// What is spoken there.
@@ -60,14 +60,14 @@ pub struct ListenerOptions {
     pub mechanisms: Vec<SaslMechanism>,
 }
 
-impl ListenerOptions {
+impl ExtraListenerOptions {
     /// The default distance of the secured ports from the plain ones.
     const SECURE_PORT_OFFSET: u16 = 1_000;
 
     /// The listener of `--secure`: TLS and a login. `first_port`: `None` for the usual distance from the plain ports, which begin at `plain`.
-    pub fn sasl_ssl(first_port: Option<u16>, plain: u16) -> ListenerOptions {
-        let default_port = if plain == 0 { 0 } else { plain.saturating_add(ListenerOptions::SECURE_PORT_OFFSET) };
-        ListenerOptions {
+    pub fn sasl_ssl(first_port: Option<u16>, plain: u16) -> ExtraListenerOptions {
+        let default_port = if plain == 0 { 0 } else { plain.saturating_add(ExtraListenerOptions::SECURE_PORT_OFFSET) };
+        ExtraListenerOptions {
             name: "SASL_SSL".to_owned(),
             protocol: SecurityProtocol::SaslSsl,
             host: None,
@@ -103,9 +103,9 @@ pub struct ClusterOptions {
     /// The host name or address that clients receive, without brackets; `None` is the address listened on.
     pub advertise: Option<String>,
     /// Second ports, for clients that know the cluster by another name.
-    pub advertised_listener: Option<AdvertisedListener>,
+    pub advertised_listener: Option<ExtraAdvertisedListener>,
     /// Listeners beside the plain one.
-    pub listeners: Vec<ListenerOptions>,
+    pub listeners: Vec<ExtraListenerOptions>,
     /// Whether users with passwords and rights are made, and files for their clients.
     pub is_secure: bool,
     /// When a record counts as written.
@@ -173,7 +173,7 @@ impl ClusterOptions {
     /// # Errors
     /// If there are no others.
     pub fn keep_plaintext_on_loopback(&mut self) -> Result<(), String> {
-        if !self.listeners.iter().any(ListenerOptions::is_secured) {
+        if !self.listeners.iter().any(ExtraListenerOptions::is_secured) {
             return Err("--plaintext-loopback needs --secure, or another listener with TLS or a login".to_owned());
         }
         if self.listen.is_loopback() {
@@ -189,7 +189,7 @@ impl ClusterOptions {
 
     /// The warning for a secured cluster that other machines can use without a login; `None` if they cannot.
     pub fn exposed_plaintext_warning(&self) -> Option<String> {
-        (!self.listen.is_loopback() && self.listeners.iter().any(ListenerOptions::is_secured)).then(|| {
+        (!self.listen.is_loopback() && self.listeners.iter().any(ExtraListenerOptions::is_secured)).then(|| {
             format!(
                 "the plain listener on {} is open to the network, and its clients are super users without a login; \
                  --plaintext-loopback keeps it on loopback",
@@ -255,7 +255,7 @@ mod tests {
     #[test]
     fn what_cannot_be_started_is_refused() {
         let options = ClusterOptions::default();
-        let second = |first_port| Some(AdvertisedListener { host: "lab".to_owned(), first_port });
+        let second = |first_port| Some(ExtraAdvertisedListener { host: "lab".to_owned(), first_port });
         assert_eq!(options.validate(), Ok(()));
         for wrong in [
             ClusterOptions { brokers: 0, ..options.clone() },
@@ -283,7 +283,7 @@ mod tests {
         let (everywhere, advertise) = (IpAddr::V4(Ipv4Addr::UNSPECIFIED), Some("lab".to_owned()));
         let mut options = ClusterOptions { listen: everywhere, advertise, ..ClusterOptions::default() };
         assert!(options.exposed_plaintext_warning().is_none() && options.keep_plaintext_on_loopback().is_err());
-        options.listeners.push(ListenerOptions::sasl_ssl(None, 9_092));
+        options.listeners.push(ExtraListenerOptions::sasl_ssl(None, 9_092));
         assert!(options.exposed_plaintext_warning().is_some_and(|warning| warning.contains("--plaintext-loopback")));
         assert_eq!((options.keep_plaintext_on_loopback(), options.exposed_plaintext_warning()), (Ok(()), None));
         assert_eq!((options.listen.is_loopback(), options.advertised_host().as_str()), (true, "127.0.0.1"));

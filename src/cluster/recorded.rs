@@ -6,14 +6,14 @@
 //! Not here: the file format (`observation::file`), and going back in time (`tui`).
 
 use kafkarium_command::{
-    Command, CommandDoc, CommandOutcome, LineCompletion, ProduceFormInput, command_docs, complete,
+    Command, CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceFormInput, command_docs, complete,
 };
 use kafkarium_observer::observation::Observer;
 use kafkarium_observer::observation::file::Recording;
 use kafkarium_observer::observation::recorder::StateRecorder;
 use kafkarium_observer::view::{
-    ClockMode, ClusterView, CommandId, CommandReply, ConsoleBackend, HostCapabilities, PredictedEffect, TailBatch,
-    TailId, TopicReadRequest, TopicSummary, ViewChange, ViewRequest,
+    ClockMode, ClusterView, CommandId, CommandReply, ConsoleBackend, HostCapabilities, PredictedEffect, TailId,
+    TailRequest, TailUpdate, TopicSummary, ViewRequest, ViewUpdateKind,
 };
 use std::sync::Arc;
 
@@ -43,7 +43,7 @@ impl PlaybackBackend {
     fn reject(&mut self, line: &str) -> CommandId {
         self.last_id += 1;
         let (id, reason) = (CommandId(self.last_id), READ_ONLY_ERROR.to_owned());
-        let outcome = CommandOutcome::Failed { reason, hint: String::new() };
+        let outcome = ConsoleCommandOutcome::Failed { reason, hint: String::new() };
         self.replies.push(CommandReply { id, line: line.to_owned(), outcome });
         id
     }
@@ -61,7 +61,7 @@ impl ConsoleBackend for PlaybackBackend {
         Arc::new(view)
     }
 
-    fn poll_change(&mut self) -> ViewChange {
+    fn poll_change(&mut self) -> ViewUpdateKind {
         self.present.change_since_last_view()
     }
 
@@ -97,12 +97,12 @@ impl ConsoleBackend for PlaybackBackend {
         self.reject(&format!("produce {}", draft.topic))
     }
 
-    fn open_reader(&mut self, _request: &TopicReadRequest) -> TailId {
+    fn open_reader(&mut self, _request: &TailRequest) -> TailId {
         TailId(0)
     }
 
-    fn poll_tail(&mut self, _tail: TailId, _limit: usize) -> TailBatch {
-        TailBatch { problem: "a recording has no records".to_owned(), ..TailBatch::default() }
+    fn poll_tail(&mut self, _tail: TailId, _limit: usize) -> TailUpdate {
+        TailUpdate { problem: "a recording has no records".to_owned(), ..TailUpdate::default() }
     }
 
     fn close_tail(&mut self, _tail: TailId) {}

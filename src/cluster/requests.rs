@@ -6,8 +6,8 @@
 //!
 //! Not here: commands (each host's `execute`), and the view (`observation`).
 
-use kafkarium_command::{Command, CommandOutcome, ProduceFormInput, Reply, execute_line};
-use kafkarium_observer::view::{CommandId, CommandReply, SqlQueryState, TailId, TopicReadRequest};
+use kafkarium_command::{Command, ConsoleCommandOutcome, ProduceFormInput, Reply, execute_line};
+use kafkarium_observer::view::{CommandId, CommandReply, SqlQueryState, TailId, TailRequest};
 use kafkarium_sql::repeating_query::RepeatingQuery;
 use kafkarium_sql::system_tables::EventRowsFn;
 use kafkarium_workload::Workload;
@@ -51,7 +51,7 @@ impl ConsoleTasks {
     }
 
     /// Replies to a line at once.
-    pub(super) fn reply_now(&mut self, line: &str, outcome: CommandOutcome) -> CommandId {
+    pub(super) fn reply_now(&mut self, line: &str, outcome: ConsoleCommandOutcome) -> CommandId {
         let id = self.next_id();
         drop(self.replies.0.send(CommandReply { id, line: line.to_owned(), outcome }));
         id
@@ -61,7 +61,7 @@ impl ConsoleTasks {
     pub(super) fn spawn_command(
         &mut self,
         line: &str,
-        work: impl FnOnce() -> CommandOutcome + Send + 'static,
+        work: impl FnOnce() -> ConsoleCommandOutcome + Send + 'static,
     ) -> CommandId {
         let (id, sender, owned_line) = (self.next_id(), self.replies.0.clone(), line.to_owned());
         let thread = Builder::new().name("command".to_owned()).spawn(move || {
@@ -70,7 +70,7 @@ impl ConsoleTasks {
             drop(sender.send(CommandReply { id, line: owned_line, outcome }));
         });
         if let Err(error) = thread {
-            let outcome = CommandOutcome::Failed { reason: error.to_string(), hint: String::new() };
+            let outcome = ConsoleCommandOutcome::Failed { reason: error.to_string(), hint: String::new() };
             drop(self.replies.0.send(CommandReply { id, line: line.to_owned(), outcome }));
         }
         id
@@ -85,13 +85,13 @@ impl ConsoleTasks {
     ) -> CommandId {
         let line = format!("produce {}", draft.topic);
         if let Some(reason) = error {
-            return self.reply_now(&line, CommandOutcome::Failed { reason, hint: String::new() });
+            return self.reply_now(&line, ConsoleCommandOutcome::Failed { reason, hint: String::new() });
         }
         let (id, sender) = (self.next_id(), self.replies.0.clone());
         workload.produce_from_form(draft, move |sent| {
             let outcome = match sent {
-                Ok(summary) => CommandOutcome::Done { summary, output: Vec::new() },
-                Err(reason) => CommandOutcome::Failed { reason, hint: String::new() },
+                Ok(summary) => ConsoleCommandOutcome::Done { summary, output: Vec::new() },
+                Err(reason) => ConsoleCommandOutcome::Failed { reason, hint: String::new() },
             };
             drop(sender.send(CommandReply { id, line, outcome }));
         });
@@ -111,7 +111,7 @@ impl ConsoleTasks {
     }
 
     /// Starts reading records.
-    pub(super) fn open_tail(&mut self, workload: &Workload, request: &TopicReadRequest) -> TailId {
+    pub(super) fn open_tail(&mut self, workload: &Workload, request: &TailRequest) -> TailId {
         let id = workload.open_tail(request);
         self.tails.push(id);
         id

@@ -5,9 +5,9 @@
 //! Not here: the format of values (`values.rs`, `broker_selector.rs`, `predicate.rs`).
 
 use super::subcommands::{
-    AutoOffsetReset, BrokerCommand, ClockCommand, ClockSkew, ConfigCommand, ConsumeOptions, DiskCommand,
-    DropMessageCommand, ElectCommand, GroupCommand, GroupMemberOptions, GroupProtocol, LinkCommand, MessageCommand,
-    OnOff, ProduceCommand, ProduceOptions, QuorumCommand, ReassignCommand, ReassignOptions, TopicCommand,
+    AutoOffsetReset, BrokerCommand, ClockCommand, ClockSkewArgs, ConfigCommand, ConsumeOptions, DiskCommand,
+    DropMessageCommand, ElectCommand, GroupCommand, GroupMemberOptions, GroupProtocol, InFlightMessageCommand,
+    LinkCommand, OnOff, ProduceCommand, ProduceOptions, QuorumCommand, ReassignCommand, ReassignOptions, TopicCommand,
     TransactionCommand,
 };
 use super::values::{KeyValueArg, LinkSelector, format_duration_arg};
@@ -141,7 +141,7 @@ fn build_command_line(command: &Command) -> CommandLine {
         Command::Break { api: Some(api), off } => CommandLine::new("break").with_words(api).flag_if("--off", *off),
         Command::Break { api: None, off } => CommandLine::new("break").flag_if("--off", *off),
         Command::Disk(command) => format_disk_command(command),
-        Command::Clock(ClockCommand::Skew(ClockSkew { brokers, skew })) => {
+        Command::Clock(ClockCommand::Skew(ClockSkewArgs { brokers, skew })) => {
             CommandLine::new("clock skew").with_words(brokers).with_words(skew)
         }
         Command::Cert(command) => command.to_line(),
@@ -225,11 +225,11 @@ fn format_step_command(count: u64, back: bool, message: Option<&str>) -> Command
     }
 }
 
-fn format_message_command(command: &MessageCommand) -> CommandLine {
+fn format_message_command(command: &InFlightMessageCommand) -> CommandLine {
     match command {
-        MessageCommand::Deliver { id } => CommandLine::new("message deliver").with_words(id),
-        MessageCommand::Drop { id } => CommandLine::new("message drop").with_words(id),
-        MessageCommand::Delay { id, by } => {
+        InFlightMessageCommand::Deliver { id } => CommandLine::new("message deliver").with_words(id),
+        InFlightMessageCommand::Drop { id } => CommandLine::new("message drop").with_words(id),
+        InFlightMessageCommand::Delay { id, by } => {
             CommandLine::new("message delay").with_words(id).arg(&values::format_duration_arg(*by))
         }
     }
@@ -363,7 +363,7 @@ fn format_produce_command(records: &ProduceOptions) -> CommandLine {
 
 pub(super) fn format_consume_command(command: &ConsumeOptions) -> CommandLine {
     let ConsumeOptions { topic, from, partition, max, follow, read_committed, rack, membership } = command;
-    let from = (*from != values::StartPosition::Earliest).then_some(from);
+    let from = (*from != values::ConsumeStartPosition::Earliest).then_some(from);
     let line = CommandLine::new("consume")
         .arg(topic)
         .optional_flag("--from", from)

@@ -31,7 +31,7 @@ pub struct ArgumentDoc {
 }
 
 /// The help of a command beyond clap's summary: its effect, examples and related commands.
-pub(super) struct CommandHelp {
+pub(super) struct ExtendedCommandHelp {
     /// The command without its arguments.
     pub name: &'static str,
     /// Its effect on a cluster, in a few sentences.
@@ -47,6 +47,6 @@ pub(super) const fn define_help(
     effect: &'static str,
     examples: &'static [&'static str],
     see_also: &'static [&'static str],
-) -> CommandHelp {
-    CommandHelp { name, effect, examples, see_also }
+) -> ExtendedCommandHelp {
+    ExtendedCommandHelp { name, effect, examples, see_also }
 }

@@ -7,12 +7,12 @@
 
 use super::manual::conditions_help;
 use super::{Command, access};
-use crate::documentation::{ArgumentDoc, CommandDoc, CommandHelp, define_help};
+use crate::documentation::{ArgumentDoc, CommandDoc, ExtendedCommandHelp, define_help};
 use clap::{FromArgMatches, Subcommand};
 use std::sync::LazyLock;
 
 /// One row a command, in the order of the manual.
-const COMMAND_HELP: &[CommandHelp] = &[
+const COMMAND_HELP: &[ExtendedCommandHelp] = &[
     define_help(
         "stop",
         "The broker hands its leaders to other replicas and flushes its logs before it stops: no record is lost, and clients hardly notice.",
@@ -585,13 +585,13 @@ const COMMAND_HELP: &[CommandHelp] = &[
 ];
 
 /// The help of all commands, including those for ACLs, users and quotas, in the order of the manual.
-fn help_entries() -> impl Iterator<Item = &'static CommandHelp> {
+fn help_entries() -> impl Iterator<Item = &'static ExtendedCommandHelp> {
     let at = COMMAND_HELP.iter().position(|text| text.name == "quorum describe").unwrap_or(COMMAND_HELP.len());
     let (before, after) = COMMAND_HELP.split_at(at);
     before.iter().chain(access::COMMAND_HELP).chain(after)
 }
 
-fn find_help(name: &str) -> Option<&'static CommandHelp> {
+fn find_help(name: &str) -> Option<&'static ExtendedCommandHelp> {
     help_entries().find(|text| text.name == name)
 }
 

@@ -38,7 +38,7 @@ mod tests;
 pub mod timeouts;
 pub mod values;
 
-pub use access::{AclCommand, CredentialCommand, QuotaCommand};
+pub use access::{AclCommand, QuotaCommand, ScramUserCommand};
 pub use broker_selector::{BrokerSelector, resolve_selector};
 pub use completion::{CompletionCandidate, CompletionSource, LineCompletion, complete};
 pub use console::{ClientLibrary, ConsoleCommand, PartitionSortOrder};
@@ -50,13 +50,13 @@ pub use parser::{CommandParseError, parse_line, parse_words, redact_line, split_
 pub use pipeline_records::PipelineRecordsArgs;
 pub use predicate::ClusterPredicate;
 pub use records::{Acks, DisplayRecord, ProduceFormInput};
-pub use reply::{CommandOutcome, Reply};
+pub use reply::{ConsoleCommandOutcome, Reply};
 pub use security::{CertCommand, UserCommand};
 pub use subcommands::{
-    AutoOffsetReset, BrokerCommand, ClockCommand, ClockSkew, ConfigCommand, ConfigEntity, ConsumeOptions, DiskCommand,
-    DropMessageCommand, ElectCommand, GroupCommand, GroupMemberOptions, GroupProtocol, LinkCommand, MessageCommand,
-    MessageSelector, OnOff, ProduceCommand, ProduceLoadOptions, ProduceOptions, QuorumCommand, ReassignCommand,
-    ReassignOptions, RequestOrResponse, RunLimit, TopicCommand, TransactionCommand, parse_acks,
+    AutoOffsetReset, BrokerCommand, ClockCommand, ClockRunLimit, ClockSkewArgs, ConfigCommand, ConfigEntity,
+    ConsumeOptions, DiskCommand, DropMessageCommand, ElectCommand, GroupCommand, GroupMemberOptions, GroupProtocol,
+    InFlightMessageCommand, LinkCommand, MessageSelector, OnOff, ProduceCommand, ProduceLoadOptions, ProduceOptions,
+    QuorumCommand, ReassignCommand, ReassignOptions, RequestOrResponse, TopicCommand, TransactionCommand, parse_acks,
 };
 pub use values::PartitionArg;
 
@@ -128,7 +128,7 @@ pub enum Command {
     /// Continue a paused cluster, until a time or condition in a simulated one
     Run {
         #[command(flatten)]
-        far: RunLimit,
+        far: ClockRunLimit,
     },
     /// Step a simulated cluster forward or back, one event at a time
     Step {
@@ -173,7 +173,7 @@ pub enum Command {
     Drop(DropMessageCommand),
     /// Deliver, drop or delay a message in flight in a simulated cluster
     #[command(subcommand)]
-    Message(MessageCommand),
+    Message(InFlightMessageCommand),
     /// Pause a simulated cluster when a message of an API is sent: a breakpoint
     Break {
         /// The API; without it, --off removes every breakpoint
@@ -366,7 +366,7 @@ impl Command {
             Command::Transaction(transaction) => !matches!(transaction, TransactionCommand::Abort { .. }),
             Command::Group(group) => !group.is_mutating(),
             Command::Acl(acl) => !acl.is_mutating(),
-            Command::User(user) => matches!(user, UserCommand::Scram(CredentialCommand::List)),
+            Command::User(user) => matches!(user, UserCommand::Scram(ScramUserCommand::List)),
             Command::Quota(quota) => matches!(quota, QuotaCommand::List),
             _ => false,
         }
@@ -394,7 +394,7 @@ impl Command {
             Command::Transaction(transaction) => matches!(transaction, TransactionCommand::Abort { .. }),
             // Clients that work today may be refused from then on.
             Command::Acl(acl) => matches!(acl, AclCommand::Remove(_)),
-            Command::User(user) => matches!(user, UserCommand::Scram(CredentialCommand::Remove { .. })),
+            Command::User(user) => matches!(user, UserCommand::Scram(ScramUserCommand::Remove { .. })),
             Command::Quota(quota) => matches!(quota, QuotaCommand::Remove { .. }),
             _ => false,
         }
@@ -470,8 +470,8 @@ impl Command {
             Command::Resume { who: brokers @ BrokerSelector::Ids(_) } => {
                 Some(Command::Suspend { who: brokers.clone() })
             }
-            Command::Pause => Some(Command::Run { far: RunLimit::Unlimited }),
-            Command::Run { far: RunLimit::Unlimited } => Some(Command::Pause),
+            Command::Pause => Some(Command::Run { far: ClockRunLimit::Unlimited }),
+            Command::Run { far: ClockRunLimit::Unlimited } => Some(Command::Pause),
             Command::Link(link) => match link {
                 LinkCommand::Heal { .. } => None,
                 LinkCommand::Hold { link } => Some(Command::Link(LinkCommand::Release { link: link.clone() })),
@@ -482,9 +482,9 @@ impl Command {
                 | DiskCommand::Full { who: brokers }
                 | DiskCommand::Fail { who: brokers },
             ) => Some(Command::Disk(DiskCommand::Heal { who: brokers.clone() })),
-            Command::Clock(ClockCommand::Skew(ClockSkew { brokers, .. })) => {
+            Command::Clock(ClockCommand::Skew(ClockSkewArgs { brokers, .. })) => {
                 let skew = values::SkewMillis { millis: 0 };
-                Some(Command::Clock(ClockCommand::Skew(ClockSkew { brokers: brokers.clone(), skew })))
+                Some(Command::Clock(ClockCommand::Skew(ClockSkewArgs { brokers: brokers.clone(), skew })))
             }
             Command::Produce(ProduceCommand::Records(ProduceOptions { topic, load, .. })) if load.rate.is_some() => {
                 let name = load.name.clone().unwrap_or_else(|| topic.clone());

@@ -60,7 +60,7 @@ pub struct LinkFaults {
 
 /// What a link with faults does with a message: deliver it now or later, hold it, or lose it.
 #[derive(Debug, Clone, PartialEq)]
-pub enum LinkDelivery {
+pub enum LinkDeliveryDecision {
     /// It arrives now.
     Now(PeerMessage),
     /// It arrives at this moment.
@@ -204,31 +204,37 @@ impl LinkFaultTable {
     }
 
     /// Decides whether and when a message arrives.
-    pub fn decide_delivery(&mut self, link: Link, message: PeerMessage, now: Instant, rng: &mut Prng) -> LinkDelivery {
+    pub fn decide_delivery(
+        &mut self,
+        link: Link,
+        message: PeerMessage,
+        now: Instant,
+        rng: &mut Prng,
+    ) -> LinkDeliveryDecision {
         let (is_response, api) = match &message.body {
             PeerMessageBody::Request(request) => (false, request.api_name()),
             PeerMessageBody::Response(response) => (true, response.api_name()),
         };
         if self.consume_drop(link.0, is_response, api) {
-            return LinkDelivery::Lost;
+            return LinkDeliveryDecision::Lost;
         }
-        let Some(state) = self.states.get_mut(&link) else { return LinkDelivery::Now(message) };
+        let Some(state) = self.states.get_mut(&link) else { return LinkDeliveryDecision::Now(message) };
         let faults = state.faults;
         let is_lost = faults.loss_per_million > 0 && rng.next_below(1_000_000) < u64::from(faults.loss_per_million);
         if faults.is_cut || is_lost {
             state.lost += 1;
-            return LinkDelivery::Lost;
+            return LinkDeliveryDecision::Lost;
         }
         if faults.is_held {
             state.held.push_back(message);
-            return LinkDelivery::Held;
+            return LinkDeliveryDecision::Held;
         }
         if let Some(late) = faults.sample_reorder_delay(rng) {
-            return LinkDelivery::Overtaken(now + late, message);
+            return LinkDeliveryDecision::Overtaken(now + late, message);
         }
         let at = state.reserve_arrival(estimated_size(&message), now, rng).max(state.not_before);
         state.not_before = at;
-        if at <= now { LinkDelivery::Now(message) } else { LinkDelivery::At(at, message) }
+        if at <= now { LinkDeliveryDecision::Now(message) } else { LinkDeliveryDecision::At(at, message) }
     }
 
     /// The arrival of a frame with this many bytes on a client's connection. Cuts and holds are ignored here: the
@@ -310,11 +316,17 @@ mod tests {
         let (mut links, mut rng) = (LinkFaultTable::default(), Prng::new(1));
         assert!(links.are_healthy(at(0)));
         links.update_faults(LINK, |faults| faults.delay = Duration::from_millis(50));
-        assert_eq!(links.decide_delivery(LINK, message(1), at(0), &mut rng), LinkDelivery::At(at(50), message(1)));
+        assert_eq!(
+            links.decide_delivery(LINK, message(1), at(0), &mut rng),
+            LinkDeliveryDecision::At(at(50), message(1))
+        );
         links.update_faults(LINK, |faults| *faults = LinkFaults::default());
         assert!(!links.are_healthy(at(10)));
-        assert_eq!(links.decide_delivery(LINK, message(2), at(10), &mut rng), LinkDelivery::At(at(50), message(2)));
-        assert_eq!(links.decide_delivery(LINK, message(3), at(60), &mut rng), LinkDelivery::Now(message(3)));
+        assert_eq!(
+            links.decide_delivery(LINK, message(2), at(10), &mut rng),
+            LinkDeliveryDecision::At(at(50), message(2))
+        );
+        assert_eq!(links.decide_delivery(LINK, message(3), at(60), &mut rng), LinkDeliveryDecision::Now(message(3)));
         assert!(links.are_healthy(at(60)));
     }
 
@@ -323,14 +335,17 @@ mod tests {
         let (mut links, mut rng) = (LinkFaultTable::default(), Prng::new(1));
         links.update_faults(LINK, |faults| faults.is_held = true);
         for n in 0..2 {
-            assert_eq!(links.decide_delivery(LINK, message(n), at(0), &mut rng), LinkDelivery::Held);
+            assert_eq!(links.decide_delivery(LINK, message(n), at(0), &mut rng), LinkDeliveryDecision::Held);
         }
         assert_eq!(links.held_count(LINK), 2);
         assert_eq!(links.update_faults(LINK, |faults| faults.is_held = false), [message(0), message(1)]);
         links.update_faults(LINK, |faults| faults.is_cut = true);
-        assert_eq!(links.decide_delivery(LINK, message(3), at(0), &mut rng), LinkDelivery::Lost);
+        assert_eq!(links.decide_delivery(LINK, message(3), at(0), &mut rng), LinkDeliveryDecision::Lost);
         assert_eq!((links.lost_count(LINK), links.lost_count((LINK.1, LINK.0))), (1, 0));
-        assert_eq!(links.decide_delivery((LINK.1, LINK.0), message(4), at(0), &mut rng), LinkDelivery::Now(message(4)));
+        assert_eq!(
+            links.decide_delivery((LINK.1, LINK.0), message(4), at(0), &mut rng),
+            LinkDeliveryDecision::Now(message(4))
+        );
     }
 
     #[test]
@@ -350,13 +365,14 @@ mod tests {
     fn a_reordered_message_delays_no_other() {
         let (mut links, mut rng) = (LinkFaultTable::default(), Prng::new(1));
         links.update_faults(LINK, |faults| faults.reordered_per_million = 1_000_000);
-        let LinkDelivery::Overtaken(late, first) = links.decide_delivery(LINK, message(1), at(0), &mut rng) else {
+        let LinkDeliveryDecision::Overtaken(late, first) = links.decide_delivery(LINK, message(1), at(0), &mut rng)
+        else {
             panic!("in order")
         };
         assert!((at(OVERTAKEN_MS_MIN)..=at(OVERTAKEN_MS_MAX)).contains(&late));
         assert_eq!(first, message(1));
         links.update_faults(LINK, |faults| *faults = LinkFaults::default());
-        assert_eq!(links.decide_delivery(LINK, message(2), at(1), &mut rng), LinkDelivery::Now(message(2)));
+        assert_eq!(links.decide_delivery(LINK, message(2), at(1), &mut rng), LinkDeliveryDecision::Now(message(2)));
         let link = (CLIENTS, BrokerId(1));
         links.update_faults(link, |faults| faults.reordered_per_million = 1_000_000);
         assert!(links.reserve_arrival(link, 10, at(5), &mut rng) >= at(5 + OVERTAKEN_MS_MIN));
@@ -366,12 +382,18 @@ mod tests {
     fn a_throttle_spaces_messages_and_drops_are_counted() {
         let (mut links, mut rng) = (LinkFaultTable::default(), Prng::new(1));
         links.update_faults(LINK, |faults| faults.bytes_per_s = Some(1_000));
-        assert_eq!(links.decide_delivery(LINK, message(1), at(0), &mut rng), LinkDelivery::At(at(100), message(1)));
-        assert_eq!(links.decide_delivery(LINK, message(2), at(0), &mut rng), LinkDelivery::At(at(200), message(2)));
+        assert_eq!(
+            links.decide_delivery(LINK, message(1), at(0), &mut rng),
+            LinkDeliveryDecision::At(at(100), message(1))
+        );
+        assert_eq!(
+            links.decide_delivery(LINK, message(2), at(0), &mut rng),
+            LinkDeliveryDecision::At(at(200), message(2))
+        );
         let api = "BeginQuorumEpoch".to_owned();
         links.add_drop_rule(MessageDropRule { drops_responses: false, api, sender: Some(BrokerId(1)), remaining: 1 });
         assert!(!links.consume_drop(BrokerId(2), false, "BeginQuorumEpoch"));
-        assert_eq!(links.decide_delivery(LINK, message(3), at(0), &mut rng), LinkDelivery::Lost);
+        assert_eq!(links.decide_delivery(LINK, message(3), at(0), &mut rng), LinkDeliveryDecision::Lost);
         assert!(links.pending_drop_rules().is_empty());
     }
 }

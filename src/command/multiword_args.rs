@@ -5,11 +5,11 @@
 //!
 //! Not here: the meaning of the values.
 
-use super::access::{AclFilter, AclResource};
+use super::access::{AclResource, AclResourceFilter};
 use super::broker_selector::BrokerSelector;
 use super::predicate::ClusterPredicate;
 use super::subcommands::{
-    ClockSkew, ConfigEntity, MessageSelector, ProduceCommand, ProduceOptions, RequestOrResponse, RunLimit,
+    ClockRunLimit, ClockSkewArgs, ConfigEntity, MessageSelector, ProduceCommand, ProduceOptions, RequestOrResponse,
 };
 use super::values::{ApiKeyArg, LinkSelector, SkewMillis, format_duration_arg, parse_broker_id, parse_duration};
 use clap::error::ErrorKind;
@@ -72,32 +72,38 @@ impl_multiword_arg!(
     "topic orders, group billing, transactional-id shop or cluster"
 );
 impl_multiword_arg!(
-    AclFilter,
+    AclResourceFilter,
     "resource",
     "RESOURCE",
     "topic orders, group billing or cluster; the default is all",
     false
 );
 
-impl_multiword_arg!(RunLimit, "far", "UNTIL", "5s or until leader orders-0 != 1; the default is until `pause`", false);
+impl_multiword_arg!(
+    ClockRunLimit,
+    "far",
+    "UNTIL",
+    "5s or until leader orders-0 != 1; the default is until `pause`",
+    false
+);
 
-impl FromStr for RunLimit {
+impl FromStr for ClockRunLimit {
     type Err = String;
-    fn from_str(text: &str) -> Result<RunLimit, String> {
+    fn from_str(text: &str) -> Result<ClockRunLimit, String> {
         match text.split_once(' ') {
-            _ if text.is_empty() => Ok(RunLimit::Unlimited),
-            Some(("until", predicate)) => predicate.parse().map(RunLimit::Until),
-            _ => parse_duration(text).map(RunLimit::For),
+            _ if text.is_empty() => Ok(ClockRunLimit::Unlimited),
+            Some(("until", predicate)) => predicate.parse().map(ClockRunLimit::Until),
+            _ => parse_duration(text).map(ClockRunLimit::For),
         }
     }
 }
 
-impl fmt::Display for RunLimit {
+impl fmt::Display for ClockRunLimit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            RunLimit::Unlimited => Ok(()),
-            RunLimit::For(time) => f.write_str(&format_duration_arg(*time)),
-            RunLimit::Until(predicate) => write!(f, "until {predicate}"),
+            ClockRunLimit::Unlimited => Ok(()),
+            ClockRunLimit::For(time) => f.write_str(&format_duration_arg(*time)),
+            ClockRunLimit::Until(predicate) => write!(f, "until {predicate}"),
         }
     }
 }
@@ -157,7 +163,7 @@ impl fmt::Display for ConfigEntity {
 }
 
 // Both arguments let a dash pass, or `clock skew 2 -500ms` would be taken for a flag.
-impl Args for ClockSkew {
+impl Args for ClockSkewArgs {
     fn augment_args(command: Command) -> Command {
         BrokerSelector::augment_args(command).mut_arg("who", |who| who.allow_hyphen_values(true)).arg(
             Arg::new("skew")
@@ -169,18 +175,18 @@ impl Args for ClockSkew {
         )
     }
     fn augment_args_for_update(command: Command) -> Command {
-        ClockSkew::augment_args(command)
+        ClockSkewArgs::augment_args(command)
     }
 }
 
-impl FromArgMatches for ClockSkew {
-    fn from_arg_matches(matches: &ArgMatches) -> Result<ClockSkew, Error> {
+impl FromArgMatches for ClockSkewArgs {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<ClockSkewArgs, Error> {
         let skew = matches.get_one::<SkewMillis>("skew").copied();
         let skew = skew.ok_or_else(|| Error::raw(ErrorKind::MissingRequiredArgument, "by how much?\n"))?;
-        Ok(ClockSkew { brokers: BrokerSelector::from_arg_matches(matches)?, skew })
+        Ok(ClockSkewArgs { brokers: BrokerSelector::from_arg_matches(matches)?, skew })
     }
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), Error> {
-        *self = ClockSkew::from_arg_matches(matches)?;
+        *self = ClockSkewArgs::from_arg_matches(matches)?;
         Ok(())
     }
 }

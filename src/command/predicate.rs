@@ -1,7 +1,7 @@
 //! CONDITION, for `wait` and `expect`.
 //!
 //! Invariants: `FromStr` and `Display` are inverse. All hosts use the same evaluation ([`ClusterPredicate::evaluate_on`]) of a few
-//! values ([`ClusterStateSource`]). A condition on an unknown value is false, also with `!=`.
+//! values ([`PredicateValueSource`]). A condition on an unknown value is false, also with `!=`.
 //!
 //! Not here: waiting, and the source of the values.
 
@@ -328,7 +328,7 @@ pub enum ClusterPredicate {
 
 /// The values of a cluster that predicates are evaluated on. `None` from a method means that the value is unknown (no
 /// such partition, no ledger).
-pub trait ClusterStateSource {
+pub trait PredicateValueSource {
     /// The leader of a partition; `Some(None)` if it has none.
     fn leader(&self, partition: &PartitionArg) -> Option<Option<BrokerId>>;
     /// The active controller.
@@ -388,7 +388,7 @@ impl ClusterPredicate {
     }
 
     /// Evaluates the predicate on the current state of a cluster.
-    pub fn evaluate_on(&self, source: &dyn ClusterStateSource) -> PredicateResult {
+    pub fn evaluate_on(&self, source: &dyn PredicateValueSource) -> PredicateResult {
         match self {
             ClusterPredicate::Leader { partition, negated, broker } => {
                 let observed = source.leader(partition);

@@ -10,7 +10,7 @@ use serde_json::Value;
 
 /// The result of a command as the console shows it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum CommandOutcome {
+pub enum ConsoleCommandOutcome {
     Done {
         /// One sentence: `Broker 2 is dead. 3 partitions have new leaders.`
         summary: String,
@@ -67,41 +67,41 @@ impl Reply {
     }
 
     /// A failure with one of the exit codes above.
-    pub fn failed_with_code(exit_code: u8, reason: impl Into<String>) -> Reply {
+    pub fn failed_with_exit_code(exit_code: u8, reason: impl Into<String>) -> Reply {
         Reply::Failed { reason: reason.into(), exit_code, error_code: None }
     }
 
     pub fn failed(reason: impl Into<String>) -> Reply {
-        Reply::failed_with_code(Reply::FAILED, reason)
+        Reply::failed_with_exit_code(Reply::FAILED, reason)
     }
 
     /// Not something this cluster can do.
     pub fn unavailable(reason: impl Into<String>) -> Reply {
-        Reply::failed_with_code(Reply::UNAVAILABLE, reason)
+        Reply::failed_with_exit_code(Reply::UNAVAILABLE, reason)
     }
 
     /// Not done in time.
     pub fn timed_out(reason: impl Into<String>) -> Reply {
-        Reply::failed_with_code(Reply::TIMED_OUT, reason)
+        Reply::failed_with_exit_code(Reply::TIMED_OUT, reason)
     }
 
     /// As a console shows it: one line is a sentence, several are output.
-    pub fn into_outcome(self) -> CommandOutcome {
+    pub fn into_outcome(self) -> ConsoleCommandOutcome {
         match self {
             Reply::Done { text, .. } => {
                 let mut lines = text.lines().map(str::to_owned);
                 let summary = lines.next().unwrap_or_default();
                 let rest: Vec<String> = lines.collect();
                 if rest.is_empty() {
-                    CommandOutcome::Done { summary, output: Vec::new() }
+                    ConsoleCommandOutcome::Done { summary, output: Vec::new() }
                 } else {
-                    CommandOutcome::Done {
+                    ConsoleCommandOutcome::Done {
                         summary: String::new(),
                         output: std::iter::once(summary).chain(rest).collect(),
                     }
                 }
             }
-            Reply::Failed { reason, .. } => CommandOutcome::Failed { reason, hint: String::new() },
+            Reply::Failed { reason, .. } => ConsoleCommandOutcome::Failed { reason, hint: String::new() },
         }
     }
 

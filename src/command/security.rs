@@ -2,7 +2,7 @@
 //!
 //! Not here: the users' rights.
 
-use super::access::CredentialCommand;
+use super::access::ScramUserCommand;
 use super::broker_selector::BrokerSelector;
 use super::display::CommandLine;
 use clap::Subcommand;
@@ -49,7 +49,7 @@ pub enum UserCommand {
     },
     /// What can be done with the users of any cluster.
     #[command(flatten)]
-    Scram(CredentialCommand),
+    Scram(ScramUserCommand),
 }
 
 impl CertCommand {
@@ -85,8 +85,8 @@ impl UserCommand {
             UserCommand::Lock { name }
             | UserCommand::Password { name }
             | UserCommand::Restore { name }
-            | UserCommand::Scram(CredentialCommand::Remove { name }) => name,
-            UserCommand::Scram(CredentialCommand::List) => "",
+            | UserCommand::Scram(ScramUserCommand::Remove { name }) => name,
+            UserCommand::Scram(ScramUserCommand::List) => "",
         }
     }
 

@@ -8,8 +8,8 @@
 use super::broker_selector::BrokerSelector;
 use super::predicate::ClusterPredicate;
 use super::values::{
-    ApiKeyArg, ByteRate, ByteSize, KeyValueArg, LinkSelector, PartitionArg, Percentage, RecordRate, ReplicaAssignment,
-    SkewMillis, StartPosition, parse_broker_id, parse_duration,
+    ApiKeyArg, ByteRate, ByteSize, ConsumeStartPosition, KeyValueArg, LinkSelector, PartitionArg, Percentage,
+    RecordRate, ReplicaAssignment, SkewMillis, parse_broker_id, parse_duration,
 };
 use crate::link_faults::LinkFaults;
 use crate::{Acks, ProduceFormInput};
@@ -35,7 +35,7 @@ pub enum BrokerCommand {
 
 /// How long `run` lets the cluster's clock run.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum RunLimit {
+pub enum ClockRunLimit {
     /// Until `pause`.
     Unlimited,
     /// For this duration; then the cluster pauses.
@@ -171,7 +171,7 @@ pub enum DropMessageCommand {
 
 /// Verbs about messages that are under way.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
-pub enum MessageCommand {
+pub enum InFlightMessageCommand {
     /// Deliver a message in flight now
     Deliver {
         /// The message's number on the Wire screen
@@ -243,12 +243,12 @@ pub enum DiskCommand {
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub enum ClockCommand {
     /// Set a broker's wall clock ahead or behind; +0s corrects it
-    Skew(ClockSkew),
+    Skew(ClockSkewArgs),
 }
 
 /// The brokers whose clock is skewed, and the amount.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ClockSkew {
+pub struct ClockSkewArgs {
     pub brokers: BrokerSelector,
     /// By how much.
     pub skew: SkewMillis,
@@ -276,7 +276,7 @@ pub enum GroupCommand {
         topic: String,
         /// earliest, latest, an offset, -10 (ten before the end), 5m (five minutes ago) or a timestamp
         #[arg(long, value_name = "WHERE", allow_hyphen_values = true)]
-        to: StartPosition,
+        to: ConsumeStartPosition,
         /// Reset the group; without this option its offsets stay
         #[arg(long)]
         execute: bool,
@@ -637,7 +637,7 @@ pub struct ConsumeOptions {
     pub topic: String,
     /// The first record: earliest, latest, an offset, -10 (the last ten of each partition), 5m (the last five minutes) or a timestamp
     #[arg(long, value_name = "WHERE", default_value = "earliest", allow_hyphen_values = true)]
-    pub from: StartPosition,
+    pub from: ConsumeStartPosition,
     /// Read this partition only; repeat the option for more
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(0..))]
     pub partition: Vec<i32>,

@@ -1,13 +1,13 @@
 //! The language as a table: lines and what they mean, invalid lines and their errors, and the round trip.
 
-use super::access::{AclChange, AclOperations, AclResource, QuotaTarget};
+use super::access::{AclChangeArgs, AclOperations, AclResource, QuotaTarget};
 use super::predicate::{
-    ClusterMetric, ClusterStateSource, ComparisonOp, GroupMetric, GroupMetrics, GroupPhase, PartitionMetric,
-    PredicateResult, ReplicaListKind, ShareRecordCounts, TopicAccessKind,
+    ClusterMetric, ComparisonOp, GroupMetric, GroupMetrics, GroupPhase, PartitionMetric, PredicateResult,
+    PredicateValueSource, ReplicaListKind, ShareRecordCounts, TopicAccessKind,
 };
 use super::values::{
-    ApiKeyArg, ByteRate, ByteSize, KeyValueArg, LinkSelector, MessageApiName, Percentage, RateUnit, RecordRate,
-    ReplicaAssignment, SkewMillis, SpeedFactor, StartPosition,
+    ApiKeyArg, ByteRate, ByteSize, ConsumeStartPosition, KeyValueArg, LinkSelector, MessageApiName, Percentage,
+    RateUnit, RecordRate, ReplicaAssignment, SkewMillis, SpeedFactor,
 };
 use super::*;
 use crate::Acks;
@@ -83,7 +83,7 @@ fn faults_take_their_amount_last() {
     let rate = ByteRate(ByteSize(64 * 1024));
     assert_eq!(parsed("link throttle 1 2 64KiB/s"), Command::Link(LinkCommand::Throttle { link, rate }));
     let skew = |millis| {
-        Command::Clock(ClockCommand::Skew(ClockSkew {
+        Command::Clock(ClockCommand::Skew(ClockSkewArgs {
             brokers: BrokerSelector::Ids(ids(&[2])),
             skew: SkewMillis { millis },
         }))
@@ -127,7 +127,7 @@ fn predicates_of_every_kind() {
 #[test]
 fn predicate_results_name_the_observed_value() {
     struct FakeCluster;
-    impl ClusterStateSource for FakeCluster {
+    impl PredicateValueSource for FakeCluster {
         fn leader(&self, partition: &PartitionArg) -> Option<Option<BrokerId>> {
             (partition == &orders(0)).then_some(None)
         }
@@ -350,11 +350,11 @@ fn values_keep_their_meaning() {
         assert_eq!(text.parse(), Ok(ByteSize(size)), "{text}");
     }
     for (text, from) in [
-        ("earliest", StartPosition::Earliest),
-        ("120", StartPosition::Offset(120)),
-        ("-10", StartPosition::Last(10)),
-        ("5m", StartPosition::Ago(Duration::from_secs(300))),
-        ("1970-01-01T00:00:01Z", StartPosition::Timestamp(1_000)),
+        ("earliest", ConsumeStartPosition::Earliest),
+        ("120", ConsumeStartPosition::Offset(120)),
+        ("-10", ConsumeStartPosition::Last(10)),
+        ("5m", ConsumeStartPosition::Ago(Duration::from_secs(300))),
+        ("1970-01-01T00:00:01Z", ConsumeStartPosition::Timestamp(1_000)),
     ] {
         assert_eq!(text.parse(), Ok(from), "{text}");
     }
@@ -481,14 +481,14 @@ fn any_predicate() -> impl Strategy<Value = ClusterPredicate> {
     ]
 }
 
-fn any_start_position() -> impl Strategy<Value = StartPosition> {
+fn any_start_position() -> impl Strategy<Value = ConsumeStartPosition> {
     prop_oneof![
-        Just(StartPosition::Earliest),
-        Just(StartPosition::Latest),
-        (0..i64::MAX).prop_map(StartPosition::Offset),
-        any::<u32>().prop_map(StartPosition::Last),
-        any_duration().prop_map(StartPosition::Ago),
-        (0..4_000_000_000_000_i64).prop_map(StartPosition::Timestamp),
+        Just(ConsumeStartPosition::Earliest),
+        Just(ConsumeStartPosition::Latest),
+        (0..i64::MAX).prop_map(ConsumeStartPosition::Offset),
+        any::<u32>().prop_map(ConsumeStartPosition::Last),
+        any_duration().prop_map(ConsumeStartPosition::Ago),
+        (0..4_000_000_000_000_i64).prop_map(ConsumeStartPosition::Timestamp),
     ]
 }
 
@@ -598,9 +598,9 @@ fn any_fault() -> impl Strategy<Value = Command> {
         ),
     ];
     let message = prop_oneof![
-        any::<u64>().prop_map(|id| MessageCommand::Deliver { id }),
-        any::<u64>().prop_map(|id| MessageCommand::Drop { id }),
-        (any::<u64>(), any_duration()).prop_map(|(id, by)| MessageCommand::Delay { id, by }),
+        any::<u64>().prop_map(|id| InFlightMessageCommand::Deliver { id }),
+        any::<u64>().prop_map(|id| InFlightMessageCommand::Drop { id }),
+        (any::<u64>(), any_duration()).prop_map(|(id, by)| InFlightMessageCommand::Delay { id, by }),
     ];
     let watched = proptest::sample::select(vec!["Produce", "Vote", "QuorumFetch"]).prop_map(MessageApiName);
     let bugs: Vec<&str> = MutantArg::names().collect();
@@ -617,7 +617,7 @@ fn any_fault() -> impl Strategy<Value = Command> {
         link.prop_map(Command::Link),
         disk.prop_map(Command::Disk),
         (any_selector(), -10_000_000..10_000_000_i64).prop_map(|(selector, millis)| Command::Clock(
-            ClockCommand::Skew(ClockSkew { brokers: selector, skew: SkewMillis { millis } })
+            ClockCommand::Skew(ClockSkewArgs { brokers: selector, skew: SkewMillis { millis } })
         )),
         (direction, api, proptest::option::of(any_id()), 1..9_u32).prop_map(|(direction, api, broker, count)| {
             Command::Drop(DropMessageCommand::Next { traffic: MessageSelector { direction, api }, broker, count })
@@ -662,7 +662,7 @@ fn any_access() -> impl Strategy<Value = Command> {
     let change = (user(), operation(), resource.clone(), any::<[bool; 2]>(), "[*0-9.]{1,9}").prop_map(
         |(principal, operation, resource, [prefixed, deny], host)| {
             let operations = AclOperations(vec![operation]);
-            AclChange { principal, operations, resource, prefixed, host, deny }
+            AclChangeArgs { principal, operations, resource, prefixed, host, deny }
         },
     );
     let name = || proptest::option::of("[a-z.]{0,9}");
@@ -678,7 +678,7 @@ fn any_access() -> impl Strategy<Value = Command> {
         (user(), operation(), resource, name()).prop_map(|(principal, operation, resource, host)| {
             Command::Acl(AclCommand::Explain { principal, operation, resource, host })
         }),
-        any_name().prop_map(|name| Command::User(UserCommand::Scram(CredentialCommand::Remove { name }))),
+        any_name().prop_map(|name| Command::User(UserCommand::Scram(ScramUserCommand::Remove { name }))),
         (target, quotas).prop_map(|(target, quotas)| {
             let quota = |(key, value): (String, u32)| KeyValueArg { key, value: value.to_string() };
             Command::Quota(QuotaCommand::Set { whose: target, quotas: quotas.into_iter().map(quota).collect() })
@@ -716,7 +716,7 @@ fn any_command() -> impl Strategy<Value = Command> {
             }),
         (any_name(), any_membership(), proptest::option::of((any_name(), proptest::option::of(any_rate())))).prop_map(
             |(topic, membership, stays)| {
-                let (from, partition, read_committed) = (StartPosition::Earliest, Vec::new(), stays.is_some());
+                let (from, partition, read_committed) = (ConsumeStartPosition::Earliest, Vec::new(), stays.is_some());
                 let (max, follow, rack) = (None, false, None);
                 let consume = ConsumeOptions { topic, from, partition, max, follow, read_committed, rack, membership };
                 Command::Consume(match stays.filter(|_| consume.membership.group.is_some()) {

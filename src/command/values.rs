@@ -487,7 +487,7 @@ impl fmt::Display for ReplicaAssignment {
 
 /// Where reading begins.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum StartPosition {
+pub enum ConsumeStartPosition {
     /// With the oldest record kept.
     Earliest,
     /// With what is written from now on.
@@ -502,38 +502,38 @@ pub enum StartPosition {
     Timestamp(i64),
 }
 
-impl FromStr for StartPosition {
+impl FromStr for ConsumeStartPosition {
     type Err = String;
-    fn from_str(text: &str) -> Result<StartPosition, String> {
+    fn from_str(text: &str) -> Result<ConsumeStartPosition, String> {
         match text {
-            "earliest" | "beginning" | "start" => return Ok(StartPosition::Earliest),
-            "latest" | "end" => return Ok(StartPosition::Latest),
+            "earliest" | "beginning" | "start" => return Ok(ConsumeStartPosition::Earliest),
+            "latest" | "end" => return Ok(ConsumeStartPosition::Latest),
             _ => {}
         }
         if let Some(last) = text.strip_prefix('-').and_then(|last| last.parse().ok()) {
-            return Ok(StartPosition::Last(last));
+            return Ok(ConsumeStartPosition::Last(last));
         }
         if let Some(offset) = text.parse().ok().filter(|offset| *offset >= 0) {
-            return Ok(StartPosition::Offset(offset));
+            return Ok(ConsumeStartPosition::Offset(offset));
         }
         if let Ok(ago) = parse_duration(text) {
-            return Ok(StartPosition::Ago(ago));
+            return Ok(ConsumeStartPosition::Ago(ago));
         }
-        parse_timestamp(text).map(StartPosition::Timestamp).ok_or_else(|| {
+        parse_timestamp(text).map(ConsumeStartPosition::Timestamp).ok_or_else(|| {
             format!("`{text}` is not a start position: write earliest, latest, 120, -10, 5m or 2026-01-31T12:00:00Z")
         })
     }
 }
 
-impl fmt::Display for StartPosition {
+impl fmt::Display for ConsumeStartPosition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            StartPosition::Earliest => f.write_str("earliest"),
-            StartPosition::Latest => f.write_str("latest"),
-            StartPosition::Offset(offset) => offset.fmt(f),
-            StartPosition::Last(last) => write!(f, "-{last}"),
-            StartPosition::Ago(ago) => f.write_str(&format_duration_arg(*ago)),
-            StartPosition::Timestamp(millis) => f.write_str(&format_timestamp(*millis)),
+            ConsumeStartPosition::Earliest => f.write_str("earliest"),
+            ConsumeStartPosition::Latest => f.write_str("latest"),
+            ConsumeStartPosition::Offset(offset) => offset.fmt(f),
+            ConsumeStartPosition::Last(last) => write!(f, "-{last}"),
+            ConsumeStartPosition::Ago(ago) => f.write_str(&format_duration_arg(*ago)),
+            ConsumeStartPosition::Timestamp(millis) => f.write_str(&format_timestamp(*millis)),
         }
     }
 }

@@ -19,7 +19,7 @@ use std::collections::BTreeMap;
 
 /// The origin of a request to the controller.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum RequestOrigin {
+pub enum ControllerRequestOrigin {
     /// Another broker, for its own request.
     Peer {
         broker: BrokerId,
@@ -47,7 +47,7 @@ pub enum RequestOrigin {
 /// A response that can be sent.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ReadyControllerReply {
-    pub origin: RequestOrigin,
+    pub origin: ControllerRequestOrigin,
     /// The response; `None` if this broker is no longer the controller.
     pub reply: Option<ControllerReply>,
 }
@@ -55,23 +55,23 @@ pub struct ReadyControllerReply {
 /// Runs the controller while this broker leads the quorum: appends its records to the metadata log, and holds each
 /// response until its records are committed.
 #[derive(Debug, Clone)]
-pub struct ActiveController {
+pub struct ControllerRuntime {
     controller: Controller,
     /// By the offset that has to be committed first, in order of arrival.
-    waiting: BTreeMap<(i64, u64), (RequestOrigin, ControllerReply)>,
+    waiting: BTreeMap<(i64, u64), (ControllerRequestOrigin, ControllerReply)>,
     next_sequence: u64,
 }
 
-impl ActiveController {
+impl ControllerRuntime {
     /// Starts the controller when this broker leads the quorum and has committed a record of its epoch.
     pub fn activate(
         cx: &mut Ctx,
         quorum: &mut Quorum,
         image: MetadataImage,
         config: &ClusterConfig,
-    ) -> ActiveController {
+    ) -> ControllerRuntime {
         let (controller, decision) = Controller::activate(image, &mut build_controller_env(cx, quorum, config));
-        let mut active = ActiveController { controller, waiting: BTreeMap::new(), next_sequence: 0 };
+        let mut active = ControllerRuntime { controller, waiting: BTreeMap::new(), next_sequence: 0 };
         active.apply_decision(cx, quorum, decision, None);
         active
     }
@@ -98,7 +98,7 @@ impl ActiveController {
         cx: &mut Ctx,
         quorum: &mut Quorum,
         config: &ClusterConfig,
-        origin: RequestOrigin,
+        origin: ControllerRequestOrigin,
         request: &ControllerRequest,
     ) {
         let decision = self.controller.handle_broker_request(&mut build_controller_env(cx, quorum, config), request);
@@ -111,7 +111,7 @@ impl ActiveController {
         cx: &mut Ctx,
         quorum: &mut Quorum,
         config: &ClusterConfig,
-        origin: RequestOrigin,
+        origin: ControllerRequestOrigin,
         requester: AdminRequester,
         request: &dyn ControllerHandler,
     ) {
@@ -133,7 +133,7 @@ impl ActiveController {
         cx: &mut Ctx,
         quorum: &mut Quorum,
         decision: ControllerDecision,
-        origin: Option<RequestOrigin>,
+        origin: Option<ControllerRequestOrigin>,
     ) {
         for event in decision.events {
             cx.emit(event);
@@ -157,7 +157,7 @@ impl ActiveController {
     }
 
     /// Holds the response to a client until the metadata log is committed and applied up to an offset.
-    pub(crate) fn defer_response(&mut self, after: i64, origin: RequestOrigin, response: Response) {
+    pub(crate) fn defer_response(&mut self, after: i64, origin: ControllerRequestOrigin, response: Response) {
         self.next_sequence += 1;
         self.waiting.insert((after, self.next_sequence), (origin, ControllerReply::Client(response)));
     }

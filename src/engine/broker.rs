@@ -7,7 +7,7 @@
 use crate::access::AccessControl;
 use crate::access::acl::AccessConfig;
 use crate::access::login::ANONYMOUS;
-use crate::active_controller::{ActiveController, ReadyControllerReply, RequestOrigin};
+use crate::active_controller::{ControllerRequestOrigin, ControllerRuntime, ReadyControllerReply};
 use crate::api::request_context::RequestContext;
 use crate::config::BrokerConfig;
 use crate::controller::image::{MetadataDelta, MetadataImage};
@@ -51,7 +51,7 @@ pub struct Broker {
     pub(crate) image: Arc<MetadataImage>,
     pub(crate) rpc: RpcTracker,
     pub(crate) quorum: Quorum,
-    pub(crate) controller: Option<ActiveController>,
+    pub(crate) controller: Option<ControllerRuntime>,
     pub(crate) lifecycle: BrokerLifecycle,
     pub(crate) replicas: ReplicaManager,
     pub(crate) producer_ids: ProducerIdManager,
@@ -266,7 +266,7 @@ impl Broker {
         [
             self.rpc.next_wake(),
             self.quorum.next_wake(),
-            self.controller.as_ref().and_then(ActiveController::next_wake),
+            self.controller.as_ref().and_then(ControllerRuntime::next_wake),
             lifecycle,
             self.replicas.next_wake(),
             self.next_coordinator_wake(),
@@ -288,7 +288,7 @@ impl Broker {
             is_fenced: self.lifecycle.is_fenced(),
             is_shutting_down: self.lifecycle.is_shutting_down(),
             quorum: self.quorum.status(),
-            sessions: self.controller.as_ref().map_or_else(Vec::new, ActiveController::broker_sessions),
+            sessions: self.controller.as_ref().map_or_else(Vec::new, ControllerRuntime::broker_sessions),
             image: Arc::clone(&self.image),
             bytes_in: self.replicas.bytes_in(),
             records_in: self.replicas.records_in(),
@@ -466,7 +466,11 @@ impl Broker {
             broker.quorum.on_request(cx, &mut broker.rpc, from, correlation_id, request);
         };
         let for_controller = |broker: &mut Broker, cx: &mut Ctx, request: ControllerRequest| {
-            broker.send_to_local_controller(cx, RequestOrigin::Peer { broker: from, correlation_id }, &request);
+            broker.send_to_local_controller(
+                cx,
+                ControllerRequestOrigin::Peer { broker: from, correlation_id },
+                &request,
+            );
         };
         match request {
             PeerRequest::Vote(request) => for_quorum(self, cx, QuorumRequest::Vote(request)),
@@ -483,7 +487,7 @@ impl Broker {
                 for_controller(self, cx, ControllerRequest::AllocateProducerIds(request));
             }
             PeerRequest::Forward(forward) => {
-                let origin = RequestOrigin::PeerForward { broker: from, correlation_id };
+                let origin = ControllerRequestOrigin::PeerForward { broker: from, correlation_id };
                 self.handle_admin_locally(cx, origin, &forward);
             }
             PeerRequest::AddPartitionsToTxn(request) => {
@@ -504,10 +508,10 @@ impl Broker {
     }
 
     /// Passes a request to the controller on this broker; without one the response is NOT_CONTROLLER.
-    fn send_to_local_controller(&mut self, cx: &mut Ctx, origin: RequestOrigin, request: &ControllerRequest) {
+    fn send_to_local_controller(&mut self, cx: &mut Ctx, origin: ControllerRequestOrigin, request: &ControllerRequest) {
         if let Some(controller) = &mut self.controller {
             controller.on_broker_request(cx, &mut self.quorum, &self.config.cluster, origin, request);
-        } else if let RequestOrigin::Peer { broker, correlation_id } = origin {
+        } else if let ControllerRequestOrigin::Peer { broker, correlation_id } = origin {
             RpcTracker::send_response(cx, broker, correlation_id, request.error_response(ErrorCode::NotController));
         }
     }
@@ -628,7 +632,7 @@ impl Broker {
         }
         if should_be_active && self.controller.is_none() && self.image.end_offset >= self.quorum.high_watermark() {
             let image = MetadataImage::clone(&self.image);
-            let mut active = ActiveController::activate(cx, &mut self.quorum, image, &self.config.cluster);
+            let mut active = ControllerRuntime::activate(cx, &mut self.quorum, image, &self.config.cluster);
             if self.quorum.take_elected_with_loss() {
                 let unknown = self.replicas.orphan_logs(&self.image);
                 active.recreate_orphan_topics(cx, &mut self.quorum, &self.config, &unknown);
@@ -653,10 +657,10 @@ impl Broker {
     /// Sends the controller's response to the origin of the request.
     pub(crate) fn deliver_controller_response(&mut self, cx: &mut Ctx, ready: ReadyControllerReply) {
         match (ready.origin, ready.reply) {
-            (RequestOrigin::Peer { broker, correlation_id }, Some(ControllerReply::Peer(response))) => {
+            (ControllerRequestOrigin::Peer { broker, correlation_id }, Some(ControllerReply::Peer(response))) => {
                 RpcTracker::send_response(cx, broker, correlation_id, response);
             }
-            (RequestOrigin::PeerForward { broker, correlation_id }, reply) => {
+            (ControllerRequestOrigin::PeerForward { broker, correlation_id }, reply) => {
                 let response = match reply {
                     Some(ControllerReply::Client(response)) => {
                         ForwardResponse { error: ErrorCode::None, response: Some(response) }
@@ -665,25 +669,25 @@ impl Broker {
                 };
                 RpcTracker::send_response(cx, broker, correlation_id, PeerResponse::Forward(response));
             }
-            (RequestOrigin::Client(token), Some(ControllerReply::Client(response))) => {
+            (ControllerRequestOrigin::Client(token), Some(ControllerReply::Client(response))) => {
                 self.forwards.complete(token);
                 cx.respond(token, response);
             }
-            (RequestOrigin::Client(token), _) => self.forwards.schedule_retry(cx.now, token),
-            (RequestOrigin::Lifecycle, reply) => {
+            (ControllerRequestOrigin::Client(token), _) => self.forwards.schedule_retry(cx.now, token),
+            (ControllerRequestOrigin::Lifecycle, reply) => {
                 self.lifecycle.on_response(cx, &self.config, reply.and_then(ControllerReply::into_peer));
             }
-            (RequestOrigin::ProducerIds, reply) => {
+            (ControllerRequestOrigin::ProducerIds, reply) => {
                 self.on_producer_id_block(cx, reply.and_then(ControllerReply::into_peer))
             }
-            (RequestOrigin::AlterPartition, reply) => {
+            (ControllerRequestOrigin::AlterPartition, reply) => {
                 let ready = reply.and_then(ControllerReply::into_peer);
                 self.call_replica_manager(cx, |replicas, cx, rpc, env| {
                     replicas.on_local_isr_response(cx, rpc, env, ready);
                 });
             }
             // Peers notice a missing response by timeout, or ask the next controller. An automatic topic creation needs none.
-            (RequestOrigin::Peer { .. } | RequestOrigin::AutoCreate, _) => {}
+            (ControllerRequestOrigin::Peer { .. } | ControllerRequestOrigin::AutoCreate, _) => {}
         }
     }
 
@@ -697,20 +701,26 @@ impl Broker {
         let Some(controller) = controller else { return };
         let applied_end = self.replicas.applied_metadata_end(&self.image);
         if let Some(request) = self.lifecycle.poll_request(cx.now, &self.config, applied_end, &self.replicas.damages) {
-            self.send_to_controller(cx, controller, RpcPurpose::Lifecycle, RequestOrigin::Lifecycle, request);
+            self.send_to_controller(cx, controller, RpcPurpose::Lifecycle, ControllerRequestOrigin::Lifecycle, request);
         }
         if let Some(broker_epoch) = self.lifecycle.broker_epoch()
             && self.producer_ids.poll_block_request(cx.now)
         {
             let allocate = AllocateProducerIdsRequest { broker: self.config.broker, broker_epoch };
             let request = ControllerRequest::AllocateProducerIds(allocate);
-            self.send_to_controller(cx, controller, RpcPurpose::ProducerIds, RequestOrigin::ProducerIds, request);
+            self.send_to_controller(
+                cx,
+                controller,
+                RpcPurpose::ProducerIds,
+                ControllerRequestOrigin::ProducerIds,
+                request,
+            );
         }
         if self.controller.is_some()
             && let Some(alter) = self.replicas.take_local_alter_partition()
         {
             let request = ControllerRequest::AlterPartition(alter);
-            self.send_to_local_controller(cx, RequestOrigin::AlterPartition, &request);
+            self.send_to_local_controller(cx, ControllerRequestOrigin::AlterPartition, &request);
         }
     }
 
@@ -731,7 +741,7 @@ impl Broker {
         cx: &mut Ctx,
         controller: BrokerId,
         purpose: RpcPurpose,
-        origin: RequestOrigin,
+        origin: ControllerRequestOrigin,
         request: ControllerRequest,
     ) {
         if controller == self.config.broker {

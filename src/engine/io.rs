@@ -16,7 +16,7 @@
 
 use crate::access::jwt::JwtValidator;
 use crate::mutant::Mutant;
-use crate::observe::{BrokerEvent, EventId, EventKind};
+use crate::observe::{BrokerEvent, CausalEventId, EventKind};
 use crate::prng::Prng;
 use crate::time::{Instant, WallTime};
 pub use crate::time::{StaticStr, Wake, deserialize_static_str};
@@ -44,7 +44,7 @@ pub enum Input {
     Request { token: RequestToken, connection: ConnectionId, header: RequestHeader, request: Request },
     /// A client has connected to a secured listener. This precedes the connection's first request. Other connections
     /// are `User:ANONYMOUS`, and need no login.
-    ConnectionOpened { connection: ConnectionId, info: Arc<SecuredConnection> },
+    ConnectionOpened { connection: ConnectionId, info: Arc<SecuredConnectionInfo> },
     /// A client's connection is closed: its waiting requests are dropped.
     ConnectionClosed(ConnectionId),
     /// The host has fetched the identity provider's keys again. They replace the previous ones.
@@ -283,7 +283,7 @@ pub struct Ctx<'a> {
     /// Wall time, for record timestamps only.
     pub wall: WallTime,
     /// The event that caused this input, if it is known: the events and messages of this step refer to it.
-    pub cause: Option<EventId>,
+    pub cause: Option<CausalEventId>,
     /// The broker's random numbers.
     pub rng: &'a mut Prng,
     /// The broker, as the origin of events.
@@ -314,7 +314,7 @@ impl<'a> Ctx<'a> {
         broker: BrokerId,
         now: Instant,
         wall: WallTime,
-        cause: Option<EventId>,
+        cause: Option<CausalEventId>,
         rng: &'a mut Prng,
         store: &'a mut dyn LogStore,
         seqs: &'a mut BrokerSeqCounters,
@@ -396,7 +396,7 @@ impl<'a> Ctx<'a> {
     /// Emits an event. If it is a state change, it is the cause of what follows in this step.
     pub fn emit(&mut self, kind: EventKind) {
         self.seqs.event += 1;
-        let id = EventId { broker: self.broker, seq: self.seqs.event };
+        let id = CausalEventId { broker: self.broker, seq: self.seqs.event };
         let is_state_change = kind.is_state_change();
         self.out.push(Effect::Emit(BrokerEvent { id, cause: self.cause, at: self.now, kind }));
         if is_state_change {
@@ -415,7 +415,7 @@ impl<'a> Ctx<'a> {
 
 /// The listener, address and certificate of a new connection.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SecuredConnection {
+pub struct SecuredConnectionInfo {
     /// The name of the listener in `listeners`, such as `EXTERNAL`.
     pub listener: String,
     /// The client's address.

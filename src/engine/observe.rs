@@ -10,21 +10,21 @@ use crate::log::{CleanerStats, ProducerSummary};
 use crate::quota::limit::{QuotaLimit, QuotaType};
 use crate::share::snapshot::SharePartitionSnapshot;
 use crate::time::{Instant, Wake};
-use crate::txn::snapshot::TransactionSnapshot;
+use crate::txn::snapshot::TransactionalIdSnapshot;
 use kafkarium_protocol::batch::BatchHeader;
 use kafkarium_protocol::ids::{BrokerId, LogId, PartitionId, TopicId};
 use kafkarium_protocol::sasl::SaslMechanism;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-pub use kafkarium_protocol::peer::EventId;
+pub use kafkarium_protocol::peer::CausalEventId;
 
 /// An event on a broker.
 #[derive(Debug, Clone, PartialEq)]
 pub struct BrokerEvent {
-    pub id: EventId,
+    pub id: CausalEventId,
     /// The event that caused it, if known.
-    pub cause: Option<EventId>,
+    pub cause: Option<CausalEventId>,
     /// The broker's time of the event.
     pub at: Instant,
     pub kind: EventKind,
@@ -58,7 +58,7 @@ pub enum TruncationReason {
 
 /// Why the controller elected a leader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ElectionReason {
+pub enum PartitionElectionReason {
     /// The partition is new.
     Created,
     /// The leader was fenced, stopped or removed, and an in-sync replica replaced it.
@@ -104,7 +104,12 @@ pub enum EventKind {
     /// The voters of the quorum changed.
     VotersChanged { voters: Vec<BrokerId> },
     /// From the controller: a partition's leader changed.
-    LeaderElected { partition: PartitionId, leader: Option<BrokerId>, leader_epoch: i32, reason: ElectionReason },
+    LeaderElected {
+        partition: PartitionId,
+        leader: Option<BrokerId>,
+        leader_epoch: i32,
+        reason: PartitionElectionReason,
+    },
     /// From the controller: a partition's ISR changed.
     IsrChanged { partition: PartitionId, isr: Vec<BrokerId>, elr: Vec<BrokerId>, shrunk: bool },
     /// From the controller.
@@ -264,13 +269,13 @@ pub struct BrokerSnapshot {
     /// Its replicas within the scope.
     pub replicas: Vec<ReplicaSnapshot>,
     /// The content of the log in [`BrokerSnapshotScope::log_range`], if it has a replica of it.
-    pub log_detail: Option<LogDetail>,
+    pub log_detail: Option<ReplicaLogOutline>,
     /// The groups that it coordinates, within the scope.
     pub groups: Vec<GroupSnapshot>,
     /// [`BrokerSnapshotScope::groups`] of the request: the snapshot omits all other groups.
     pub requested_groups: Option<Vec<Arc<str>>>,
     /// The transactional ids that it coordinates, if the scope has all groups.
-    pub transactions: Vec<TransactionSnapshot>,
+    pub transactions: Vec<TransactionalIdSnapshot>,
     /// The partitions that it leads and that share groups read, with their records' states.
     pub shares: Vec<SharePartitionSnapshot>,
     /// The number of waiting requests.
@@ -361,7 +366,7 @@ pub struct ReplicaSnapshot {
 
 /// The content of a replica's log that shows how two logs differ, without any record. Its size is bounded.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LogDetail {
+pub struct ReplicaLogOutline {
     pub partition: PartitionId,
     /// Where consumers with read_committed stop.
     pub last_stable_offset: i64,
@@ -372,7 +377,7 @@ pub struct LogDetail {
     /// The latest leader epochs with their start offsets, in order.
     pub epochs: Vec<(i32, i64)>,
     /// Producers: those with an open transaction, then those with the latest batches.
-    pub producers: Vec<ProducerDetail>,
+    pub producers: Vec<ProducerStateDetail>,
     /// The number of remembered producers.
     pub producer_count: usize,
 }
@@ -426,7 +431,7 @@ impl BatchSummary {
 
 /// A producer in the state of a log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ProducerDetail {
+pub struct ProducerStateDetail {
     /// Its state.
     pub summary: ProducerSummary,
     /// The offset of its last record.

@@ -56,7 +56,7 @@ impl NumberedEvent for EncodedEvent {
 }
 
 #[derive(Debug, Default)]
-struct SseFrameRing {
+struct EncodedEventRing {
     events: EventBuffer<EncodedEvent, RING_EVENTS_MAX>,
     bytes: usize,
 }
@@ -66,7 +66,7 @@ struct SseFrameRing {
 pub(super) struct EventBroadcaster {
     /// Names this run of the program.
     run_id: u64,
-    ring: Mutex<SseFrameRing>,
+    ring: Mutex<EncodedEventRing>,
     last: watch::Sender<u64>,
 }
 
@@ -79,7 +79,7 @@ impl Default for EventBroadcaster {
 }
 
 impl EventBroadcaster {
-    fn lock_ring(&self) -> MutexGuard<'_, SseFrameRing> {
+    fn lock_ring(&self) -> MutexGuard<'_, EncodedEventRing> {
         self.ring.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -57,7 +57,7 @@ fn error_response(code: u32, message: impl Into<String>) -> Response {
 /// The parts of the path that the route leaves open. Those that it does not have are empty.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct PathParams {
+struct RegistryPathParams {
     subject: String,
     version: String,
     id: String,
@@ -65,7 +65,7 @@ struct PathParams {
 
 /// The path parameters, the query and the body of a request.
 struct SchemaRegistryRequest {
-    path_params: PathParams,
+    path_params: RegistryPathParams,
     query: QueryParams,
     /// Empty for `GET` and `DELETE`.
     json_body: Result<Bytes, HttpError>,
@@ -76,7 +76,7 @@ impl<S: Sync> FromRequest<S> for SchemaRegistryRequest {
 
     async fn from_request(mut request: Request, _: &S) -> Result<SchemaRegistryRequest, Response> {
         let Path(path_params) = request
-            .extract_parts::<Path<PathParams>>()
+            .extract_parts::<Path<RegistryPathParams>>()
             .await
             .map_err(|_| error_response(400, "the path is no UTF-8 text"))?;
         let Query(query) =

@@ -28,7 +28,7 @@ use kafkarium_cluster::control_socket::ControlSocketServer;
 use kafkarium_cluster::data_dir::DataDir;
 use kafkarium_cluster::listeners;
 use kafkarium_cluster::live::LiveCluster;
-use kafkarium_cluster::options::{ClusterOptions, DataDirLocation, ListenerOptions};
+use kafkarium_cluster::options::{ClusterOptions, DataDirLocation, ExtraListenerOptions};
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_command::{Reply, parse_line};
 use kafkarium_observer::cluster_api::{ClusterApi, NameFilter, ReportScope};
@@ -216,7 +216,7 @@ impl Builder {
     /// Gives each broker a second listener with TLS, logins and ACLs. [`Cluster::secured`] returns what clients need for it.
     pub fn secure(mut self) -> Builder {
         self.options.is_secure = true;
-        self.options.listeners = vec![ListenerOptions::sasl_ssl(None, 0)];
+        self.options.listeners = vec![ExtraListenerOptions::sasl_ssl(None, 0)];
         self
     }
 

@@ -12,7 +12,7 @@ use kafkarium_command::{
     BrokerCommand, BrokerSelector, ClockCommand, Command, ConfigCommand, ConfigEntity, ConsumeCommand, DEMO_TOPICS,
     DiskCommand, PartitionArg, ProduceCommand, TopicCommand, UserCommand, command_docs,
 };
-use kafkarium_observer::command_history::{CommandHistory, HistoryEntry};
+use kafkarium_observer::command_history::{CommandHistory, CommandHistoryEntry};
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeSet;
 use std::fmt::Write;
@@ -27,7 +27,7 @@ pub const OUTPUT_PLACEHOLDER: &str = "…";
 
 /// The role of a command in a lesson.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum LessonCommandKind {
+enum LessonCommandRole {
     /// It injects a fault or heals one.
     Fault,
     /// Later commands need it, faults or not.
@@ -36,9 +36,9 @@ enum LessonCommandKind {
     Ignored,
 }
 
-fn command_kind(command: &Command) -> LessonCommandKind {
+fn command_kind(command: &Command) -> LessonCommandRole {
     match command {
-        Command::User(UserCommand::Scram(_)) => LessonCommandKind::Ignored,
+        Command::User(UserCommand::Scram(_)) => LessonCommandRole::Ignored,
         Command::Stop { .. }
         | Command::Kill { .. }
         | Command::Powerloss { .. }
@@ -55,10 +55,10 @@ fn command_kind(command: &Command) -> LessonCommandKind {
         | Command::User(_)
         | Command::Plant { .. }
         | Command::Chaos { .. }
-        | Command::Heal => LessonCommandKind::Fault,
+        | Command::Heal => LessonCommandRole::Fault,
         // The lesson does not recreate the groups and transactions of these, so it would fail there.
         Command::Broker(BrokerCommand::List) | Command::Group(_) | Command::Transaction(_) => {
-            LessonCommandKind::Ignored
+            LessonCommandRole::Ignored
         }
         Command::Broker(_)
         | Command::Topic(_)
@@ -70,14 +70,14 @@ fn command_kind(command: &Command) -> LessonCommandKind {
         | Command::Demo
             if !command.is_query() =>
         {
-            LessonCommandKind::SetUp
+            LessonCommandRole::SetUp
         }
-        _ => LessonCommandKind::Ignored,
+        _ => LessonCommandRole::Ignored,
     }
 }
 
 /// The commands, with each `undo` replaced by the command that it ran.
-fn resolve_undos(entries: &[HistoryEntry]) -> Vec<HistoryEntry> {
+fn resolve_undos(entries: &[CommandHistoryEntry]) -> Vec<CommandHistoryEntry> {
     let mut undo: Vec<Command> = Vec::new();
     let mut all = Vec::new();
     for entry in entries {
@@ -124,7 +124,7 @@ fn command_topics(command: &Command) -> Vec<String> {
 }
 
 /// Commands that create topics of other clients: those that these commands need, and a few others.
-fn external_topic_creations(entries: &[&HistoryEntry], existing: &[TopicCommand]) -> Vec<HistoryEntry> {
+fn external_topic_creations(entries: &[&CommandHistoryEntry], existing: &[TopicCommand]) -> Vec<CommandHistoryEntry> {
     let name_of = |command: &TopicCommand| match command {
         TopicCommand::Create { name, .. } => Some(name.clone()),
         _ => None,
@@ -152,7 +152,7 @@ fn external_topic_creations(entries: &[&HistoryEntry], existing: &[TopicCommand]
     }
     let others = existing.iter().filter(|one| name_of(one).is_some_and(|name| !known.contains(&name)));
     needed.extend(others.take(OTHER_TOPICS_MAX).cloned());
-    let entry = |command| HistoryEntry {
+    let entry = |command| CommandHistoryEntry {
         started_at: Duration::ZERO,
         ended_at: Duration::ZERO,
         command: Command::Topic(command),
@@ -161,8 +161,8 @@ fn external_topic_creations(entries: &[&HistoryEntry], existing: &[TopicCommand]
 }
 
 /// The brokers that are down after these commands, each with the command that stopped it.
-fn outstanding_stop_entries(entries: &[HistoryEntry]) -> Vec<HistoryEntry> {
-    let mut down: Vec<(BrokerId, HistoryEntry)> = Vec::new();
+fn outstanding_stop_entries(entries: &[CommandHistoryEntry]) -> Vec<CommandHistoryEntry> {
+    let mut down: Vec<(BrokerId, CommandHistoryEntry)> = Vec::new();
     for entry in entries {
         let (selector, goes_down) = match &entry.command {
             Command::Stop { who: selector }
@@ -179,24 +179,24 @@ fn outstanding_stop_entries(entries: &[HistoryEntry]) -> Vec<HistoryEntry> {
         }
     }
     // One command may have stopped several brokers; only those that stayed down count.
-    let only = |(id, entry): (BrokerId, HistoryEntry)| {
+    let only = |(id, entry): (BrokerId, CommandHistoryEntry)| {
         let selector = BrokerSelector::Ids(vec![id]);
         let command = match entry.command {
             Command::Stop { .. } => Command::Stop { who: selector },
             Command::Powerloss { .. } => Command::Powerloss { who: selector },
             _ => Command::Kill { who: selector },
         };
-        HistoryEntry { command, ..entry }
+        CommandHistoryEntry { command, ..entry }
     };
     down.into_iter().map(only).collect()
 }
 
 /// The index of the first command after the last heal before the last fault. `None`: there was no fault.
-fn lesson_start_index(entries: &[HistoryEntry]) -> Option<usize> {
-    let is_heal = |entry: &HistoryEntry| entry.command == Command::Heal;
+fn lesson_start_index(entries: &[CommandHistoryEntry]) -> Option<usize> {
+    let is_heal = |entry: &CommandHistoryEntry| entry.command == Command::Heal;
     let last = entries
         .iter()
-        .rposition(|entry| command_kind(&entry.command) == LessonCommandKind::Fault && !is_heal(entry))?;
+        .rposition(|entry| command_kind(&entry.command) == LessonCommandRole::Fault && !is_heal(entry))?;
     Some(entries[..last].iter().rposition(is_heal).map_or(0, |index| index + 1))
 }
 
@@ -231,17 +231,17 @@ pub fn lesson_from_history(history: &CommandHistory, name: &str) -> Result<Strin
     let all = resolve_undos(&history.entries);
     let begin = lesson_start_index(&all).ok_or("nothing was broken yet: break something first")?;
     let (before, since) = all.split_at(begin);
-    let first = since.iter().position(|entry| command_kind(&entry.command) == LessonCommandKind::Fault).unwrap_or(0);
-    let mut set_up: Vec<HistoryEntry> =
-        before.iter().filter(|entry| command_kind(&entry.command) == LessonCommandKind::SetUp).cloned().collect();
+    let first = since.iter().position(|entry| command_kind(&entry.command) == LessonCommandRole::Fault).unwrap_or(0);
+    let mut set_up: Vec<CommandHistoryEntry> =
+        before.iter().filter(|entry| command_kind(&entry.command) == LessonCommandRole::SetUp).cloned().collect();
     set_up.extend(outstanding_stop_entries(before));
     set_up.sort_by_key(|entry| entry.started_at);
     set_up.extend(
-        since[..first].iter().filter(|entry| command_kind(&entry.command) == LessonCommandKind::SetUp).cloned(),
+        since[..first].iter().filter(|entry| command_kind(&entry.command) == LessonCommandRole::SetUp).cloned(),
     );
-    let done: Vec<&HistoryEntry> =
-        since[first..].iter().filter(|entry| command_kind(&entry.command) != LessonCommandKind::Ignored).collect();
-    let included: Vec<&HistoryEntry> = set_up.iter().chain(done.iter().copied()).collect();
+    let done: Vec<&CommandHistoryEntry> =
+        since[first..].iter().filter(|entry| command_kind(&entry.command) != LessonCommandRole::Ignored).collect();
+    let included: Vec<&CommandHistoryEntry> = set_up.iter().chain(done.iter().copied()).collect();
     let mut made = external_topic_creations(&included, &history.topics);
     made.append(&mut set_up);
     let lines: Vec<String> = done.iter().map(|entry| entry.command.to_string()).take(3).collect();
@@ -263,7 +263,7 @@ pub fn lesson_from_history(history: &CommandHistory, name: &str) -> Result<Strin
 pub fn lesson_duration(history: &CommandHistory) -> Duration {
     let all = resolve_undos(&history.entries);
     let since = &all[lesson_start_index(&all).unwrap_or(0)..];
-    let first = since.iter().find(|entry| command_kind(&entry.command) == LessonCommandKind::Fault);
+    let first = since.iter().find(|entry| command_kind(&entry.command) == LessonCommandRole::Fault);
     history.now.saturating_sub(first.map_or(Duration::ZERO, |entry| entry.started_at))
 }
 
@@ -282,7 +282,7 @@ fn format_lesson_header(history: &CommandHistory, name: &str, lines: &str) -> St
 }
 
 /// Writes the commands before the first fault, at most two seconds apart.
-fn write_set_up(text: &mut String, set_up: &[HistoryEntry], end: Duration) {
+fn write_set_up(text: &mut String, set_up: &[CommandHistoryEntry], end: Duration) {
     if set_up.is_empty() {
         return;
     }
@@ -297,7 +297,7 @@ fn write_set_up(text: &mut String, set_up: &[HistoryEntry], end: Duration) {
     text.push_str("```\n");
 }
 
-fn write_entry(text: &mut String, entry: &HistoryEntry, after: Duration, has_output: bool) {
+fn write_entry(text: &mut String, entry: &CommandHistoryEntry, after: Duration, has_output: bool) {
     let summary = command_summary(&entry.command);
     match format_run_line(after) {
         Some(_) => writeln!(text, "\nAfter {}: {summary}.\n", format_elapsed(after)),

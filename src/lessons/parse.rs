@@ -16,7 +16,7 @@ use kafkarium_command::{ClusterPredicate, Command, CommandParseError, parse_line
 use kafkarium_engine::config::{ClusterConfig, Timing};
 use kafkarium_engine::controller::static_config::set_static;
 use kafkarium_observer::lesson_model::{
-    CommandBlock, ExpectedOutput, Lesson, LessonFocus, LessonLine, LessonLineAction, LessonPart, LessonScene,
+    CommandBlock, ExpectedOutput, Lesson, LessonCommand, LessonCommandAction, LessonFocus, LessonPart, LessonScene,
     Paragraph, QuizChoice, QuizQuestion, TextSpan,
 };
 use pulldown_cmark::{CodeBlockKind, Event, MetadataBlockKind, Options, Parser, Tag, TagEnd};
@@ -289,7 +289,7 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
         match block
             .lines
             .iter()
-            .find(|line| !matches!(line.action, LessonLineAction::Command(_) | LessonLineAction::Advance(_)))
+            .find(|line| !matches!(line.action, LessonCommandAction::Command(_) | LessonCommandAction::Advance(_)))
         {
             Some(line) => Err((outer.start, format!("`{}`: an aside has no reader", line.text))),
             None => Ok(block),
@@ -315,10 +315,10 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
                 let refused = text.strip_prefix(MUST_FAIL_PREFIX);
                 let action = parse_action(refused.unwrap_or(text)).map_err(|reason| (at, reason))?;
                 let must_fail = refused.is_some();
-                if must_fail && !matches!(action, LessonLineAction::Command(_)) {
+                if must_fail && !matches!(action, LessonCommandAction::Command(_)) {
                     return Err((at, format!("`{text}`: only a command can be refused")));
                 }
-                block.lines.push(LessonLine { number: self.line_of(at), text: text.to_owned(), must_fail, action });
+                block.lines.push(LessonCommand { number: self.line_of(at), text: text.to_owned(), must_fail, action });
             }
             at += length;
         }
@@ -438,20 +438,22 @@ fn parse_settings(text: &str) -> Result<Vec<KeyValueArg>, String> {
 }
 
 /// Parses a line of a block.
-fn parse_action(text: &str) -> Result<LessonLineAction, String> {
+fn parse_action(text: &str) -> Result<LessonCommandAction, String> {
     let (verb, rest) = text.split_once(' ').unwrap_or((text, ""));
     let rest = rest.trim();
     match verb {
         // A lesson's time passes only while a command runs, so `run until` is the same as `wait`.
-        "run" if !rest.is_empty() && !rest.starts_with("until") => parse_duration(rest).map(LessonLineAction::Advance),
+        "run" if !rest.is_empty() && !rest.starts_with("until") => {
+            parse_duration(rest).map(LessonCommandAction::Advance)
+        }
         "run" | "pause" | "step" | "rewind" | "branch" if !rest.starts_with("until") => {
             Err(format!("`{verb}` is the reader's, not the demo's: write `run 2s`"))
         }
         "pace" => SpeedFactor::from_str(rest)
-            .map(|speed| LessonLineAction::Pace(speed.permille))
+            .map(|speed| LessonCommandAction::Pace(speed.permille))
             .map_err(|error| error.clone()),
-        "focus" => LessonFocus::from_str(rest).map(LessonLineAction::LessonFocus),
-        "mark" if !rest.is_empty() => Ok(LessonLineAction::Mark(rest.to_owned())),
+        "focus" => LessonFocus::from_str(rest).map(LessonCommandAction::LessonFocus),
+        "mark" if !rest.is_empty() => Ok(LessonCommandAction::Mark(rest.to_owned())),
         "mark" => Err("`mark` needs a name".to_owned()),
         _ => {
             let line = rest.strip_prefix("until ").filter(|_| verb == "run").map(|what| format!("wait {what}"));
@@ -462,7 +464,7 @@ fn parse_action(text: &str) -> Result<LessonLineAction, String> {
             if command.is_console_local() {
                 return Err(format!("`{verb}` is about a console, not about a cluster"));
             }
-            Ok(LessonLineAction::Command(Box::<Command>::new(command)))
+            Ok(LessonCommandAction::Command(Box::<Command>::new(command)))
         }
     }
 }
@@ -509,7 +511,7 @@ mod tests {
         let expected = lesson.command_blocks().last().and_then(|block| block.expected.clone()).expect("an answer");
         assert_eq!((expected.text.as_str(), expected.line), ("1 up\n2 up", 23));
         assert_eq!(&lesson.source[expected.range], "1 up\n2 up\n");
-        assert!(matches!(&lesson.command_lines().nth(2).expect("a line").action, LessonLineAction::Command(wait)
+        assert!(matches!(&lesson.command_lines().nth(2).expect("a line").action, LessonCommandAction::Command(wait)
             if matches!(**wait, Command::Wait { .. })));
     }
 

@@ -5,7 +5,7 @@ use kafkarium_client::member::MemberOptions;
 use kafkarium_command::timeouts::{format_with_kafka_default, kafka_default_config};
 use kafkarium_command::{Command, ConsumeCommand};
 use kafkarium_engine::config::{ClusterConfig, Timing};
-use kafkarium_observer::lesson_model::{Lesson, LessonLineAction, LessonPart};
+use kafkarium_observer::lesson_model::{Lesson, LessonCommandAction, LessonPart};
 
 /// The longest sentence.
 const WORDS_MAX: usize = 24;
@@ -71,7 +71,7 @@ fn known_times(lesson: &Lesson) -> Vec<String> {
     ];
     let consumers = MemberOptions::new("", &[]);
     for line in lesson.command_lines() {
-        let LessonLineAction::Command(command) = &line.action else { continue };
+        let LessonCommandAction::Command(command) = &line.action else { continue };
         let Command::Consume(ConsumeCommand::Join(join)) = &**command else { continue };
         let session_ms = u64::try_from(join.consume.membership.session_timeout.as_millis()).expect("a short time");
         known.push(format_with_kafka_default(session_ms, u64::from(consumers.session_timeout_ms)));

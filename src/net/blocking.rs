@@ -4,7 +4,7 @@
 //! read-only cluster is not sent.
 
 use super::config::ConnectionConfig;
-use super::connection::{self, ActivityTracker, ReadyConnection};
+use super::connection::{self, ConnectionActivityTracker, ReadyConnection};
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::{RequestHeader, ResponseHeader};
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, StrBytes};
@@ -33,7 +33,7 @@ impl BlockingConnection {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         let runtime = runtime.map_err(|error| error.to_string())?;
         let config = Arc::new(config);
-        let tracker = ActivityTracker::without_driver();
+        let tracker = ConnectionActivityTracker::without_driver();
         let (address, connection) =
             runtime.block_on(connection::open_first_reachable(config.addresses.clone(), &config, &tracker));
         let connection = connection.map_err(|failure| format!("{address}: {failure}"))?;

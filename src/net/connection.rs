@@ -171,14 +171,14 @@ impl fmt::Display for ConnectError {
 
 /// The activity on a connection, by which a timeout distinguishes a slow response from none.
 #[derive(Debug, Default)]
-pub struct ConnectionStats {
+pub struct ConnectionActivity {
     /// Bytes of responses received so far.
     received_bytes: AtomicU64,
     /// The moment from which silence counts, in milliseconds of the driver's clock.
     last_activity_ms: AtomicU64,
 }
 
-impl ConnectionStats {
+impl ConnectionActivity {
     /// Bytes received so far.
     pub fn received_bytes(&self) -> u64 {
         self.received_bytes.load(Ordering::Relaxed)
@@ -192,16 +192,16 @@ impl ConnectionStats {
 
 /// Records the activity of a connection against the driver's clock.
 #[derive(Debug, Clone)]
-pub struct ActivityTracker {
-    pub activity: Arc<ConnectionStats>,
+pub struct ConnectionActivityTracker {
+    pub activity: Arc<ConnectionActivity>,
     /// When the clock began.
     pub started_at: Instant,
 }
 
-impl ActivityTracker {
+impl ConnectionActivityTracker {
     /// A tracker that no driver reads.
-    pub fn without_driver() -> ActivityTracker {
-        ActivityTracker { activity: Arc::default(), started_at: Instant::now() }
+    pub fn without_driver() -> ConnectionActivityTracker {
+        ConnectionActivityTracker { activity: Arc::default(), started_at: Instant::now() }
     }
 
     fn now_ms(&self) -> u64 {
@@ -246,7 +246,7 @@ pub async fn connect(addresses: &[SocketAddr]) -> Result<TcpStream, ConnectError
 pub struct BrokerStream {
     reader: Box<dyn AsyncRead + Send + Unpin>,
     writer: Box<dyn AsyncWrite + Send + Unpin>,
-    tracker: ActivityTracker,
+    tracker: ConnectionActivityTracker,
     /// Its version of TLS and cipher suite, if it is encrypted.
     pub encryption: Option<String>,
 }
@@ -264,7 +264,7 @@ impl BrokerStream {
         stream: TcpStream,
         address: &BrokerAddress,
         config: &ConnectionConfig,
-        tracker: ActivityTracker,
+        tracker: ConnectionActivityTracker,
     ) -> Result<BrokerStream, ConnectError> {
         let Some(tls) = &config.tls else {
             let (reader, writer) = stream.into_split();
@@ -401,7 +401,7 @@ pub(super) struct ReadyConnection {
 async fn open(
     address: &BrokerAddress,
     config: &ConnectionConfig,
-    tracker: ActivityTracker,
+    tracker: ConnectionActivityTracker,
 ) -> Result<ReadyConnection, ConnectError> {
     let addresses = resolve(address).await?;
     prefetch_token(config).await?;
@@ -431,7 +431,7 @@ impl ReadyConnection {
 pub(super) async fn open_first_reachable(
     addresses: Vec<BrokerAddress>,
     config: &Arc<ConnectionConfig>,
-    tracker: &ActivityTracker,
+    tracker: &ConnectionActivityTracker,
 ) -> (BrokerAddress, Result<ReadyConnection, ConnectError>) {
     let mut remaining = addresses.into_iter();
     let mut attempts = JoinSet::new();
@@ -473,7 +473,7 @@ pub(super) async fn run_connection(
     config: &ConnectionConfig,
     requests: mpsc::UnboundedReceiver<QueuedRequest>,
     events: &mpsc::UnboundedSender<ConnectionEvent>,
-    tracker: ActivityTracker,
+    tracker: ConnectionActivityTracker,
 ) -> Result<(), ConnectError> {
     // Only responses after the setup count as received.
     tracker.activity.received_bytes.store(0, Ordering::Relaxed);
@@ -515,7 +515,7 @@ struct RequestWriter<'a> {
     versions: ApiVersionRanges,
     in_flight: &'a InFlightRequests,
     events: &'a mpsc::UnboundedSender<ConnectionEvent>,
-    tracker: &'a ActivityTracker,
+    tracker: &'a ConnectionActivityTracker,
     /// The last correlation id.
     correlation_id: i32,
     /// From here on the session is renewed before the next request.
@@ -614,7 +614,7 @@ async fn read_responses(
     mut reader: Box<dyn AsyncRead + Send + Unpin>,
     in_flight: &InFlightRequests,
     events: &mpsc::UnboundedSender<ConnectionEvent>,
-    tracker: &ActivityTracker,
+    tracker: &ConnectionActivityTracker,
     response_count: &mut u64,
 ) -> Result<(), ConnectError> {
     let broken = |reason: &str| ConnectError::new(ConnectStep::Requests, reason);
@@ -647,7 +647,7 @@ async fn read_responses(
 }
 
 /// The next frame, without its length.
-async fn read_frame(reader: &mut (impl AsyncRead + Unpin), tracker: &ActivityTracker) -> io::Result<Bytes> {
+async fn read_frame(reader: &mut (impl AsyncRead + Unpin), tracker: &ConnectionActivityTracker) -> io::Result<Bytes> {
     let mut prefix = [0; 4];
     reader.read_exact(&mut prefix).await?;
     tracker.record_received(prefix.len());

@@ -10,7 +10,8 @@
 use super::address::BrokerAddress;
 use super::config::ConnectionConfig;
 use super::connection::{
-    ActivityTracker, BrokerStream, ConnectError, ConnectErrorKind, ConnectStep, connect, prefetch_token, resolve,
+    BrokerStream, ConnectError, ConnectErrorKind, ConnectStep, ConnectionActivityTracker, connect, prefetch_token,
+    resolve,
 };
 use super::tcp_transport::TcpTransport;
 use kafka_protocol::messages::{ApiVersionsRequest, DescribeClusterRequest};
@@ -27,7 +28,7 @@ use tokio::time::Instant;
 
 /// The result of one step of `clusters test`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct ConnectionCheckResult {
+pub struct ConnectionCheckStep {
     pub step: &'static str,
     /// The broker of this step; `None`: the cluster.
     pub broker: Option<String>,
@@ -73,7 +74,7 @@ const OPERATIONS: [(u32, &str); 8] = [
 ///
 /// # Errors
 /// If no step is possible: the system has no sockets left.
-pub fn run(config: &ConnectionConfig) -> io::Result<Vec<ConnectionCheckResult>> {
+pub fn run(config: &ConnectionConfig) -> io::Result<Vec<ConnectionCheckStep>> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let mut checks = Vec::new();
     let mut is_reached = false;
@@ -96,7 +97,7 @@ pub fn run(config: &ConnectionConfig) -> io::Result<Vec<ConnectionCheckResult>> 
 async fn check_broker(
     address: &BrokerAddress,
     config: &ConnectionConfig,
-) -> (Vec<ConnectionCheckResult>, Option<ConnectErrorKind>) {
+) -> (Vec<ConnectionCheckStep>, Option<ConnectErrorKind>) {
     let mut checks = Vec::new();
     let ended = run_steps(address, config, &mut checks).await.err().map(|error| error.clarify_cert_error(config));
     let cause = ended.as_ref().map(|error| error.kind);
@@ -116,14 +117,14 @@ fn step_name(step: ConnectStep) -> &'static str {
     }
 }
 
-fn broker_check_result(step: &'static str, address: &BrokerAddress, ok: bool, text: String) -> ConnectionCheckResult {
-    ConnectionCheckResult { step, broker: Some(address.to_string()), ok, text }
+fn broker_check_result(step: &'static str, address: &BrokerAddress, ok: bool, text: String) -> ConnectionCheckStep {
+    ConnectionCheckStep { step, broker: Some(address.to_string()), ok, text }
 }
 
 async fn run_steps(
     address: &BrokerAddress,
     config: &ConnectionConfig,
-    checks: &mut Vec<ConnectionCheckResult>,
+    checks: &mut Vec<ConnectionCheckStep>,
 ) -> Result<(), ConnectError> {
     let mut done = |step, text| checks.push(broker_check_result(step_name(step), address, true, text));
     let found = resolve(address).await?;
@@ -134,7 +135,8 @@ async fn run_steps(
     let started_at = Instant::now();
     let stream = connect(&found).await?;
     done(ConnectStep::Connect, format!("{} answers after {} ms", address.port, started_at.elapsed().as_millis()));
-    let mut line = BrokerStream::from_tcp_stream(stream, address, config, ActivityTracker::without_driver()).await?;
+    let mut line =
+        BrokerStream::from_tcp_stream(stream, address, config, ConnectionActivityTracker::without_driver()).await?;
     done(
         ConnectStep::Tls,
         match &line.encryption {
@@ -161,12 +163,12 @@ async fn run_steps(
 }
 
 /// What the cluster reports: its version, our rights, its brokers.
-fn check_cluster(config: &ConnectionConfig, checks: &mut Vec<ConnectionCheckResult>) -> io::Result<()> {
+fn check_cluster(config: &ConnectionConfig, checks: &mut Vec<ConnectionCheckStep>) -> io::Result<()> {
     let mut transport = TcpTransport::from_config(config.clone())?;
     let mut record = |step, outcome: Result<String, String>| {
         let ok = outcome.is_ok();
         let text = outcome.unwrap_or_else(|reason| reason);
-        checks.push(ConnectionCheckResult { step, broker: None, ok, text });
+        checks.push(ConnectionCheckStep { step, broker: None, ok, text });
         ok
     };
     let outcome = transport.send(RequestTarget::Any, MetadataCache::build_request(None, false));
@@ -202,7 +204,7 @@ fn check_cluster(config: &ConnectionConfig, checks: &mut Vec<ConnectionCheckResu
     let failed: Vec<String> = found
         .iter()
         .filter_map(|(broker, address, failed)| {
-            let ConnectionCheckResult { step, text, .. } = failed.as_ref()?;
+            let ConnectionCheckStep { step, text, .. } = failed.as_ref()?;
             Some(format!("broker {broker} advertises {address}, and there {step} fails: {text}"))
         })
         .collect();

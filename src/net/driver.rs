@@ -7,8 +7,8 @@
 use crate::address::BrokerAddress;
 use crate::config::{self, ConnectionConfig};
 use crate::connection::{
-    self, ActivityTracker, ConnectErrorKind, ConnectStep, ConnectionEvent, ConnectionStats, ConnectionTarget,
-    QueuedRequest,
+    self, ConnectErrorKind, ConnectStep, ConnectionActivity, ConnectionActivityTracker, ConnectionEvent,
+    ConnectionTarget, QueuedRequest,
 };
 use kafkarium_client::address_rotation::AddressRotation;
 use kafkarium_client::{Client, OutgoingRequest, RequestError, RequestErrorKind, RequestResult, RequestTarget};
@@ -29,7 +29,7 @@ struct ConnectionHandle {
     requests: mpsc::UnboundedSender<QueuedRequest>,
     in_flight: VecDeque<u64>,
     task: tokio::task::JoinHandle<()>,
-    activity: Arc<ConnectionStats>,
+    activity: Arc<ConnectionActivity>,
 }
 
 /// The timeout of a request.
@@ -231,7 +231,7 @@ impl<M: Client> TcpDriver<M> {
         let connection_id = self.last_connection_id;
         let (requests, receiver) = mpsc::unbounded_channel();
         let (event_sender, config, at) = (self.event_sender.clone(), Arc::clone(&self.config), destination.clone());
-        let tracker = ActivityTracker { activity: Arc::default(), started_at: self.started_at };
+        let tracker = ConnectionActivityTracker { activity: Arc::default(), started_at: self.started_at };
         let activity = Arc::clone(&tracker.activity);
         let task = tokio::spawn(async move {
             let (address, opened) = connection::open_first_reachable(addresses, &config, &tracker).await;

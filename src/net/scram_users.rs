@@ -18,9 +18,9 @@ use kafkarium_admin::{format_table, str_bytes};
 use kafkarium_client::sasl::SaslMechanism;
 use kafkarium_client::secret::Secret;
 use kafkarium_command::access::CredentialJson;
-use kafkarium_command::{CredentialCommand, Reply};
+use kafkarium_command::{Reply, ScramUserCommand};
 use kafkarium_engine::access::scram::{mechanism_code, mechanism_from_code};
-use kafkarium_observer::view::NewPassword;
+use kafkarium_observer::view::NewScramCredential;
 use kafkarium_protocol::error::ErrorCode;
 use serde_json::json;
 use std::num::NonZeroU32;
@@ -129,8 +129,8 @@ fn alter_credentials(
 }
 
 /// Sets a new password, hashed `iterations` times.
-pub(crate) fn run_set_password(new: &NewPassword, iterations: NonZeroU32, config: ConnectionConfig) -> Reply {
-    let NewPassword { user, mechanism, password } = new;
+pub(crate) fn run_set_password(new: &NewScramCredential, iterations: NonZeroU32, config: ConnectionConfig) -> Reply {
+    let NewScramCredential { user, mechanism, password } = new;
     let result = BlockingConnection::open(config)
         .and_then(|mut connection| set_password(user, *mechanism, iterations, password, &mut connection));
     match result {
@@ -140,10 +140,10 @@ pub(crate) fn run_set_password(new: &NewPassword, iterations: NonZeroU32, config
 }
 
 /// Runs a command about SCRAM users.
-pub(crate) fn run_credential_command(command: &CredentialCommand, config: ConnectionConfig) -> Reply {
+pub(crate) fn run_credential_command(command: &ScramUserCommand, config: ConnectionConfig) -> Reply {
     let reply = BlockingConnection::open(config).and_then(|mut connection| match command {
-        CredentialCommand::List => list_users(&mut connection),
-        CredentialCommand::Remove { name } => remove_user(name, &mut connection),
+        ScramUserCommand::List => list_users(&mut connection),
+        ScramUserCommand::Remove { name } => remove_user(name, &mut connection),
     });
     reply.unwrap_or_else(Reply::failed)
 }

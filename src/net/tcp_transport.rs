@@ -12,8 +12,8 @@ use kafkarium_client::metadata::MetadataCache;
 use kafkarium_client::{
     Client, OutgoingRequest, PollOutput, RequestError, RequestErrorKind, RequestResult, RequestTarget,
 };
-use kafkarium_command::{CredentialCommand, Reply};
-use kafkarium_observer::view::NewPassword;
+use kafkarium_command::{Reply, ScramUserCommand};
+use kafkarium_observer::view::NewScramCredential;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
@@ -181,7 +181,7 @@ impl TcpTransport {
     }
 
     /// Sets a user's password, hashed `iterations` times.
-    pub fn set_scram_password(&self, new: &NewPassword, iterations: NonZeroU32) -> Reply {
+    pub fn set_scram_password(&self, new: &NewScramCredential, iterations: NonZeroU32) -> Reply {
         scram_users::run_set_password(new, iterations, self.connection_config())
     }
 
@@ -255,7 +255,7 @@ impl TcpTransport {
 }
 
 impl Transport for TcpTransport {
-    fn run_scram_command(&mut self, command: &CredentialCommand) -> Reply {
+    fn run_scram_command(&mut self, command: &ScramUserCommand) -> Reply {
         scram_users::run_credential_command(command, self.connection_config())
     }
 

@@ -301,20 +301,20 @@ fn explain_handshake_error(error: io::Error, host: &str) -> io::Error {
     }
     let explanation = tls_cause(&error).and_then(|cause| explain_tls_error(cause, host));
     let rejects_client_certificate = is_client_certificate_rejection(&error);
-    explanation.map_or(error, |message| io::Error::other(HandshakeError { message, rejects_client_certificate }))
+    explanation.map_or(error, |message| io::Error::other(TlsHandshakeError { message, rejects_client_certificate }))
 }
 
 /// A failed handshake, explained for the user.
 #[derive(Debug, thiserror::Error)]
 #[error("{message}")]
-struct HandshakeError {
+struct TlsHandshakeError {
     message: String,
     rejects_client_certificate: bool,
 }
 
 /// Whether the other side ended the connection because of our certificate.
 pub(crate) fn is_client_certificate_rejection(error: &io::Error) -> bool {
-    match error.get_ref().and_then(|cause| cause.downcast_ref::<HandshakeError>()) {
+    match error.get_ref().and_then(|cause| cause.downcast_ref::<TlsHandshakeError>()) {
         Some(handshake) => handshake.rejects_client_certificate,
         None => matches!(tls_cause(error), Some(Error::AlertReceived(alert)) if CERTIFICATE_ALERTS.contains(alert)),
     }

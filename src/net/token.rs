@@ -8,7 +8,7 @@
 //! Not here: the content of a token, which the brokers check.
 
 use super::http;
-use super::token_parser::{self, ParsedToken};
+use super::token_parser::{self, ParsedOAuthToken};
 use base64::Engine as _;
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD};
 use kafkarium_client::secret::Secret;
@@ -102,12 +102,12 @@ pub struct OAuthTokenProvider {
     pub extensions: Vec<(String, String)>,
     /// Whether they are for Google's managed Kafka, and their account, if it is configured.
     pub google: Option<Option<String>>,
-    cached: Mutex<Option<CachedToken>>,
+    cached: Mutex<Option<CachedOAuthToken>>,
 }
 
 /// A token, and how long it is used.
 #[derive(Debug, Clone)]
-struct CachedToken {
+struct CachedOAuthToken {
     text: Secret,
     refresh_at: Instant,
 }
@@ -146,14 +146,14 @@ impl OAuthTokenProvider {
             OAuthTokenSource::TokenEndpoint(_) => "the token endpoint's answer holds no token".to_owned(),
             _ => "the command for the token printed none".to_owned(),
         })?;
-        let ParsedToken { token: text, lifetime, .. } = self.to_broker_token(token)?;
+        let ParsedOAuthToken { token: text, lifetime, .. } = self.to_broker_token(token)?;
         let refresh_at = Instant::now() + lifetime.map_or(DEFAULT_LIFETIME, |lifetime| lifetime.mul_f64(0.8));
-        *cached = Some(CachedToken { text: text.clone(), refresh_at });
+        *cached = Some(CachedOAuthToken { text: text.clone(), refresh_at });
         Ok(text)
     }
 
     /// A token in the form that the cluster accepts.
-    fn to_broker_token(&self, token: ParsedToken) -> Result<ParsedToken, String> {
+    fn to_broker_token(&self, token: ParsedOAuthToken) -> Result<ParsedOAuthToken, String> {
         match &self.google {
             Some(account) => token.into_google_jwt(account.as_deref()),
             None => Ok(token),

@@ -4,7 +4,7 @@
 
 use crate::config::ConnectionConfig;
 use crate::tcp_transport::TcpTransport;
-use kafkarium_admin::groups::topic_lock::{LockGroupMember, MemberGeneration, TopicLockStatus};
+use kafkarium_admin::groups::topic_lock::{MemberIdAndGeneration, TopicLockMember, TopicLockStatus};
 use kafkarium_client::metadata::TopicPartition;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
@@ -23,12 +23,12 @@ struct TopicLockState {
 }
 
 #[derive(Debug)]
-struct TopicLockShared {
+struct TopicLockCondvar {
     state: Mutex<TopicLockState>,
     changed: Condvar,
 }
 
-impl TopicLockShared {
+impl TopicLockCondvar {
     fn lock_state(&self) -> MutexGuard<'_, TopicLockState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -57,7 +57,7 @@ pub enum TopicLockError {
 /// An exclusive lock on topics, held through membership in a group. Dropping it releases the topics.
 #[derive(Debug)]
 pub struct TopicLock {
-    shared: Arc<TopicLockShared>,
+    shared: Arc<TopicLockCondvar>,
     thread: Option<JoinHandle<()>>,
 }
 
@@ -72,8 +72,8 @@ impl TopicLock {
         partitions: &[TopicPartition],
     ) -> Result<TopicLock, TopicLockError> {
         let state = TopicLockState { status: TopicLockStatus::Pending, is_leaving: false };
-        let shared = Arc::new(TopicLockShared { state: Mutex::new(state), changed: Condvar::new() });
-        let member = LockGroupMember::new(group, partitions);
+        let shared = Arc::new(TopicLockCondvar { state: Mutex::new(state), changed: Condvar::new() });
+        let member = TopicLockMember::new(group, partitions);
         let thread_shared = Arc::clone(&shared);
         let thread = std::thread::Builder::new().name("claim".to_owned());
         let thread = thread.spawn(move || hold_lock(member, &config, &thread_shared));
@@ -95,10 +95,10 @@ impl TopicLock {
     }
 
     /// The identity for commits. After the lock is lost, the coordinator refuses it.
-    pub fn member_generation(&self) -> MemberGeneration {
+    pub fn member_generation(&self) -> MemberIdAndGeneration {
         match &self.shared.lock_state().status {
             TopicLockStatus::Held(membership) | TopicLockStatus::Ended(membership, _) => membership.clone(),
-            TopicLockStatus::Pending | TopicLockStatus::HeldByOthers => MemberGeneration::default(),
+            TopicLockStatus::Pending | TopicLockStatus::HeldByOthers => MemberIdAndGeneration::default(),
         }
     }
 }
@@ -113,7 +113,7 @@ impl Drop for TopicLock {
 }
 
 /// Joins, and sends heartbeats until it has to leave or is removed.
-fn hold_lock(mut member: LockGroupMember, access: &ConnectionConfig, shared: &TopicLockShared) {
+fn hold_lock(mut member: TopicLockMember, access: &ConnectionConfig, shared: &TopicLockCondvar) {
     let began = Instant::now();
     loop {
         let mut transport = match TcpTransport::from_config(access.clone()) {

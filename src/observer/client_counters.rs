@@ -33,7 +33,7 @@ const METRICS_BYTES_MAX: usize = 1024 * 1024;
 
 /// Whether records go into a topic or come out of it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum TrafficDirection {
+pub enum TopicTrafficDirection {
     /// Into it.
     Writes,
     /// Out of it.
@@ -91,7 +91,7 @@ pub struct ConnectionTrafficReport {
     /// The client at its other end.
     pub identity: Arc<ConnectionIdentity>,
     /// The records that passed since the last report, by topic.
-    pub flows: BTreeMap<(TopicId, TrafficDirection), TransferCounts>,
+    pub flows: BTreeMap<(TopicId, TopicTrafficDirection), TransferCounts>,
     /// The longest time between a response with records and the next fetch, in milliseconds.
     pub pause_ms: u64,
     /// The longest throttle time because the client has used up a quota, in milliseconds.
@@ -113,11 +113,11 @@ struct UnackedBatch {
 }
 
 #[derive(Debug, Clone, Default)]
-struct ConnectionCounters {
+struct ConnectionTrafficCounters {
     identity: Arc<ConnectionIdentity>,
     /// In the order of their requests, and within a request in the order of its partitions.
     pending: VecDeque<UnackedBatch>,
-    flows: BTreeMap<(TopicId, TrafficDirection), TransferCounts>,
+    flows: BTreeMap<(TopicId, TopicTrafficDirection), TransferCounts>,
     /// The topics that it fetches.
     reads: BTreeSet<TopicId>,
     /// When it received records, until its next fetch.
@@ -136,7 +136,7 @@ struct ConnectionCounters {
 /// Counts the records that each connection of a broker writes and reads.
 #[derive(Debug, Clone, Default)]
 pub struct ClientTrafficCounters {
-    connections: BTreeMap<ConnectionId, ConnectionCounters>,
+    connections: BTreeMap<ConnectionId, ConnectionTrafficCounters>,
     /// The connections with something to report.
     changed: Vec<ConnectionId>,
     closed: VecDeque<ConnectionTrafficReport>,
@@ -152,7 +152,8 @@ impl ClientTrafficCounters {
         image: &MetadataImage,
         now: Instant,
     ) {
-        let counters = self.connections.entry(connection).or_insert_with(|| ConnectionCounters::new(header, now));
+        let counters =
+            self.connections.entry(connection).or_insert_with(|| ConnectionTrafficCounters::new(header, now));
         let has_changed = match request {
             Request::Produce(produce) => counters.on_produce(token, produce, image),
             Request::Fetch(fetch) => {
@@ -220,11 +221,15 @@ impl ClientTrafficCounters {
     }
 }
 
-impl ConnectionCounters {
-    fn new(header: &RequestHeader, now: Instant) -> ConnectionCounters {
+impl ConnectionTrafficCounters {
+    fn new(header: &RequestHeader, now: Instant) -> ConnectionTrafficCounters {
         let client_id = Arc::from(header.client_id.as_deref().unwrap_or_default());
         let identity = ConnectionIdentity { client_id, host: header.client_host, ..ConnectionIdentity::default() };
-        ConnectionCounters { identity: Arc::new(identity), reported_at: now, ..ConnectionCounters::default() }
+        ConnectionTrafficCounters {
+            identity: Arc::new(identity),
+            reported_at: now,
+            ..ConnectionTrafficCounters::default()
+        }
     }
 
     fn take_report(&mut self, connection: ConnectionId, now: Instant) -> ConnectionTrafficReport {
@@ -245,7 +250,7 @@ impl ConnectionCounters {
         let mut is_new = is_due;
         for id in topics {
             if self.reads.insert(id) || is_due {
-                self.flows.entry((id, TrafficDirection::Reads)).or_default();
+                self.flows.entry((id, TopicTrafficDirection::Reads)).or_default();
                 is_new = true;
             }
         }
@@ -326,7 +331,7 @@ impl ConnectionCounters {
         let mut has_written = false;
         for batch in self.pending.drain(from..to) {
             if codes.next().is_none_or(|code| code == ErrorCode::None.code()) && !batch.topic.is_none() {
-                let flow = self.flows.entry((batch.topic, TrafficDirection::Writes)).or_default();
+                let flow = self.flows.entry((batch.topic, TopicTrafficDirection::Writes)).or_default();
                 flow.add(batch.records, batch.bytes, now, batch.timestamp_ms);
                 has_written = true;
             }
@@ -341,7 +346,7 @@ impl ConnectionCounters {
             let mut batches = topic.partitions.iter().flat_map(|partition| &partition.records).peekable();
             let Some(first) = batches.peek().map(|batch| batch.header.base_timestamp) else { continue };
             let Some(id) = resolve_topic_id(image, &topic.name, topic.id) else { continue };
-            let flow = self.flows.entry((id, TrafficDirection::Reads)).or_default();
+            let flow = self.flows.entry((id, TopicTrafficDirection::Reads)).or_default();
             // Clients do not return transaction markers to the application.
             for batch in batches.filter(|batch| !batch.header.is_control()) {
                 flow.add(batch.header.record_count, Batch::size(batch), now, first);
@@ -367,7 +372,7 @@ impl ConnectionCounters {
                 let Some(records) = partition.records.as_ref().filter(|_| acquired > 0) else { continue };
                 let timestamp_ms =
                     records.first_chunk::<HEADER_SIZE>().map_or(0, |head| BatchHeader::parse(head).base_timestamp);
-                let flow = self.flows.entry((TopicId(topic.topic_id), TrafficDirection::Reads)).or_default();
+                let flow = self.flows.entry((TopicId(topic.topic_id), TopicTrafficDirection::Reads)).or_default();
                 flow.add(i32::try_from(acquired).unwrap_or(i32::MAX), records.len(), now, timestamp_ms);
                 has_read = true;
             }
@@ -485,7 +490,7 @@ mod tests {
         client_counters.on_response((CONNECTION, RequestToken(2)), Some(&produced(&[0, 0])), &image, at(3));
         client_counters.on_response((CONNECTION, RequestToken(1)), Some(&produced(&[0, 6])), &image, at(4));
         let report = client_counters.take_reports(at(5));
-        let flow = report[0].flows[&(ORDERS, TrafficDirection::Writes)];
+        let flow = report[0].flows[&(ORDERS, TopicTrafficDirection::Writes)];
         assert_eq!((report.len(), flow.records, flow.at, flow.timestamp_ms), (1, 17, Some(at(4)), 5_000));
         assert_eq!(flow.bytes, 3 * batch(1).size() as u64);
         assert_eq!(&*report[0].identity.client_id, "shop");
@@ -499,7 +504,7 @@ mod tests {
         );
         client_counters.on_response((CONNECTION, RequestToken(3)), None, &image, at(7));
         assert_eq!(
-            client_counters.take_reports(at(8))[0].flows[&(ORDERS, TrafficDirection::Writes)].records,
+            client_counters.take_reports(at(8))[0].flows[&(ORDERS, TopicTrafficDirection::Writes)].records,
             5,
             "acks=0"
         );
@@ -514,7 +519,7 @@ mod tests {
         };
         send_fetch(&mut client_counters, 1);
         assert_eq!(
-            client_counters.take_reports(at(2))[0].flows[&(ORDERS, TrafficDirection::Reads)],
+            client_counters.take_reports(at(2))[0].flows[&(ORDERS, TopicTrafficDirection::Reads)],
             TransferCounts::default()
         );
         send_fetch(&mut client_counters, 3);
@@ -530,7 +535,7 @@ mod tests {
         client_counters.on_response((CONNECTION, RequestToken(5)), Some(&Response::Fetch(reply)), &image, at(20_000));
         send_fetch(&mut client_counters, 26_000);
         let report = client_counters.take_reports(at(26_000));
-        assert_eq!((report[0].flows[&(ORDERS, TrafficDirection::Reads)].records, report[0].pause_ms), (10, 6_000));
+        assert_eq!((report[0].flows[&(ORDERS, TopicTrafficDirection::Reads)].records, report[0].pause_ms), (10, 6_000));
     }
 
     #[test]

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 /// A command that was run.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct HistoryEntry {
+pub struct CommandHistoryEntry {
     /// When it began, in cluster time.
     pub started_at: Duration,
     /// When it ended.
@@ -23,7 +23,7 @@ pub struct CommandHistory {
     /// The seed of a simulated cluster.
     pub seed: Option<u64>,
     /// The commands, the oldest first.
-    pub entries: Vec<HistoryEntry>,
+    pub entries: Vec<CommandHistoryEntry>,
     /// The users' topics that exist, each as the command that creates one like it.
     pub topics: Vec<TopicCommand>,
     /// The present cluster time.

@@ -141,26 +141,26 @@ impl TextSpan {
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct CommandBlock {
     /// One command a line.
-    pub lines: Vec<LessonLine>,
+    pub lines: Vec<LessonCommand>,
     /// The expected output of the last one, if the lesson has it.
     pub expected: Option<ExpectedOutput>,
 }
 
 /// One command of a block.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LessonLine {
+pub struct LessonCommand {
     /// Its line in the file, from 1.
     pub number: usize,
     /// Its text in the file.
     pub text: String,
     /// Whether the command has to fail (`! produce …`): its output is then the reason.
     pub must_fail: bool,
-    pub action: LessonLineAction,
+    pub action: LessonCommandAction,
 }
 
 /// What a line of a block does.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum LessonLineAction {
+pub enum LessonCommandAction {
     /// A command of the command language.
     Command(Box<Command>),
     /// `run 2s`: time passes.
@@ -224,7 +224,7 @@ pub enum ShownLessonPart {
     /// A command that was run.
     Command {
         /// The line of the lesson.
-        line: LessonLine,
+        line: LessonCommand,
         /// The output of the command; may be empty.
         output: String,
     },
@@ -265,7 +265,7 @@ pub struct QuizChoice {
 
 impl Lesson {
     /// Every command that changes its cluster, in order, without hidden commands.
-    pub fn command_lines(&self) -> impl Iterator<Item = &LessonLine> {
+    pub fn command_lines(&self) -> impl Iterator<Item = &LessonCommand> {
         self.command_blocks().flat_map(|block| &block.lines)
     }
 

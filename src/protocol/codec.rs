@@ -252,7 +252,7 @@ pub fn decode_request(mut frame: Bytes) -> Result<(RequestHeader, Request), Deco
     match walk::validate(&frame, schema::request(api), version, walk::MAX_REQUEST_ELEMENTS) {
         // Kafka ignores bytes after the last field. librdkafka depends on that: it adds three bytes to a request for
         // the metadata of all topics.
-        Ok(()) | Err(walk::WireFormatError::TrailingBytes(_)) => {}
+        Ok(()) | Err(walk::WireDecodeError::TrailingBytes(_)) => {}
         Err(error) => return Err(malformed(error.to_string())),
     }
     let (mut body, library_version) =

@@ -6,7 +6,7 @@
 use crate::api::ApiKey;
 use crate::codec::{self, DecodeError};
 use crate::schema::{self, FieldType, Schema};
-use crate::walk::{self, WireFieldVisitor, WireFormatError};
+use crate::walk::{self, WireDecodeError, WireFieldVisitor};
 use std::ops::Range;
 
 /// The fields of one frame, in their order.
@@ -17,7 +17,7 @@ pub struct FrameFieldTree {
     /// How many fields were omitted because of the limit.
     pub omitted: usize,
     /// Why the walk ended before the frame's end.
-    pub error: Option<WireFormatError>,
+    pub error: Option<WireDecodeError>,
 }
 
 #[derive(Debug, Clone, PartialEq)]

@@ -165,7 +165,7 @@ pub(super) fn fallback_version(api: ApiKey, version: i16) -> Option<i16> {
 
 /// A structure or an array whose end the walk has not reached yet.
 #[derive(Default)]
-struct UnclosedContainer {
+struct UnclosedWireContainer {
     is_structure: bool,
     /// The end of its last field without a tag; the tagged fields follow.
     untagged_end: usize,
@@ -184,7 +184,7 @@ struct TaggedFieldRewriter<'a> {
     fields: Vec<&'static NewVersionField>,
     /// Whether to move the later fields to tags; otherwise it moves them back.
     to_tags: bool,
-    open: Vec<UnclosedContainer>,
+    open: Vec<UnclosedWireContainer>,
     edits: Vec<ByteEdit>,
 }
 
@@ -204,7 +204,7 @@ impl TaggedFieldRewriter<'_> {
     }
 
     /// Handles the end of a structure: moves its later fields.
-    fn on_struct_end(&mut self, open: UnclosedContainer, end: usize) {
+    fn on_struct_end(&mut self, open: UnclosedWireContainer, end: usize) {
         let mut rest = &self.body[open.untagged_end..end];
         let Ok(count) = take_u32(&mut rest) else { return };
         if self.to_tags {
@@ -268,7 +268,7 @@ impl TaggedFieldRewriter<'_> {
 impl WireFieldVisitor for TaggedFieldRewriter<'_> {
     fn enter_container(&mut self, _: &'static str, _: Option<usize>, kind: FieldType, at: usize) {
         let is_structure = matches!(kind, FieldType::Struct(_));
-        self.open.push(UnclosedContainer { is_structure, untagged_end: at, ..UnclosedContainer::default() });
+        self.open.push(UnclosedWireContainer { is_structure, untagged_end: at, ..UnclosedWireContainer::default() });
     }
 
     fn exit_container(&mut self, at: usize) {
@@ -300,17 +300,17 @@ impl WireFieldVisitor for TaggedFieldRewriter<'_> {
     }
 }
 
-fn rewrite_fields(body: &[u8], schema: &Schema, version: i16, to_tags: bool) -> Result<Bytes, walk::WireFormatError> {
+fn rewrite_fields(body: &[u8], schema: &Schema, version: i16, to_tags: bool) -> Result<Bytes, walk::WireDecodeError> {
     let fields: Vec<&'static NewVersionField> =
         ALL.iter().copied().filter(|added| added.message == schema.name).collect();
     if fields.is_empty() {
         return Ok(Bytes::copy_from_slice(body));
     }
-    let root = UnclosedContainer { is_structure: true, ..UnclosedContainer::default() };
+    let root = UnclosedWireContainer { is_structure: true, ..UnclosedWireContainer::default() };
     let mut rewriter = TaggedFieldRewriter { body, fields, to_tags, open: vec![root], edits: Vec::new() };
     let end = match walk::walk(body, 0, schema, version, walk::MAX_RESPONSE_ELEMENTS, &mut rewriter) {
         Ok(()) => body.len(),
-        Err(walk::WireFormatError::TrailingBytes(rest)) => body.len() - rest,
+        Err(walk::WireDecodeError::TrailingBytes(rest)) => body.len() - rest,
         Err(error) => return Err(error),
     };
     if let Some(root) = rewriter.open.pop() {
@@ -323,7 +323,7 @@ fn rewrite_fields(body: &[u8], schema: &Schema, version: i16, to_tags: bool) -> 
 ///
 /// # Errors
 /// If the bytes are not a valid body.
-pub(super) fn to_fallback_version(body: &Bytes, schema: &Schema, version: i16) -> Result<Bytes, walk::WireFormatError> {
+pub(super) fn to_fallback_version(body: &Bytes, schema: &Schema, version: i16) -> Result<Bytes, walk::WireDecodeError> {
     rewrite_fields(body, schema, version, true)
 }
 
@@ -335,7 +335,7 @@ pub(super) fn from_fallback_version(
     body: &[u8],
     schema: &Schema,
     fallback: i16,
-) -> Result<Bytes, walk::WireFormatError> {
+) -> Result<Bytes, walk::WireDecodeError> {
     rewrite_fields(body, schema, fallback, false)
 }
 

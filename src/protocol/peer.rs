@@ -11,17 +11,17 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The event that caused something: its broker, and its number there. Hosts (commands, links) use [`EventId::HOST`] as
+/// The event that caused something: its broker, and its number there. Hosts (commands, links) use [`CausalEventId::HOST`] as
 /// the broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct EventId {
+pub struct CausalEventId {
     /// The broker of the event.
     pub broker: BrokerId,
     /// Its number there, from 1.
     pub seq: u64,
 }
 
-impl EventId {
+impl CausalEventId {
     /// The "broker" of events that a host adds.
     pub const HOST: BrokerId = BrokerId(0);
 }
@@ -31,7 +31,7 @@ impl EventId {
 pub struct PeerMessage {
     /// Matches a response to its request. The sender chooses it, and never repeats it.
     pub correlation_id: u64,
-    pub cause: Option<EventId>,
+    pub cause: Option<CausalEventId>,
     /// The request or response.
     pub body: PeerMessageBody,
 }

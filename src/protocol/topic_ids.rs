@@ -48,10 +48,10 @@ impl FieldByteRanges {
         body: &[u8],
         schema: &Schema,
         version: i16,
-    ) -> Result<FieldByteRanges, walk::WireFormatError> {
+    ) -> Result<FieldByteRanges, walk::WireDecodeError> {
         let mut positions = FieldByteRanges { field, ranges: Vec::new() };
         match walk::walk(body, 0, schema, version, walk::MAX_RESPONSE_ELEMENTS, &mut positions) {
-            Ok(()) | Err(walk::WireFormatError::TrailingBytes(_)) => Ok(positions),
+            Ok(()) | Err(walk::WireDecodeError::TrailingBytes(_)) => Ok(positions),
             Err(error) => Err(error),
         }
     }
@@ -78,7 +78,7 @@ impl WireFieldVisitor for FieldByteRanges {
 ///
 /// # Errors
 /// If the bytes are not a valid body.
-pub(super) fn ids_to_names(body: &[u8], schema: &Schema, version: i16) -> Result<Bytes, walk::WireFormatError> {
+pub(super) fn ids_to_names(body: &[u8], schema: &Schema, version: i16) -> Result<Bytes, walk::WireDecodeError> {
     let positions = FieldByteRanges::find("TopicId", body, schema, version)?;
     let mut to = BytesMut::with_capacity(body.len() + 32 * positions.ranges.len());
     let mut at = 0;

@@ -19,7 +19,7 @@ pub const MAX_RESPONSE_ELEMENTS: usize = 1 << 22;
 
 /// Why bytes do not match a schema.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum WireFormatError {
+pub enum WireDecodeError {
     /// A field starts or continues after the end.
     #[error("{field} needs {needed} bytes where {remaining} are left")]
     Truncated {
@@ -110,7 +110,7 @@ impl WireFieldVisitor for () {
 ///
 /// # Errors
 /// If they are not, or have more than `elements` elements.
-pub fn validate(bytes: &[u8], schema: &Schema, version: i16, elements: usize) -> Result<(), WireFormatError> {
+pub fn validate(bytes: &[u8], schema: &Schema, version: i16, elements: usize) -> Result<(), WireDecodeError> {
     walk(bytes, 0, schema, version, elements, &mut ())
 }
 
@@ -125,13 +125,13 @@ pub fn walk(
     version: i16,
     elements: usize,
     visit: &mut impl WireFieldVisitor,
-) -> Result<(), WireFormatError> {
+) -> Result<(), WireDecodeError> {
     let is_flexible = version >= schema.flexible_from;
     let mut walker = MessageWalker { bytes, at, version, is_flexible, elements_left: elements, elements, visit };
     walker.walk_struct(schema.name, schema.fields)?;
     match walker.remaining() {
         0 => Ok(()),
-        rest => Err(WireFormatError::TrailingBytes(rest)),
+        rest => Err(WireDecodeError::TrailingBytes(rest)),
     }
 }
 
@@ -150,11 +150,11 @@ impl<V: WireFieldVisitor> MessageWalker<'_, V> {
         self.bytes.len() - self.at
     }
 
-    fn truncated_error(&self, field: &'static str, needed: usize) -> WireFormatError {
-        WireFormatError::Truncated { field, needed, remaining: self.remaining() }
+    fn truncated_error(&self, field: &'static str, needed: usize) -> WireDecodeError {
+        WireDecodeError::Truncated { field, needed, remaining: self.remaining() }
     }
 
-    fn advance_by(&mut self, field: &'static str, size: usize) -> Result<Range<usize>, WireFormatError> {
+    fn advance_by(&mut self, field: &'static str, size: usize) -> Result<Range<usize>, WireDecodeError> {
         if size > self.remaining() {
             return Err(self.truncated_error(field, size));
         }
@@ -163,25 +163,25 @@ impl<V: WireFieldVisitor> MessageWalker<'_, V> {
         Ok(range)
     }
 
-    fn read_fixed_bytes<const N: usize>(&mut self, field: &'static str) -> Result<[u8; N], WireFormatError> {
+    fn read_fixed_bytes<const N: usize>(&mut self, field: &'static str) -> Result<[u8; N], WireDecodeError> {
         let range = self.advance_by(field, N)?;
         Ok(self.bytes[range].try_into().expect("N bytes"))
     }
 
     /// A number of up to 32 bits in groups of seven. The crate stops after five bytes whatever the fifth contains, and
     /// drops bits that do not fit. Both are errors here.
-    fn read_varint(&mut self, field: &'static str) -> Result<u32, WireFormatError> {
+    fn read_varint(&mut self, field: &'static str) -> Result<u32, WireDecodeError> {
         let mut rest = &self.bytes[self.at..];
         let value = varint::take_u64(&mut rest, varint::MAX_BYTES_32).map_err(|error| match error {
-            VarintError::Truncated => WireFormatError::Truncated { field, needed: 1, remaining: 0 },
-            VarintError::TooLong => WireFormatError::LongVarint { field },
+            VarintError::Truncated => WireDecodeError::Truncated { field, needed: 1, remaining: 0 },
+            VarintError::TooLong => WireDecodeError::LongVarint { field },
         })?;
         self.at = self.bytes.len() - rest.len();
-        u32::try_from(value).map_err(|_| WireFormatError::LongVarint { field })
+        u32::try_from(value).map_err(|_| WireDecodeError::LongVarint { field })
     }
 
     /// A length or count; `None` for null.
-    fn read_length(&mut self, field: &'static str, is_short: bool) -> Result<Option<usize>, WireFormatError> {
+    fn read_length(&mut self, field: &'static str, is_short: bool) -> Result<Option<usize>, WireDecodeError> {
         let length = if self.is_flexible {
             i64::from(self.read_varint(field)?) - 1
         } else if is_short {
@@ -191,17 +191,17 @@ impl<V: WireFieldVisitor> MessageWalker<'_, V> {
         };
         match length {
             -1 => Ok(None),
-            _ => usize::try_from(length).map(Some).map_err(|_| WireFormatError::NegativeLength { field, length }),
+            _ => usize::try_from(length).map(Some).map_err(|_| WireDecodeError::NegativeLength { field, length }),
         }
     }
 
-    fn consume_element_budget(&mut self, elements: usize) -> Result<(), WireFormatError> {
+    fn consume_element_budget(&mut self, elements: usize) -> Result<(), WireDecodeError> {
         let left = self.elements_left.checked_sub(elements);
-        self.elements_left = left.ok_or(WireFormatError::TooManyElements(self.elements))?;
+        self.elements_left = left.ok_or(WireDecodeError::TooManyElements(self.elements))?;
         Ok(())
     }
 
-    fn walk_struct(&mut self, name: &'static str, fields: &'static [Field]) -> Result<(), WireFormatError> {
+    fn walk_struct(&mut self, name: &'static str, fields: &'static [Field]) -> Result<(), WireDecodeError> {
         let version = self.version;
         for field in fields.iter().filter(|field| field.tag.is_none() && field.is_in(version)) {
             self.walk_value(field.name, None, field.kind, field.is_nullable(version))?;
@@ -209,7 +209,7 @@ impl<V: WireFieldVisitor> MessageWalker<'_, V> {
         if self.is_flexible { self.walk_tagged_fields(name, fields) } else { Ok(()) }
     }
 
-    fn walk_tagged_fields(&mut self, name: &'static str, fields: &'static [Field]) -> Result<(), WireFormatError> {
+    fn walk_tagged_fields(&mut self, name: &'static str, fields: &'static [Field]) -> Result<(), WireDecodeError> {
         let count = usize::try_from(self.read_varint(name)?).expect("32 bits fit");
         // Each needs a tag and a size.
         if count > self.remaining() / 2 {
@@ -228,7 +228,7 @@ impl<V: WireFieldVisitor> MessageWalker<'_, V> {
                 Some(field) => {
                     self.walk_value(field.name, None, field.kind, field.is_nullable(self.version))?;
                     if self.at != end {
-                        return Err(WireFormatError::TagSize { field: field.name });
+                        return Err(WireDecodeError::TagSize { field: field.name });
                     }
                 }
                 None => {
@@ -246,7 +246,7 @@ impl<V: WireFieldVisitor> MessageWalker<'_, V> {
         index: Option<usize>,
         kind: FieldType,
         is_nullable: bool,
-    ) -> Result<(), WireFormatError> {
+    ) -> Result<(), WireDecodeError> {
         let start = self.at;
         if let Some(size) = kind.fixed_size() {
             let range = self.advance_by(field, size)?;
@@ -275,7 +275,7 @@ impl<V: WireFieldVisitor> MessageWalker<'_, V> {
             _ => match self.read_length(field, kind == FieldType::String)? {
                 // The old encoding cannot represent longer ones, and Kafka has the same limit in both.
                 Some(length) if kind == FieldType::String && length > MAX_STRING_BYTES => {
-                    return Err(WireFormatError::LongString { field, length });
+                    return Err(WireDecodeError::LongString { field, length });
                 }
                 Some(length) => {
                     let content = self.advance_by(field, length)?;
@@ -291,7 +291,7 @@ impl<V: WireFieldVisitor> MessageWalker<'_, V> {
                 self.visit.visit_value(field, index, kind, start..self.at, None);
                 Ok(())
             }
-            (false, false) => Err(WireFormatError::UnexpectedNull { field }),
+            (false, false) => Err(WireDecodeError::UnexpectedNull { field }),
         }
     }
 
@@ -301,7 +301,7 @@ impl<V: WireFieldVisitor> MessageWalker<'_, V> {
         element: FieldType,
         count: usize,
         start: usize,
-    ) -> Result<(), WireFormatError> {
+    ) -> Result<(), WireDecodeError> {
         // Every element needs at least one byte, or its fixed size.
         let needed = count.saturating_mul(element.fixed_size().unwrap_or(1));
         if needed > self.remaining() {
@@ -325,7 +325,7 @@ mod tests {
     use crate::api::ApiKey;
     use crate::schema;
 
-    fn walk_error(api: ApiKey, version: i16, body: &[u8]) -> WireFormatError {
+    fn walk_error(api: ApiKey, version: i16, body: &[u8]) -> WireDecodeError {
         validate(body, schema::request(api), version, MAX_REQUEST_ELEMENTS).expect_err("hostile bytes")
     }
 
@@ -333,9 +333,9 @@ mod tests {
     fn a_count_without_bytes_is_refused() {
         let error = walk_error(ApiKey::Metadata, 0, &[0x7F, 0xFF, 0xFF, 0xFF]);
         let claimed = usize::try_from(i32::MAX).expect("fits");
-        assert_eq!(error, WireFormatError::Truncated { field: "Topics", needed: claimed, remaining: 0 });
+        assert_eq!(error, WireDecodeError::Truncated { field: "Topics", needed: claimed, remaining: 0 });
         let error = walk_error(ApiKey::Metadata, 9, &[0xFF, 0xFF, 0xFF, 0xFF, 0x0F]);
-        assert!(matches!(error, WireFormatError::Truncated { field: "Topics", .. }), "{error}");
+        assert!(matches!(error, WireDecodeError::Truncated { field: "Topics", .. }), "{error}");
     }
 
     #[test]
@@ -352,29 +352,29 @@ mod tests {
         let schema = schema::request(ApiKey::ConsumerGroupDescribe);
         assert_eq!(validate(&named(32_767), schema, 0, 10), Ok(()));
         let error = validate(&named(32_768), schema, 0, 10).expect_err("too long");
-        assert!(matches!(error, WireFormatError::LongString { length: 32_768, .. }), "{error}");
+        assert!(matches!(error, WireDecodeError::LongString { length: 32_768, .. }), "{error}");
     }
 
     #[test]
     fn lengths_nulls_and_tags_have_to_be_right() {
         assert_eq!(
             walk_error(ApiKey::Metadata, 0, &[0xFF, 0xFF, 0xFF, 0xFE]),
-            WireFormatError::NegativeLength { field: "Topics", length: -2 }
+            WireDecodeError::NegativeLength { field: "Topics", length: -2 }
         );
         // Null topics: from version 1 on only.
-        assert_eq!(walk_error(ApiKey::Metadata, 0, &[0xFF; 4]), WireFormatError::UnexpectedNull { field: "Topics" });
+        assert_eq!(walk_error(ApiKey::Metadata, 0, &[0xFF; 4]), WireDecodeError::UnexpectedNull { field: "Topics" });
         assert_eq!(validate(&[0xFF; 4], schema::request(ApiKey::Metadata), 1, 1), Ok(()));
-        assert_eq!(walk_error(ApiKey::Metadata, 9, &[0xFF; 6]), WireFormatError::LongVarint { field: "Topics" });
+        assert_eq!(walk_error(ApiKey::Metadata, 9, &[0xFF; 6]), WireDecodeError::LongVarint { field: "Topics" });
         assert_eq!(
             walk_error(ApiKey::Metadata, 9, &[0xFF, 0xFF, 0xFF, 0xFF, 0x1F]),
-            WireFormatError::LongVarint { field: "Topics" }
+            WireDecodeError::LongVarint { field: "Topics" }
         );
-        assert_eq!(walk_error(ApiKey::Metadata, 0, &[0, 0, 0, 0, 9]), WireFormatError::TrailingBytes(1));
+        assert_eq!(walk_error(ApiKey::Metadata, 0, &[0, 0, 0, 0, 9]), WireDecodeError::TrailingBytes(1));
         // ListConfigResources 0: an unknown tag with three bytes is valid, with four not.
         let schema = schema::request(ApiKey::ListConfigResources);
         assert_eq!(validate(&[1, 77, 3, 1, 2, 3], schema, 0, 1), Ok(()));
-        assert!(matches!(validate(&[1, 77, 4, 1, 2, 3], schema, 0, 1), Err(WireFormatError::Truncated { .. })));
-        assert_eq!(validate(&[1, 77, 3, 1, 2, 3], schema, 0, 0), Err(WireFormatError::TooManyElements(0)));
+        assert!(matches!(validate(&[1, 77, 4, 1, 2, 3], schema, 0, 1), Err(WireDecodeError::Truncated { .. })));
+        assert_eq!(validate(&[1, 77, 3, 1, 2, 3], schema, 0, 0), Err(WireDecodeError::TooManyElements(0)));
     }
 
     #[test]
@@ -388,6 +388,6 @@ mod tests {
         };
         let schema = schema::request(ApiKey::Fetch);
         assert_eq!(validate(&with_tag(3), schema, 12, 1), Ok(()));
-        assert_eq!(validate(&with_tag(2), schema, 12, 1), Err(WireFormatError::TagSize { field: "ClusterId" }));
+        assert_eq!(validate(&with_tag(2), schema, 12, 1), Err(WireDecodeError::TagSize { field: "ClusterId" }));
     }
 }

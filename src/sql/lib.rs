@@ -60,7 +60,7 @@ use system_tables::EventRowsFn;
 use system_vtab::SystemTableCache;
 use table::TopicVirtualTable;
 use tokio::runtime::{Handle, Runtime};
-use topic_reader::{PartitionOffsetRanges, TopicReader};
+use topic_reader::{PartitionOffsetRanges, TopicScanReader};
 use writer::InsertWriter;
 
 /// A topic as a module of SQLite.
@@ -157,8 +157,8 @@ impl SqlContext {
     }
 
     /// Starts to read a topic within a range.
-    fn open_reader(&self, topic: &str, range: &TopicScanRange) -> TopicReader {
-        TopicReader::open(&self.runtime, self.config.clone(), &self.offset_bounds(topic), range, &self.monitor)
+    fn open_reader(&self, topic: &str, range: &TopicScanRange) -> TopicScanReader {
+        TopicScanReader::open(&self.runtime, self.config.clone(), &self.offset_bounds(topic), range, &self.monitor)
     }
 
     /// The full topic, stored to be read repeatedly.

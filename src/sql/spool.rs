@@ -5,7 +5,7 @@
 
 use super::SqlContext;
 use super::decoding::{KeyOrValue, RecordRow};
-use super::topic_reader::TopicReader;
+use super::topic_reader::TopicScanReader;
 use bytes::Bytes;
 use rusqlite::types::Value;
 use rusqlite::{Connection, params};
@@ -38,7 +38,7 @@ impl TopicSpool {
     ///
     /// # Errors
     /// Why the topic cannot be read, or the file not written.
-    pub fn from_reader(mut reader: TopicReader, shared: &SqlContext) -> Result<TopicSpool, String> {
+    pub fn from_reader(mut reader: TopicScanReader, shared: &SqlContext) -> Result<TopicSpool, String> {
         // Without a name it is a private temporary file.
         let db = Connection::open("").map_err(temp_file_error)?;
         let make = "pragma journal_mode = off; pragma synchronous = off;

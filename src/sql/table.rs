@@ -7,7 +7,7 @@
 use super::decoding::{self, KeyOrValue, RecordRow};
 use super::range::{self, TopicScanRange};
 use super::spool::{SpoolCursor, TopicSpool};
-use super::topic_reader::TopicReader;
+use super::topic_reader::TopicScanReader;
 use super::{SqlContext, lock, writer};
 use kafkarium_protocol::records::Record;
 use rusqlite::fallible_streaming_iterator::FallibleStreamingIterator;
@@ -118,7 +118,7 @@ unsafe impl VTab for TopicVirtualTable {
             base: ffi::sqlite3_vtab_cursor::default(),
             topic: Arc::clone(&self.topic),
             shared: Arc::clone(&self.shared),
-            source: TopicScanSource::Empty,
+            source: TopicRowSource::Empty,
             needs_headers: false,
             scan_count: 0,
             rows: Vec::new(),
@@ -154,9 +154,9 @@ impl UpdateVTab for TopicVirtualTable {
 
 /// Where rows come from.
 #[derive(Debug)]
-enum TopicScanSource {
+enum TopicRowSource {
     Empty,
-    Cluster(TopicReader),
+    Cluster(TopicScanReader),
     Spooled(Arc<Mutex<TopicSpool>>, SpoolCursor),
 }
 
@@ -167,7 +167,7 @@ pub(super) struct TopicTableCursor {
     base: ffi::sqlite3_vtab_cursor,
     topic: Arc<str>,
     shared: Arc<SqlContext>,
-    source: TopicScanSource,
+    source: TopicRowSource,
     needs_headers: bool,
     /// How many scans this cursor has started.
     scan_count: u32,
@@ -210,14 +210,14 @@ impl TopicTableCursor {
     fn fetch_rows(&mut self) -> std::result::Result<(), String> {
         let needs_headers = self.needs_headers;
         self.rows = match &mut self.source {
-            TopicScanSource::Empty => Vec::new(),
-            TopicScanSource::Cluster(feed) => match feed.next_records()? {
+            TopicRowSource::Empty => Vec::new(),
+            TopicRowSource::Cluster(feed) => match feed.next_records()? {
                 Some((partition, records)) => {
                     records.into_iter().map(|record| RecordRow::from_record(partition, record, needs_headers)).collect()
                 }
                 None => Vec::new(),
             },
-            TopicScanSource::Spooled(spool, position) => lock(spool).next_page(position)?,
+            TopicRowSource::Spooled(spool, position) => lock(spool).next_page(position)?,
         };
         self.rows.reverse();
         Ok(())
@@ -238,14 +238,14 @@ unsafe impl VTabCursor for TopicTableCursor {
                     RecordRow::from_record(*partition, record.clone(), self.needs_headers)
                 };
                 self.rows = records.iter().rev().map(row).collect();
-                TopicScanSource::Empty
+                TopicRowSource::Empty
             }
-            None if key == Some(Value::Null) => TopicScanSource::Empty,
-            None if key.is_some() || self.scan_count > 1 => TopicScanSource::Spooled(
+            None if key == Some(Value::Null) => TopicRowSource::Empty,
+            None if key.is_some() || self.scan_count > 1 => TopicRowSource::Spooled(
                 self.shared.spool_topic(&self.topic).map_err(module_error)?,
                 SpoolCursor { key, row: 0 },
             ),
-            None => TopicScanSource::Cluster(self.shared.open_reader(&self.topic, &range)),
+            None => TopicRowSource::Cluster(self.shared.open_reader(&self.topic, &range)),
         };
         self.next()
     }

@@ -41,7 +41,7 @@ struct PartitionScan {
 
 /// Reads a range of a topic for a query, with a task that fetches ahead.
 #[derive(Debug)]
-pub struct TopicReader {
+pub struct TopicScanReader {
     responses: mpsc::Receiver<Result<Vec<FetchedBatch>, String>>,
     task: AbortHandle,
     /// Batches that were taken, the last first.
@@ -51,7 +51,7 @@ pub struct TopicReader {
     monitor: Arc<QueryMonitor>,
 }
 
-impl Drop for TopicReader {
+impl Drop for TopicScanReader {
     fn drop(&mut self) {
         self.task.abort();
     }
@@ -68,7 +68,7 @@ fn plan_scans(ends: &PartitionOffsetRanges, range: &TopicScanRange) -> BTreeMap<
     ends.iter().filter_map(scan).collect()
 }
 
-impl TopicReader {
+impl TopicScanReader {
     /// Starts to read partitions within a range.
     pub fn open(
         runtime: &Handle,
@@ -76,13 +76,13 @@ impl TopicReader {
         ends: &PartitionOffsetRanges,
         range: &TopicScanRange,
         monitor: &Arc<QueryMonitor>,
-    ) -> TopicReader {
+    ) -> TopicScanReader {
         let scans = plan_scans(ends, range);
         monitor.add_total_offsets(scans.values().map(|scan| (scan.to - scan.from).unsigned_abs()).sum());
         let ends = scans.iter().map(|(partition, scan)| (partition.clone(), scan.to)).collect();
         let (sender, responses) = mpsc::channel(CHANNEL_CAPACITY);
         let task = runtime.spawn(stream_partitions(config, scans, sender, Arc::clone(monitor))).abort_handle();
-        TopicReader {
+        TopicScanReader {
             responses,
             task,
             batches: Vec::new(),

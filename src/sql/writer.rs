@@ -113,12 +113,12 @@ pub(super) fn assign_partition(record: &mut ProducerRecord, partitions: i32, seq
 
 /// Records that become one transaction.
 #[derive(Debug, Default)]
-pub(super) struct TransactionBuffer {
+pub(super) struct InsertTransactionBuffer {
     records: Vec<ProducerRecord>,
     bytes: BTreeMap<TopicPartition, usize>,
 }
 
-impl TransactionBuffer {
+impl InsertTransactionBuffer {
     /// Adds a record. If it does not fit, the records before it are returned as a transaction.
     pub fn push(&mut self, record: ProducerRecord) -> Option<Vec<ProducerRecord>> {
         let at = TopicPartition::new(&record.topic, record.partition.unwrap_or(0));
@@ -180,7 +180,7 @@ async fn run_writer(
 ) -> Result<u64, String> {
     let mut driver =
         TcpDriver::from_config(new_transfer_producer(&format!("kafkarium-sql-{}", new_member_id())), config);
-    let (mut buffer, mut written) = (TransactionBuffer::default(), 0_u64);
+    let (mut buffer, mut written) = (InsertTransactionBuffer::default(), 0_u64);
     while let Some(command) = commands.recv().await {
         let (records, is_last) = match command {
             InsertWriterMessage::Write(record) => (buffer.push(record).unwrap_or_default(), false),
@@ -276,7 +276,7 @@ mod tests {
 
     #[test]
     fn a_transaction_is_limited_to_one_batch_per_partition() {
-        let mut buffer = TransactionBuffer::default();
+        let mut buffer = InsertTransactionBuffer::default();
         let record = |partition| ProducerRecord {
             topic: "t".to_owned(),
             partition: Some(partition),

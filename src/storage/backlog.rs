@@ -14,9 +14,9 @@
 //! Not here: the threads (`storage_thread.rs`), and reading segments back (`full_segment.rs`).
 
 use crate::faults::DiskStoreShared;
-use crate::full_segment::{PendingFlush, SealedSegment, SegmentOpsSource, op_batch_size};
-use crate::journal::{JournalEncoder, JournalSegment, SegmentFile};
-use crate::load_meter::{LOAD_WINDOW, LoadLevel, LoadMeter};
+use crate::full_segment::{JournalOpsLocation, PendingFlush, SealedJournalSegment, op_batch_size};
+use crate::journal::{JournalEncoder, JournalSegment, JournalSegmentFile};
+use crate::load_meter::{BrokerLoadLevel, BrokerLoadMeter, LOAD_WINDOW};
 use crate::{StoreOptions, WriteSeq, files, lock_unpoisoned};
 use kafkarium_engine::io::StorageOp;
 use kafkarium_protocol::ids::LogId;
@@ -52,14 +52,14 @@ pub enum SyncScope {
 
 /// A task that follows writes to the journal.
 #[derive(Debug)]
-pub enum JournalTask {
+pub enum FlushThreadTask {
     /// Write to the database.
     Flush(PendingFlush),
     /// Sync a full segment.
     Sync {
         /// The number of its first write.
         first_op: WriteSeq,
-        file: Arc<SegmentFile>,
+        file: Arc<JournalSegmentFile>,
         /// Whether it leaves the page cache afterwards.
         evicts: bool,
     },
@@ -68,7 +68,7 @@ pub enum JournalTask {
 }
 
 /// The kind of the task that is due next.
-enum JournalTaskKind {
+enum FlushThreadTaskKind {
     Flush,
     Sync,
     Remove,
@@ -86,13 +86,13 @@ pub struct Journal {
     bytes: u64,
     first_write_at: Option<Instant>,
     /// Full segments, oldest first.
-    full_segments: VecDeque<SealedSegment>,
+    full_segments: VecDeque<SealedJournalSegment>,
     full_bytes: u64,
     /// Whether all waiting segments are being flushed, one after another.
     is_draining: bool,
     /// When the last flush ended, and how long it took.
     last_flush: (Instant, Duration),
-    load_meter: LoadMeter,
+    load_meter: BrokerLoadMeter,
     /// How many of the full segments, from the oldest on, are known to be synced.
     synced_count: usize,
     /// The last write before the store was opened.
@@ -115,7 +115,7 @@ impl Journal {
         directory: PathBuf,
         current: JournalSegment,
         generation: u64,
-        full_segments: VecDeque<SealedSegment>,
+        full_segments: VecDeque<SealedJournalSegment>,
         last_op: WriteSeq,
         last_op_by_log: HashMap<LogId, WriteSeq>,
     ) -> Journal {
@@ -131,7 +131,7 @@ impl Journal {
             full_segments,
             is_draining: false,
             last_flush: (now, Duration::ZERO),
-            load_meter: LoadMeter::new(now),
+            load_meter: BrokerLoadMeter::new(now),
             opened_op: last_op,
             spare_files: Vec::new(),
             spare_max: SPARE_SEGMENTS,
@@ -234,18 +234,18 @@ impl Journal {
         options: &StoreOptions,
         shared: &DiskStoreShared,
         now: Instant,
-    ) -> Option<(Instant, JournalTaskKind)> {
+    ) -> Option<(Instant, FlushThreadTaskKind)> {
         let removal = match self.spare_files.len() {
             ..=SPARE_SEGMENTS => None,
-            spare if spare > self.spare_max => Some((now, JournalTaskKind::Remove)),
-            _ => Some((self.filled_at + options.busy_interval, JournalTaskKind::Remove)),
+            spare if spare > self.spare_max => Some((now, FlushThreadTaskKind::Remove)),
+            _ => Some((self.filled_at + options.busy_interval, FlushThreadTaskKind::Remove)),
         };
         let writes = self.next_flush_or_sync(options, shared, now);
         // A few records that stay must not keep many deleted ones on the disk. Their flushes leave half the time to syncs.
         let (ended, elapsed) = self.last_flush;
         let freeing = self
             .is_segment_sparse(self.full_segments.len() / 2, shared)
-            .then_some((ended + elapsed, JournalTaskKind::Flush));
+            .then_some((ended + elapsed, FlushThreadTaskKind::Flush));
         // Of two tasks that are due, the first one is returned.
         [removal, freeing, writes].into_iter().flatten().min_by_key(|(at, _)| now.max(*at))
     }
@@ -255,7 +255,7 @@ impl Journal {
         options: &StoreOptions,
         shared: &DiskStoreShared,
         now: Instant,
-    ) -> Option<(Instant, JournalTaskKind)> {
+    ) -> Option<(Instant, FlushThreadTaskKind)> {
         let since = self.full_segments.front().map(|waiting| waiting.first_write_at).or(self.first_write_at)?;
         self.load_meter.record(now, shared.read_bytes.swap(0, Ordering::Relaxed));
         let load = self.load_meter.level(options.peak_load_bytes);
@@ -263,31 +263,31 @@ impl Journal {
         let flush_requested = shared.flush_requested.load(Ordering::Acquire);
         // Half the interval, so that the task ends within it.
         let half = options.busy_interval / 2;
-        let is_old = load != LoadLevel::Idle && now >= since + half;
+        let is_old = load != BrokerLoadLevel::Idle && now >= since + half;
         self.is_draining |= flush_requested || is_old || self.unflushed_bytes() >= options.backlog_bytes;
         if flush_requested || self.is_segment_sparse(0, shared) {
-            return Some((now, JournalTaskKind::Flush));
+            return Some((now, FlushThreadTaskKind::Flush));
         }
         if shared.unsynced_bytes.load(Ordering::SeqCst) > options.unsynced_bytes / 8 * 7 {
-            return Some((now, JournalTaskKind::Sync));
+            return Some((now, FlushThreadTaskKind::Sync));
         }
         let (ended, elapsed) = self.last_flush;
         let rested = load.pause_after_flush(elapsed).and_then(|rest| ended.checked_add(rest));
-        let flush = rested.filter(|_| self.is_draining).map(|at| (at, JournalTaskKind::Flush));
+        let flush = rested.filter(|_| self.is_draining).map(|at| (at, FlushThreadTaskKind::Flush));
         let sync = match load {
-            LoadLevel::Idle => {
+            BrokerLoadLevel::Idle => {
                 let factor = if flush.is_none() && self.is_synced() { SYNCED_FLUSH_FACTOR } else { 1 };
-                return flush.or(Some((since + options.flush_interval * factor, JournalTaskKind::Flush)));
+                return flush.or(Some((since + options.flush_interval * factor, FlushThreadTaskKind::Flush)));
             }
             // A flush usually comes first, and makes the sync unnecessary.
-            LoadLevel::Busy(_) => self.unsynced_since().map(|since| since + half + half / 2),
-            LoadLevel::Peak => self.unsynced_since().map(|since| since + half),
+            BrokerLoadLevel::Busy(_) => self.unsynced_since().map(|since| since + half + half / 2),
+            BrokerLoadLevel::Peak => self.unsynced_since().map(|since| since + half),
         };
         let tasks = sync
-            .map(|at| (at, JournalTaskKind::Sync))
+            .map(|at| (at, FlushThreadTaskKind::Sync))
             .into_iter()
             .chain(flush)
-            .chain([(now + LOAD_WINDOW, JournalTaskKind::Nothing)]);
+            .chain([(now + LOAD_WINDOW, FlushThreadTaskKind::Nothing)]);
         tasks.min_by_key(|(at, _)| now.max(*at))
     }
 
@@ -305,26 +305,26 @@ impl Journal {
         options: &StoreOptions,
         shared: &DiskStoreShared,
         now: Instant,
-    ) -> io::Result<Option<JournalTask>> {
+    ) -> io::Result<Option<FlushThreadTask>> {
         match self.earliest_task(options, shared, now).filter(|(at, _)| *at <= now).map(|(_, due)| due) {
-            Some(JournalTaskKind::Flush) => Ok(self.take_next_flush(options, shared)?.map(JournalTask::Flush)),
-            Some(JournalTaskKind::Sync) => {
+            Some(FlushThreadTaskKind::Flush) => Ok(self.take_next_flush(options, shared)?.map(FlushThreadTask::Flush)),
+            Some(FlushThreadTaskKind::Sync) => {
                 if self.first_unsynced_segment().is_none() {
                     // Clients read much and write little.
                     self.rotate(shared)?;
                 }
                 let evicts = self.full_bytes > options.cached_bytes;
-                Ok(self.first_unsynced_segment().map(|SealedSegment { segment, .. }| JournalTask::Sync {
+                Ok(self.first_unsynced_segment().map(|SealedJournalSegment { segment, .. }| FlushThreadTask::Sync {
                     first_op: segment.first_op(),
                     file: Arc::clone(segment.file()),
                     evicts,
                 }))
             }
-            Some(JournalTaskKind::Remove) => {
+            Some(FlushThreadTaskKind::Remove) => {
                 let kept = if self.spare_files.len() > self.spare_max { self.spare_max } else { SPARE_SEGMENTS };
-                Ok(Some(JournalTask::Remove(self.spare_files.split_off(kept))))
+                Ok(Some(FlushThreadTask::Remove(self.spare_files.split_off(kept))))
             }
-            Some(JournalTaskKind::Nothing) | None => Ok(None),
+            Some(FlushThreadTaskKind::Nothing) | None => Ok(None),
         }
     }
 
@@ -335,7 +335,7 @@ impl Journal {
     }
 
     /// The oldest full segment that is not known to be synced.
-    fn first_unsynced_segment(&self) -> Option<&SealedSegment> {
+    fn first_unsynced_segment(&self) -> Option<&SealedJournalSegment> {
         self.full_segments.get(self.synced_count)
     }
 
@@ -348,7 +348,7 @@ impl Journal {
     }
 
     /// Takes a segment out of [`DiskStoreShared::unsynced_bytes`]. Those from before a restart are not in it: most are on the disk.
-    fn deduct_unsynced_bytes(&self, waiting: &SealedSegment, shared: &DiskStoreShared) {
+    fn deduct_unsynced_bytes(&self, waiting: &SealedJournalSegment, shared: &DiskStoreShared) {
         if waiting.last_op > self.opened_op {
             shared.unsynced_bytes.fetch_sub(waiting.bytes, Ordering::SeqCst);
         }
@@ -416,10 +416,11 @@ impl Journal {
         let reuse = self.spare_files.pop();
         let next = JournalSegment::create(&self.directory, self.generation, self.last_op + 1, reuse.as_deref())?;
         let (ops, since) = (std::mem::take(&mut self.ops), self.first_write_at.take().unwrap_or_else(Instant::now));
-        let mut waiting = SealedSegment::new(std::mem::replace(&mut self.current, next), &ops, self.last_op, since);
+        let mut waiting =
+            SealedJournalSegment::new(std::mem::replace(&mut self.current, next), &ops, self.last_op, since);
         // The next to be flushed is kept in memory; others would wait there for too long.
         if self.full_segments.is_empty() {
-            waiting.writes = SegmentOpsSource::InMemory(ops);
+            waiting.writes = JournalOpsLocation::InMemory(ops);
         }
         self.full_bytes += std::mem::take(&mut self.bytes);
         shared.unsynced_bytes.fetch_add(waiting.bytes, Ordering::SeqCst);
@@ -472,7 +473,7 @@ impl Journal {
 }
 
 /// Closes the oldest file if more than `OPEN_SEGMENTS` waiting segments are open.
-pub fn limit_open_files(full: &VecDeque<SealedSegment>) {
+pub fn limit_open_files(full: &VecDeque<SealedJournalSegment>) {
     if let Some(at) = full.len().checked_sub(OPEN_SEGMENTS + 1) {
         full[at].segment.file().close();
     }
@@ -503,7 +504,7 @@ mod tests {
             let ops = vec![StorageOp::Append { log: LogId(0), batch }];
             journal.append(ops, SyncScope::Nothing, &limits, &shared).expect("written");
             let task = journal.take_due_task(&limits, &shared, Instant::now()).expect("no error");
-            if let Some(JournalTask::Sync { first_op, file, evicts }) = task {
+            if let Some(FlushThreadTask::Sync { first_op, file, evicts }) = task {
                 file.sync(evicts).expect("synced");
                 journal.mark_synced(first_op, &shared);
                 evicted.push(evicts);

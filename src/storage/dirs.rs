@@ -46,7 +46,7 @@ fn is_empty_dir(folder: &Path) -> bool {
 
 /// The steps that are not persisted yet.
 #[derive(Debug, Default)]
-struct DirPersistTracker {
+struct MultiDirPersistTracker {
     /// By directory, in order.
     waiting: Vec<VecDeque<u64>>,
     /// The last step of all.
@@ -55,7 +55,7 @@ struct DirPersistTracker {
     reported: u64,
 }
 
-impl DirPersistTracker {
+impl MultiDirPersistTracker {
     /// A directory has persisted everything up to a step. Returns the step to report, if there is one.
     fn mark_persisted(&mut self, index: usize, seq: u64) -> Option<u64> {
         while self.waiting[index].front().is_some_and(|first| *first <= seq) {
@@ -75,7 +75,7 @@ pub struct MultiDirStore {
     stores: Vec<DiskStore>,
     /// The directories that were written to since the last persist.
     written: Vec<bool>,
-    progress: Arc<Mutex<DirPersistTracker>>,
+    progress: Arc<Mutex<MultiDirPersistTracker>>,
 }
 
 impl MultiDirStore {
@@ -89,7 +89,8 @@ impl MultiDirStore {
         notify: &StoreEventCallback,
     ) -> Result<MultiDirStore, StoreError> {
         let count = usize::from(options.log_dirs);
-        let progress = DirPersistTracker { waiting: vec![VecDeque::new(); count], ..DirPersistTracker::default() };
+        let progress =
+            MultiDirPersistTracker { waiting: vec![VecDeque::new(); count], ..MultiDirPersistTracker::default() };
         let progress = Arc::new(Mutex::new(progress));
         let mut stores = MultiDirStore { stores: Vec::new(), written: vec![false; count], progress };
         // They may share a disk, and do share the memory.
@@ -302,7 +303,7 @@ mod tests {
 
     #[test]
     fn a_step_is_persisted_when_every_directory_has_it() {
-        let mut progress = DirPersistTracker { waiting: vec![[1, 2].into(), [2, 3].into()], last: 3, reported: 0 };
+        let mut progress = MultiDirPersistTracker { waiting: vec![[1, 2].into(), [2, 3].into()], last: 3, reported: 0 };
         assert_eq!((progress.mark_persisted(1, 2), progress.mark_persisted(0, 1)), (None, Some(1)));
         assert_eq!(
             (progress.mark_persisted(0, 2), progress.mark_persisted(1, 3), progress.mark_persisted(1, 3)),

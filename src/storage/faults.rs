@@ -8,7 +8,7 @@
 
 use crate::files::DataFile;
 use crate::flush::StoredLogInfo;
-use crate::journal::{JournalIndex, JournalSegment, ParsedSegment, SegmentHeader};
+use crate::journal::{JournalIndex, JournalSegment, JournalSegmentHeader, ParsedJournalSegment};
 use crate::recovery::{DATABASE_FILE, segment_paths};
 use crate::redb::LogDatabase;
 use crate::start_offsets::LogStartTracker;
@@ -172,7 +172,7 @@ pub fn corrupt_tail(directory: &Path) -> io::Result<bool> {
 fn corrupt_newest_record(directory: &Path) -> io::Result<bool> {
     let mut heads = Vec::new();
     for path in segment_paths(directory)? {
-        heads.extend(SegmentHeader::read(&path).map_err(io::Error::other)?);
+        heads.extend(JournalSegmentHeader::read(&path).map_err(io::Error::other)?);
     }
     heads.sort_unstable_by_key(|head| head.generation);
     // The newest may hold nothing yet; together they may hold more than the memory does.
@@ -245,7 +245,7 @@ pub(super) fn corrupt_segment(path: &Path) -> io::Result<bool> {
 }
 
 /// Reads a segment, if it has records.
-fn read_segment(path: &Path) -> io::Result<Option<ParsedSegment>> {
-    let replay = ParsedSegment::read(path).map_err(io::Error::other)?;
+fn read_segment(path: &Path) -> io::Result<Option<ParsedJournalSegment>> {
+    let replay = ParsedJournalSegment::read(path).map_err(io::Error::other)?;
     Ok(replay.filter(|replay| !replay.records.is_empty()))
 }

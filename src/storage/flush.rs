@@ -7,7 +7,7 @@
 //! Not here: the database (`redb/mod.rs`) and the thread (`storage_thread.rs`).
 
 use crate::WriteSeq;
-use crate::tail::{LogOffsetBounds, TruncateEffect, meta_prefix};
+use crate::tail::{LogOffsetBounds, TruncationScope, meta_prefix};
 use bytes::{Buf, BufMut, Bytes};
 use kafkarium_engine::io::StorageOp;
 use kafkarium_protocol::batch::Batch;
@@ -193,9 +193,9 @@ impl LogFlushChange {
 
     fn truncate(&mut self, end_offset: i64) {
         match self.bounds.truncate(end_offset) {
-            TruncateEffect::Nothing => {}
-            TruncateEffect::All(_) => self.clear(),
-            TruncateEffect::To(end) => {
+            TruncationScope::Nothing => {}
+            TruncationScope::All(_) => self.clear(),
+            TruncationScope::To(end) => {
                 let retained = self.appends.partition_point(|batch| batch.header.last_offset() < end);
                 self.appends.truncate(retained);
                 if self.appends.is_empty() {

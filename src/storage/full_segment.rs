@@ -4,8 +4,8 @@
 //!
 //! Not here: when they are flushed (`backlog.rs`).
 
-use crate::journal::{JournalSegment, ParsedSegment};
-use crate::start_offsets::{LogStartTracker, SegmentBytesByLog, SyncedLogStarts};
+use crate::journal::{JournalSegment, ParsedJournalSegment};
+use crate::start_offsets::{JournalBytesByLog, LogStartTracker, SyncedLogStarts};
 use crate::{WriteSeq, batch_size};
 use kafkarium_engine::io::StorageOp;
 use std::io;
@@ -19,29 +19,29 @@ const SPARSE_DIVISOR: u64 = 4;
 
 /// Where the writes of a segment are.
 #[derive(Debug)]
-pub enum SegmentOpsSource {
+pub enum JournalOpsLocation {
     InMemory(Vec<StorageOp>),
     InFile(PathBuf),
     /// In a file with many deleted batches, whose bodies are not read.
     Sparse(PathBuf),
 }
 
-impl SegmentOpsSource {
+impl JournalOpsLocation {
     /// Those after `flushed`, in order. Batches that `starts` does not keep may have no bodies.
     ///
     /// # Errors
     /// If the file cannot be read, or is damaged.
     pub fn read(self, flushed: WriteSeq, starts: &SyncedLogStarts) -> io::Result<Vec<StorageOp>> {
         let (sparse, path) = match self {
-            SegmentOpsSource::InMemory(ops) => return Ok(ops),
-            SegmentOpsSource::InFile(path) => (None, path),
-            SegmentOpsSource::Sparse(path) => {
-                (ParsedSegment::read_sparse(&path, &|log, header| starts.retains_batch(log, header))?, path)
+            JournalOpsLocation::InMemory(ops) => return Ok(ops),
+            JournalOpsLocation::InFile(path) => (None, path),
+            JournalOpsLocation::Sparse(path) => {
+                (ParsedJournalSegment::read_sparse(&path, &|log, header| starts.retains_batch(log, header))?, path)
             }
         };
         let replay = match sparse {
             Some(replay) => Some(replay),
-            None => ParsedSegment::read_unchecked(&path)
+            None => ParsedJournalSegment::read_unchecked(&path)
                 .map_err(io::Error::other)?
                 .filter(|replay| replay.damage.is_empty()),
         };
@@ -53,10 +53,10 @@ impl SegmentOpsSource {
 
 /// A full segment that waits for its flush.
 #[derive(Debug)]
-pub struct SealedSegment {
+pub struct SealedJournalSegment {
     pub segment: JournalSegment,
-    pub writes: SegmentOpsSource,
-    summary: SegmentBytesByLog,
+    pub writes: JournalOpsLocation,
+    summary: JournalBytesByLog,
     /// The number of its last write.
     pub last_op: WriteSeq,
     /// Bytes of batches.
@@ -65,19 +65,19 @@ pub struct SealedSegment {
     pub first_write_at: Instant,
 }
 
-impl SealedSegment {
+impl SealedJournalSegment {
     /// A segment with these writes, which its flush reads back from its file.
     pub fn new(
         segment: JournalSegment,
         ops: &[StorageOp],
         last_op: WriteSeq,
         first_write_at: Instant,
-    ) -> SealedSegment {
-        let writes = SegmentOpsSource::InFile(segment.path().to_owned());
-        SealedSegment {
+    ) -> SealedJournalSegment {
+        let writes = JournalOpsLocation::InFile(segment.path().to_owned());
+        SealedJournalSegment {
             segment,
             writes,
-            summary: SegmentBytesByLog::from_ops(ops),
+            summary: JournalBytesByLog::from_ops(ops),
             last_op,
             bytes: ops.iter().map(op_batch_size).sum(),
             first_write_at,
@@ -99,7 +99,7 @@ pub struct PendingFlush {
     /// Oldest first.
     pub segments: Vec<JournalSegment>,
     /// The writes of each.
-    pub writes: Vec<SegmentOpsSource>,
+    pub writes: Vec<JournalOpsLocation>,
     /// The number of the last write.
     pub last_op: WriteSeq,
     /// Bytes of batches, with the deleted ones.
@@ -107,10 +107,10 @@ pub struct PendingFlush {
 }
 
 impl PendingFlush {
-    /// Adds the next segment. `is_sparse`: see [`SealedSegment::sparse_flush_cost`].
-    pub fn add_segment(&mut self, next: SealedSegment, is_sparse: bool) {
+    /// Adds the next segment. `is_sparse`: see [`SealedJournalSegment::sparse_flush_cost`].
+    pub fn add_segment(&mut self, next: SealedJournalSegment, is_sparse: bool) {
         self.writes.push(match next.writes {
-            SegmentOpsSource::InFile(path) if is_sparse => SegmentOpsSource::Sparse(path),
+            JournalOpsLocation::InFile(path) if is_sparse => JournalOpsLocation::Sparse(path),
             writes => writes,
         });
         self.segments.push(next.segment);

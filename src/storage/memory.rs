@@ -22,14 +22,14 @@ pub struct MemoryStore {
     cache: StoreCache,
     last_op: WriteSeq,
     synced_op: WriteSeq,
-    undo: Vec<UndoOp>,
+    undo: Vec<StorageUndoOp>,
     limit_bytes: Option<u64>,
     was_clean: bool,
 }
 
 /// The inverse of a write.
 #[derive(Debug, Clone)]
-enum UndoOp {
+enum StorageUndoOp {
     /// The log ended here before.
     End(LogId, i64),
     /// The log was this, or did not exist.
@@ -63,11 +63,11 @@ impl MemoryStore {
         while let Some(undo) = self.undo.pop() {
             match undo {
                 // The tail truncates the log, whose start was not above this end.
-                UndoOp::End(log, end_offset) => self.cache.apply(&StorageOp::Truncate { log, end_offset }, 0),
-                UndoOp::Rewrite(log, range, batches) => self.cache.restore_cached(log, range, batches),
-                UndoOp::Log(log, Some(state)) => self.cache.put_log(log, *state),
-                UndoOp::Log(log, None) => drop(self.cache.take_log(log)),
-                UndoOp::Meta(key, value) => self.cache.set_meta(key, value),
+                StorageUndoOp::End(log, end_offset) => self.cache.apply(&StorageOp::Truncate { log, end_offset }, 0),
+                StorageUndoOp::Rewrite(log, range, batches) => self.cache.restore_cached(log, range, batches),
+                StorageUndoOp::Log(log, Some(state)) => self.cache.put_log(log, *state),
+                StorageUndoOp::Log(log, None) => drop(self.cache.take_log(log)),
+                StorageUndoOp::Meta(key, value) => self.cache.set_meta(key, value),
             }
         }
         self.last_op = self.synced_op;
@@ -99,17 +99,17 @@ impl MemoryStore {
         self.cache.log_infos_at_op(self.synced_op)
     }
 
-    fn undo_op_for(&self, op: &StorageOp) -> UndoOp {
-        let restore_log = |log: &LogId| UndoOp::Log(*log, self.cache.log(*log).cloned().map(Box::new));
+    fn undo_op_for(&self, op: &StorageOp) -> StorageUndoOp {
+        let restore_log = |log: &LogId| StorageUndoOp::Log(*log, self.cache.log(*log).cloned().map(Box::new));
         match op {
             StorageOp::Append { log, .. } => match self.cache.log(*log) {
-                Some(found) => UndoOp::End(*log, found.bounds.end),
-                None => UndoOp::Log(*log, None),
+                Some(found) => StorageUndoOp::End(*log, found.bounds.end),
+                None => StorageUndoOp::Log(*log, None),
             },
             StorageOp::Rewrite { log, first_offset, end_offset, .. } => {
                 let range = *first_offset..*end_offset;
                 let batches = self.cache.log(*log).map(|found| found.cached_in(&range).cloned().collect());
-                UndoOp::Rewrite(*log, range, batches.unwrap_or_default())
+                StorageUndoOp::Rewrite(*log, range, batches.unwrap_or_default())
             }
             StorageOp::CreateLog { log, .. }
             | StorageOp::DeleteLog { log }
@@ -117,7 +117,7 @@ impl MemoryStore {
             | StorageOp::Trim { log, .. }
             | StorageOp::Reset { log, .. } => restore_log(log),
             StorageOp::PutMeta { key, .. } | StorageOp::DeleteMeta { key } => {
-                UndoOp::Meta(key.clone(), self.cache.meta(key))
+                StorageUndoOp::Meta(key.clone(), self.cache.meta(key))
             }
         }
     }
@@ -174,7 +174,7 @@ impl LogStore for MemoryStore {
             // This deletes its named values too.
             for key in self.cache.meta_keys_with_prefix(&meta_prefix(*log)) {
                 let value = self.cache.meta(&key);
-                self.undo.push(UndoOp::Meta(key, value));
+                self.undo.push(StorageUndoOp::Meta(key, value));
             }
         }
         self.undo.push(self.undo_op_for(&op));

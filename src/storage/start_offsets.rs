@@ -68,7 +68,7 @@ impl LogStartTracker {
     }
 
     /// Bytes of a segment's batches that are deleted, as an estimate: a log counts if all its batches there are.
-    pub fn deleted_bytes(&self, appended: &mut SegmentBytesByLog) -> u64 {
+    pub fn deleted_bytes(&self, appended: &mut JournalBytesByLog) -> u64 {
         let state = lock_unpoisoned(&self.0);
         if appended.version != state.version {
             let deleted = appended.logs.iter().filter(|(log, end, _)| state.synced_starts.start_offset(*log) >= *end);
@@ -100,7 +100,7 @@ impl SyncedLogStarts {
 
 /// The batches that a segment has, by log.
 #[derive(Debug, Default)]
-pub struct SegmentBytesByLog {
+pub struct JournalBytesByLog {
     /// Each log with the highest end offset of its batches, and their bytes.
     logs: Vec<(LogId, i64, u64)>,
     /// The last result of [`LogStartTracker::deleted_bytes`], and the version of the starts then.
@@ -108,9 +108,9 @@ pub struct SegmentBytesByLog {
     version: u64,
 }
 
-impl SegmentBytesByLog {
+impl JournalBytesByLog {
     /// Sums up a segment's writes. Nothing counts as deleted beside compacted batches: such a segment is read whole.
-    pub fn from_ops(ops: &[StorageOp]) -> SegmentBytesByLog {
+    pub fn from_ops(ops: &[StorageOp]) -> JournalBytesByLog {
         let mut logs: HashMap<LogId, (i64, u64)> = HashMap::new();
         for op in ops {
             match op {
@@ -118,13 +118,13 @@ impl SegmentBytesByLog {
                     let (end, bytes) = logs.entry(*log).or_default();
                     (*end, *bytes) = (batch.header.next_offset().max(*end), *bytes + batch_size(batch));
                 }
-                StorageOp::Rewrite { .. } => return SegmentBytesByLog::default(),
+                StorageOp::Rewrite { .. } => return JournalBytesByLog::default(),
                 _ => {}
             }
         }
-        SegmentBytesByLog {
+        JournalBytesByLog {
             logs: logs.into_iter().map(|(log, (end, bytes))| (log, end, bytes)).collect(),
-            ..SegmentBytesByLog::default()
+            ..JournalBytesByLog::default()
         }
     }
 }

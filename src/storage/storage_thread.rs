@@ -7,10 +7,10 @@
 //!
 //! Not here: when a flush is due (`backlog.rs`), recovery (`recovery.rs`), reads (`disk.rs`).
 
-use crate::backlog::{Journal, JournalTask, SyncScope};
+use crate::backlog::{FlushThreadTask, Journal, SyncScope};
 use crate::faults::DiskStoreShared;
 use crate::flush::{FlushChanges, StoredLogInfo};
-use crate::full_segment::{PendingFlush, SegmentOpsSource, op_batch_size};
+use crate::full_segment::{JournalOpsLocation, PendingFlush, op_batch_size};
 use crate::journal::JournalSegment;
 use crate::redb::LogDatabase;
 use crate::{Durability, StoreEvent, StoreEventCallback, StoreOptions, WriteSeq, files, lock_unpoisoned};
@@ -61,7 +61,7 @@ pub enum JournalJob {
 pub struct JournalThread {
     pub jobs: Receiver<JournalJob>,
     /// To the flush's thread.
-    pub tasks: Sender<JournalTask>,
+    pub tasks: Sender<FlushThreadTask>,
     /// The journal, which the broker's thread may use too while this one has nothing to do.
     pub journal: Arc<Mutex<Journal>>,
     /// What both threads and the store share.
@@ -189,10 +189,10 @@ impl JournalThread {
         self.start_task(due);
     }
 
-    fn start_task(&mut self, task: io::Result<Option<JournalTask>>) {
+    fn start_task(&mut self, task: io::Result<Option<FlushThreadTask>>) {
         match task {
             Ok(Some(mut task)) => {
-                if let JournalTask::Flush(flush) = &mut task {
+                if let FlushThreadTask::Flush(flush) = &mut task {
                     // A sync finds them there until the flush ends.
                     *lock_unpoisoned(&self.shared.flushing) = std::mem::take(&mut flush.segments);
                 }
@@ -228,7 +228,7 @@ impl JournalThread {
             }
             let next = journal.take_next_flush(&self.options, &self.shared);
             drop(journal);
-            self.start_task(next.map(|next| next.map(JournalTask::Flush)));
+            self.start_task(next.map(|next| next.map(FlushThreadTask::Flush)));
         }
     }
 
@@ -238,7 +238,7 @@ impl JournalThread {
 }
 
 pub struct FlushThread {
-    pub tasks: Receiver<JournalTask>,
+    pub tasks: Receiver<FlushThreadTask>,
     /// Back to the journal's thread.
     pub jobs: Sender<JournalJob>,
     pub database: Arc<LogDatabase>,
@@ -255,15 +255,15 @@ impl FlushThread {
         while let Ok(task) = self.tasks.recv() {
             self.shared.sleep_injected_delay();
             let job = match task {
-                JournalTask::Flush(flush) => self.run_flush(flush),
-                JournalTask::Sync { first_op, file, evicts } => match file.sync(evicts) {
+                FlushThreadTask::Flush(flush) => self.run_flush(flush),
+                FlushThreadTask::Sync { first_op, file, evicts } => match file.sync(evicts) {
                     Ok(()) => JournalJob::Synced(first_op),
                     Err(error) => {
                         self.shared.mark_failed(&format!("journal: {error}"), &self.notify);
                         JournalJob::Flushed(Vec::new())
                     }
                 },
-                JournalTask::Remove(paths) => {
+                FlushThreadTask::Remove(paths) => {
                     // A file that stays does no harm: the next start removes it.
                     paths.iter().for_each(|path| drop(files::remove_file(path)));
                     JournalJob::Removed
@@ -290,7 +290,7 @@ impl FlushThread {
         }
     }
 
-    fn commit_writes(&mut self, writes: Vec<SegmentOpsSource>, last_op: WriteSeq) -> Result<(), String> {
+    fn commit_writes(&mut self, writes: Vec<JournalOpsLocation>, last_op: WriteSeq) -> Result<(), String> {
         self.shared.check_write_fault().map_err(|error| error.to_string())?;
         let flushed = self.shared.flushed_op.load(Ordering::Acquire);
         let (starts, mut ops) = (self.shared.start_offsets.take_for_flush(last_op), Vec::new());

@@ -36,7 +36,7 @@ pub struct LogOffsetBounds {
 
 /// What a truncation removes from a log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum TruncateEffect {
+pub enum TruncationScope {
     /// The log already ends there or before.
     Nothing,
     /// Batches at and above the offset are removed.
@@ -56,16 +56,16 @@ impl LogOffsetBounds {
     }
 
     /// Moves the end back.
-    pub fn truncate(&mut self, end_offset: i64) -> TruncateEffect {
+    pub fn truncate(&mut self, end_offset: i64) -> TruncationScope {
         if end_offset >= self.end {
-            return TruncateEffect::Nothing;
+            return TruncationScope::Nothing;
         }
         self.end = end_offset;
         if end_offset <= self.start {
             self.start = end_offset;
-            return TruncateEffect::All(end_offset);
+            return TruncationScope::All(end_offset);
         }
-        TruncateEffect::To(end_offset)
+        TruncationScope::To(end_offset)
     }
 
     /// Moves the start forward. Returns whether it moved.
@@ -350,12 +350,12 @@ impl StoreCache {
     fn truncate(&mut self, log: LogId, end_offset: i64) {
         let Some(found) = self.logs.get_mut(&log) else { return };
         match found.bounds.truncate(end_offset) {
-            TruncateEffect::Nothing => {}
-            TruncateEffect::All(_) => {
+            TruncationScope::Nothing => {}
+            TruncationScope::All(_) => {
                 self.evicted_count -= found.evicted.len();
                 self.hot_bytes -= clear_log(found);
             }
-            TruncateEffect::To(end) => {
+            TruncationScope::To(end) => {
                 let retained = found.hot.partition_point(|hot| hot.batch.header.last_offset() < end);
                 self.hot_bytes -= found.hot.drain(retained..).map(|hot| batch_size(&hot.batch)).sum::<u64>();
                 let retained = found.evicted.partition_point(|spilled| spilled.next_offset <= end);

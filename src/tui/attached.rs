@@ -13,7 +13,7 @@ use crate::layout::{ScreenLayout, WidthBreakpoint};
 use crate::model::Model;
 use crate::numbers::pluralize;
 use crate::overlays::Dialog;
-use crate::overlays::form::TopicFormKind;
+use crate::overlays::form::TopicActionKind;
 use crate::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width, wrap};
 use crate::screens::Screen;
 use crate::theme::{ColorRole, Theme};
@@ -144,7 +144,7 @@ pub fn draw_missing_data(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, f
 pub fn draw_real_cluster_warning(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let may_change = view.host.attached.as_ref().is_some_and(|attached| attached.may_change);
     let can = model.overlays.iter().any(|overlay| match overlay {
-        Dialog::Form(form) => form.kind != TopicFormKind::Consume,
+        Dialog::Form(form) => form.kind != TopicActionKind::Consume,
         Dialog::Fault(form) => form.changes_cluster(),
         Dialog::Confirm(_) | Dialog::Menu(_) | Dialog::Palette(_) => true,
         _ => false,

@@ -8,12 +8,12 @@
 
 use crate::draw::draw;
 use crate::model::Model;
-use crate::msg::{Cmd, CommandPreview, Msg, TOPICS_MAX};
+use crate::msg::{Cmd, CommandEffectPreview, Msg, TOPICS_MAX};
 use crate::theme::Theme;
 use crate::update::update;
 use crate::{commands, screenshot};
 use kafkarium_observer::view::{
-    ClockMode, ConsoleBackend, LessonAction, SqlQueryState, TailId, ViewChange, ViewRequest,
+    ClockMode, ConsoleBackend, LessonAction, SqlQueryState, TailId, ViewRequest, ViewUpdateKind,
 };
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
@@ -27,7 +27,7 @@ const FLASH_TIME: Duration = Duration::from_millis(600);
 const POLL_INTERVAL: Duration = Duration::from_millis(33);
 
 /// Drives a model with the input of a front end and the changes of a cluster.
-pub struct ConsoleDriver {
+pub struct ConsoleModelDriver {
     pub model: Model,
     /// The least time between two frames.
     pub frame_time: Duration,
@@ -35,7 +35,7 @@ pub struct ConsoleDriver {
     pub outbox: Vec<Cmd>,
     drawn_at: Option<Duration>,
     /// The kind of change that the next frame has to show.
-    pending_change: ViewChange,
+    pending_change: ViewUpdateKind,
     /// There was input since the last frame, so the next one comes sooner.
     has_input: bool,
     event_at: Option<Duration>,
@@ -45,16 +45,16 @@ pub struct ConsoleDriver {
     sql: SqlQueryState,
 }
 
-impl ConsoleDriver {
+impl ConsoleModelDriver {
     /// A console for a screen of this size. Its first frame is due.
-    pub fn new(backend: &impl ConsoleBackend, theme: Theme, columns: u16, rows: u16) -> ConsoleDriver {
+    pub fn new(backend: &impl ConsoleBackend, theme: Theme, columns: u16, rows: u16) -> ConsoleModelDriver {
         let commands = commands::palette_commands(backend.command_docs()).into();
-        ConsoleDriver {
+        ConsoleModelDriver {
             model: Model::new(theme, commands, Rect::new(0, 0, columns, rows)),
             frame_time: Duration::from_millis(33),
             outbox: Vec::new(),
             drawn_at: None,
-            pending_change: ViewChange::State,
+            pending_change: ViewUpdateKind::State,
             has_input: false,
             event_at: None,
             last_request: None,
@@ -71,9 +71,9 @@ impl ConsoleDriver {
     /// The time until the next frame may be drawn; `None` if nothing has changed.
     fn time_until_frame(&self, now: Duration) -> Option<Duration> {
         let min_interval = match self.pending_change {
-            ViewChange::Nothing => return None,
+            ViewUpdateKind::Nothing => return None,
             _ if self.has_input => self.frame_time / 4,
-            ViewChange::State => self.frame_time,
+            ViewUpdateKind::State => self.frame_time,
             _ => PROGRESS_FRAME_TIME,
         };
         Some(self.drawn_at.map_or(Duration::ZERO, |at| (at + min_interval).saturating_sub(now)))
@@ -85,12 +85,12 @@ impl ConsoleDriver {
 
     /// Requests a frame although the model is the same: the screen has another size, or has lost its content.
     pub fn request_frame(&mut self) {
-        self.pending_change = ViewChange::State;
+        self.pending_change = ViewUpdateKind::State;
     }
 
     /// Handles a key, a mouse event or pasted text.
     pub fn on_input(&mut self, backend: &mut impl ConsoleBackend, msg: Msg, now: Duration) {
-        (self.pending_change, self.has_input) = (ViewChange::State, true);
+        (self.pending_change, self.has_input) = (ViewUpdateKind::State, true);
         self.dispatch(backend, Msg::Tick(whole_millis(now)));
         self.dispatch(backend, msg);
     }
@@ -117,8 +117,8 @@ impl ConsoleDriver {
             _ => {}
         }
         match execute_on_backend(backend, cmd) {
-            DispatchOutcome::Handled(msg) => return msg,
-            DispatchOutcome::Unhandled(cmd) => match cmd {
+            CmdDispatchOutcome::Handled(msg) => return msg,
+            CmdDispatchOutcome::Unhandled(cmd) => match cmd {
                 Cmd::OpenTail(topic, from) => self.replace_tail(Some(backend.open_tail(&topic, from)), backend),
                 Cmd::Read(request) => self.replace_tail(Some(backend.open_reader(&request)), backend),
                 Cmd::CloseTail | Cmd::StopReading => self.replace_tail(None, backend),
@@ -137,46 +137,46 @@ impl ConsoleDriver {
     /// Handles replies, records and changes of the cluster.
     pub fn poll_cluster(&mut self, backend: &mut impl ConsoleBackend, now: Duration) {
         for reply in backend.take_replies() {
-            self.pending_change = ViewChange::State;
+            self.pending_change = ViewUpdateKind::State;
             self.dispatch(backend, Msg::Reply(reply));
         }
         if let (Some(tail), capacity @ 1..) = (self.tail, self.model.tail_capacity()) {
             let batch = backend.poll_tail(tail, capacity);
             if !batch.records.is_empty() || batch.skipped > 0 {
-                self.pending_change = self.pending_change.max(ViewChange::Progress);
+                self.pending_change = self.pending_change.max(ViewUpdateKind::Progress);
             }
             self.dispatch(backend, Msg::Tail(batch));
         }
         if let Some(state) = backend.sql_state().filter(|state| !self.sql.shows_same_as(state)) {
-            self.pending_change = self.pending_change.max(ViewChange::Progress);
+            self.pending_change = self.pending_change.max(ViewUpdateKind::Progress);
             self.sql = state.clone();
             self.dispatch(backend, Msg::Sql(state));
         }
         if let Some((line, reply)) = backend.poll_read_only_reply() {
-            self.pending_change = self.pending_change.max(ViewChange::Progress);
+            self.pending_change = self.pending_change.max(ViewUpdateKind::Progress);
             self.dispatch(backend, Msg::QueryReply(line, reply));
         }
         let change = backend.poll_change();
-        if change == ViewChange::State {
+        if change == ViewUpdateKind::State {
             self.event_at = Some(now);
         }
         self.pending_change = self.pending_change.max(change).max(self.pending_animation(now));
         if self.last_request.as_ref() != Some(&self.model.view_request()) {
-            self.pending_change = ViewChange::State;
+            self.pending_change = ViewUpdateKind::State;
         }
         let shown = (self.model.toasts.len(), self.model.pressed_key);
         self.dispatch(backend, Msg::Tick(whole_millis(now)));
         if (self.model.toasts.len(), self.model.pressed_key) != shown {
-            self.pending_change = ViewChange::State;
+            self.pending_change = ViewUpdateKind::State;
         }
     }
 
     /// Changes that do not come from the cluster: flashes and the clock. There are none while time is paused.
-    fn pending_animation(&self, now: Duration) -> ViewChange {
+    fn pending_animation(&self, now: Duration) -> ViewUpdateKind {
         let live = matches!(self.model.view.clock, ClockMode::Live { .. });
         let flashes = self.event_at.is_some_and(|at| now < at + FLASH_TIME) && !self.model.theme.reduced_motion;
         let clock = self.drawn_at.is_none_or(|at| now >= at + CLOCK_FRAME_TIME);
-        if live && (flashes || clock) { ViewChange::Progress } else { ViewChange::Nothing }
+        if live && (flashes || clock) { ViewUpdateKind::Progress } else { ViewUpdateKind::Nothing }
     }
 
     /// Gets the view for the next frame.
@@ -195,7 +195,7 @@ impl ConsoleDriver {
 
     /// The front end has shown a frame.
     pub fn on_frame_drawn(&mut self, now: Duration) {
-        (self.pending_change, self.has_input, self.drawn_at) = (ViewChange::Nothing, false, Some(now));
+        (self.pending_change, self.has_input, self.drawn_at) = (ViewUpdateKind::Nothing, false, Some(now));
     }
 }
 
@@ -205,7 +205,7 @@ pub fn whole_millis(time: Duration) -> u64 {
 }
 
 /// The result of a command that may be for the cluster.
-pub enum DispatchOutcome {
+pub enum CmdDispatchOutcome {
     /// It was for the cluster. This is the immediate result.
     Handled(Option<Msg>),
     /// It is for the terminal.
@@ -213,8 +213,8 @@ pub enum DispatchOutcome {
 }
 
 /// Runs a command on the cluster.
-pub fn execute_on_backend(backend: &mut impl ConsoleBackend, cmd: Cmd) -> DispatchOutcome {
-    DispatchOutcome::Handled(match cmd {
+pub fn execute_on_backend(backend: &mut impl ConsoleBackend, cmd: Cmd) -> CmdDispatchOutcome {
+    CmdDispatchOutcome::Handled(match cmd {
         Cmd::Submit(line) => {
             backend.submit(&line);
             None
@@ -227,7 +227,7 @@ pub fn execute_on_backend(backend: &mut impl ConsoleBackend, cmd: Cmd) -> Dispat
             let effect = backend.predict_effect(&line);
             let undo = backend.inverse_command(&line);
             let preview = backend.preview_deletion(&line);
-            Some(Msg::Forecast(CommandPreview { line, effect, undo, preview }))
+            Some(Msg::Forecast(CommandEffectPreview { line, effect, undo, preview }))
         }
         Cmd::Complete(line) => {
             let completion = backend.complete_line(&line);
@@ -255,7 +255,7 @@ pub fn execute_on_backend(backend: &mut impl ConsoleBackend, cmd: Cmd) -> Dispat
             None => Some(notice_from_result(Err("this cluster keeps no passwords".to_owned()))),
         },
         Cmd::RequestTopics(containing) => Some(Msg::Topics(backend.topics(&containing, TOPICS_MAX))),
-        other => return DispatchOutcome::Unhandled(other),
+        other => return CmdDispatchOutcome::Unhandled(other),
     })
 }
 

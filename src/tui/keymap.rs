@@ -34,7 +34,7 @@ pub enum HelpSection {
 
 /// What a binding needs of the host to be offered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum HostCapability {
+pub enum RequiredCapability {
     Nothing,
     /// A cluster, not only a recording.
     Cluster,
@@ -62,24 +62,24 @@ pub enum HostCapability {
     Sql,
 }
 
-impl HostCapability {
+impl RequiredCapability {
     /// Whether the host can do it.
     pub(crate) fn is_available(self, host: &HostInfo) -> bool {
         let can = host.can;
         match self {
-            HostCapability::Nothing => true,
-            HostCapability::Cluster => !host.is_replay(),
-            HostCapability::Change => host.may_change_cluster(),
-            HostCapability::Pause => can.pause,
-            HostCapability::Slow => can.slow,
-            HostCapability::Step => can.step,
-            HostCapability::Rewind => can.rewind,
-            HostCapability::Past => can.rewind || can.recall,
-            HostCapability::Frames => can.step || can.recall,
-            HostCapability::Faults => can.faults,
-            HostCapability::Demo => can.demo,
-            HostCapability::Refresh => can.refresh,
-            HostCapability::Sql => can.sql,
+            RequiredCapability::Nothing => true,
+            RequiredCapability::Cluster => !host.is_replay(),
+            RequiredCapability::Change => host.may_change_cluster(),
+            RequiredCapability::Pause => can.pause,
+            RequiredCapability::Slow => can.slow,
+            RequiredCapability::Step => can.step,
+            RequiredCapability::Rewind => can.rewind,
+            RequiredCapability::Past => can.rewind || can.recall,
+            RequiredCapability::Frames => can.step || can.recall,
+            RequiredCapability::Faults => can.faults,
+            RequiredCapability::Demo => can.demo,
+            RequiredCapability::Refresh => can.refresh,
+            RequiredCapability::Sql => can.sql,
         }
     }
 }
@@ -106,7 +106,7 @@ pub struct KeyBinding {
     pub action: Option<KeyAction>,
     /// Its section of the help.
     pub group: HelpSection,
-    pub requirement: HostCapability,
+    pub requirement: RequiredCapability,
     /// Its entry in the hint row.
     pub hint: Option<KeyHint>,
     /// The commands of the language that it runs.
@@ -132,7 +132,7 @@ pub(crate) const fn help_only_binding(keys: &'static str, help: &'static str) ->
         help,
         action: None,
         group: HelpSection::Screen,
-        requirement: HostCapability::Nothing,
+        requirement: RequiredCapability::Nothing,
         hint: None,
         commands: &[],
         is_present_only: false,
@@ -153,12 +153,13 @@ pub(crate) const fn hint_only_binding(
 
 /// Space in the hint row, with its effect on the clock.
 pub(crate) const fn pause_hint_binding(position: u8) -> KeyBinding {
-    hint_only_binding("Space", position, |model| pause_key_hint(&model.view)).with_requirement(HostCapability::Pause)
+    hint_only_binding("Space", position, |model| pause_key_hint(&model.view))
+        .with_requirement(RequiredCapability::Pause)
 }
 
 impl KeyBinding {
     /// With what it needs of the host.
-    pub const fn with_requirement(self, requirement: HostCapability) -> KeyBinding {
+    pub const fn with_requirement(self, requirement: RequiredCapability) -> KeyBinding {
         KeyBinding { requirement, ..self }
     }
 
@@ -212,7 +213,7 @@ pub struct ScreenKeymap(pub &'static [KeyBinding]);
 
 impl ScreenKeymap {
     /// The rows of the help: what each needs, its keys, and its text.
-    pub fn help_rows(self) -> impl Iterator<Item = (&'static HostCapability, &'static str, &'static str)> {
+    pub fn help_rows(self) -> impl Iterator<Item = (&'static RequiredCapability, &'static str, &'static str)> {
         let is_listed = |row: &&KeyBinding| row.group != HelpSection::Unlisted && !row.help.is_empty();
         self.0.iter().filter(is_listed).map(|row| (&row.requirement, row.keys, row.help))
     }
@@ -232,7 +233,12 @@ const fn global_binding(keys: &'static str, help: &'static str, action: KeyActio
     key_binding(keys, help, action).in_help_section(HelpSection::Everywhere)
 }
 
-const fn clock_binding(keys: &'static str, help: &'static str, need: HostCapability, action: KeyAction) -> KeyBinding {
+const fn clock_binding(
+    keys: &'static str,
+    help: &'static str,
+    need: RequiredCapability,
+    action: KeyAction,
+) -> KeyBinding {
     key_binding(keys, help, action).with_requirement(need).in_help_section(HelpSection::Time)
 }
 
@@ -247,7 +253,7 @@ const SHARED: &[KeyBinding] = &[
     global_binding("? F1", "this help", update::open_help).with_commands(&["help"]),
     global_binding("w", "explain the headline or row", update::open_explanation),
     help_only_binding("x", "all actions").in_help_section(HelpSection::Everywhere),
-    global_binding("r", "refresh", |_| vec![Cmd::Refresh]).with_requirement(HostCapability::Refresh),
+    global_binding("r", "refresh", |_| vec![Cmd::Refresh]).with_requirement(RequiredCapability::Refresh),
     global_binding("y", "copy the bootstrap servers", update::copy_bootstrap_servers).with_commands(&["copy"]),
     global_binding("Ctrl-S", "save a screenshot (SVG)", update::take_screenshot).with_commands(&["screenshot"]),
     global_binding("P", "presenter mode", update::toggle_presenter),
@@ -255,36 +261,36 @@ const SHARED: &[KeyBinding] = &[
     global_binding("Ctrl-C", "quit (twice: at once)", update::quit).ignoring_min_size(),
     global_binding("Ctrl-Z", "suspend the console (fg)", |_| vec![Cmd::Suspend]),
     global_binding("H", "remove every fault", changes::heal_all)
-        .with_requirement(HostCapability::Faults)
+        .with_requirement(RequiredCapability::Faults)
         .with_commands(&["heal"])
         .live_only(),
     global_binding("u", "undo the last fault", changes::undo_last_fault)
-        .with_requirement(HostCapability::Faults)
+        .with_requirement(RequiredCapability::Faults)
         .with_commands(&["undo"])
         .live_only(),
     key_binding("Ctrl-L", "draw everything again", |_| vec![Cmd::Redraw]).in_help_section(HelpSection::Unlisted),
     key_binding("Ctrl-P", "every command", |model| update::open_palette(model, ""))
         .in_help_section(HelpSection::Unlisted),
-    clock_binding("Space", "pause, run", HostCapability::Pause, time::toggle_pause)
+    clock_binding("Space", "pause, run", RequiredCapability::Pause, time::toggle_pause)
         .with_commands(&["pause", "run"])
         .ignoring_min_size(),
-    clock_binding(".", "a step forward", HostCapability::Frames, time::step).with_commands(&["step"]),
-    clock_binding(",", "a step back", HostCapability::Frames, time::step_back),
-    clock_binding("[", "a second back", HostCapability::Past, time::seek_second_back).with_commands(&["rewind"]),
-    clock_binding("]", "a second forward", HostCapability::Past, time::seek_second_forward),
-    clock_binding("B", "start a new history here", HostCapability::Rewind, time::branch_history)
+    clock_binding(".", "a step forward", RequiredCapability::Frames, time::step).with_commands(&["step"]),
+    clock_binding(",", "a step back", RequiredCapability::Frames, time::step_back),
+    clock_binding("[", "a second back", RequiredCapability::Past, time::seek_second_back).with_commands(&["rewind"]),
+    clock_binding("]", "a second forward", RequiredCapability::Past, time::seek_second_forward),
+    clock_binding("B", "start a new history here", RequiredCapability::Rewind, time::branch_history)
         .with_commands(&["branch"]),
-    clock_binding("{", "previous event", HostCapability::Nothing, |model| time::go_to_adjacent_event(model, false)),
-    clock_binding("}", "next event", HostCapability::Nothing, |model| time::go_to_adjacent_event(model, true)),
-    clock_binding("-", "slower", HostCapability::Slow, |model| time::change_speed(model, false)).live_only(),
-    clock_binding("=", "faster", HostCapability::Slow, |model| time::change_speed(model, true)).live_only(),
-    clock_binding("+", "faster", HostCapability::Slow, |model| time::change_speed(model, true))
+    clock_binding("{", "previous event", RequiredCapability::Nothing, |model| time::go_to_adjacent_event(model, false)),
+    clock_binding("}", "next event", RequiredCapability::Nothing, |model| time::go_to_adjacent_event(model, true)),
+    clock_binding("-", "slower", RequiredCapability::Slow, |model| time::change_speed(model, false)).live_only(),
+    clock_binding("=", "faster", RequiredCapability::Slow, |model| time::change_speed(model, true)).live_only(),
+    clock_binding("+", "faster", RequiredCapability::Slow, |model| time::change_speed(model, true))
         .live_only()
         .in_help_section(HelpSection::Unlisted),
-    clock_binding("End", "return to the present", HostCapability::Nothing, time::go_to_present_or_end),
-    clock_binding("'", "go to the message or mark", HostCapability::Nothing, update::go_to_toast_target),
-    clock_binding("m", "mark this time", HostCapability::Past, time::add_bookmark),
-    clock_binding("Z", "length of the timeline", HostCapability::Nothing, time::cycle_timeline_span),
+    clock_binding("End", "return to the present", RequiredCapability::Nothing, time::go_to_present_or_end),
+    clock_binding("'", "go to the message or mark", RequiredCapability::Nothing, update::go_to_toast_target),
+    clock_binding("m", "mark this time", RequiredCapability::Past, time::add_bookmark),
+    clock_binding("Z", "length of the timeline", RequiredCapability::Nothing, time::cycle_timeline_span),
 ];
 
 /// All keys that every screen shares; those that open a screen come first.
@@ -315,47 +321,47 @@ const MOVES: [(&str, SelectionMove); 8] = [
 
 /// Kills the selected broker.
 pub const KILL: KeyBinding = key_binding("K", "kill −9", changes::kill_broker)
-    .with_requirement(HostCapability::Faults)
+    .with_requirement(RequiredCapability::Faults)
     .with_commands(&["kill"])
     .live_only();
 /// Restarts it, or starts it.
 pub(crate) const RESTART: KeyBinding = key_binding("R", "restart, or start", changes::restart_broker)
-    .with_requirement(HostCapability::Faults)
+    .with_requirement(RequiredCapability::Faults)
     .with_commands(&["restart", "start"])
     .live_only();
 /// Suspends or resumes it.
 pub(crate) const SUSPEND: KeyBinding = key_binding("S", "suspend, resume", changes::toggle_suspend)
-    .with_requirement(HostCapability::Faults)
+    .with_requirement(RequiredCapability::Faults)
     .with_commands(&["suspend", "resume"])
     .live_only();
 /// Cuts its power.
 pub(crate) const POWER_LOSS: KeyBinding = key_binding("O", "power loss", changes::cut_broker_power)
-    .with_requirement(HostCapability::Faults)
+    .with_requirement(RequiredCapability::Faults)
     .with_commands(&["powerloss"])
     .live_only();
 /// Opens the menu of its links to cut.
 pub(crate) const CUT: KeyBinding = key_binding("X", "cut a link, both ways", changes::open_cut_menu)
-    .with_requirement(HostCapability::Faults)
+    .with_requirement(RequiredCapability::Faults)
     .with_commands(&["link cut"])
     .live_only();
 /// Opens the form of a record.
 pub(crate) const PRODUCE: KeyBinding = key_binding("p", "produce", update::open_produce_form)
-    .with_requirement(HostCapability::Change)
+    .with_requirement(RequiredCapability::Change)
     .with_commands(&["produce"])
     .live_only();
 /// Opens the form of a consumer.
 pub(crate) const CONSUME: KeyBinding = key_binding("c", "consume", update::open_consume_form)
-    .with_requirement(HostCapability::Cluster)
+    .with_requirement(RequiredCapability::Cluster)
     .with_commands(&["consume"])
     .live_only();
 /// Opens the form of a topic.
 pub(crate) const NEW_TOPIC: KeyBinding = key_binding("n", "new topic", update::open_new_topic_form)
-    .with_requirement(HostCapability::Change)
+    .with_requirement(RequiredCapability::Change)
     .with_commands(&["topic create"])
     .live_only();
 /// Deletes the topic of the selected partition.
 pub(crate) const DELETE_TOPIC: KeyBinding = key_binding("D", "delete the topic", changes::delete_topic)
-    .with_requirement(HostCapability::Change)
+    .with_requirement(RequiredCapability::Change)
     .with_commands(&["topic delete"])
     .live_only();
 

@@ -171,7 +171,7 @@ pub struct BrokerColumn {
 
 /// The Cluster screen.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ClusterLayout {
+pub struct ClusterScreenLayout {
     /// The frame around it.
     pub frame: ScreenLayout,
     /// Totals and cards.
@@ -226,8 +226,8 @@ fn breakpoint_for_names(width: WidthBreakpoint, brokers: usize) -> WidthBreakpoi
     if width == WidthBreakpoint::Full && brokers <= 3 { WidthBreakpoint::Wide } else { width }
 }
 
-impl ClusterLayout {
-    pub fn new(frame: ScreenLayout, input: ClusterLayoutInput<'_>) -> ClusterLayout {
+impl ClusterScreenLayout {
+    pub fn new(frame: ScreenLayout, input: ClusterLayoutInput<'_>) -> ClusterScreenLayout {
         let compact = input.dense || frame.height == HeightBreakpoint::Short;
         let head_rows = match frame.height {
             _ if compact => 2,
@@ -264,7 +264,7 @@ impl ClusterLayout {
             WidthBreakpoint::Full | WidthBreakpoint::Wide => (stride - 11, 1),
         };
         let long_labels = frame.width >= WidthBreakpoint::Full;
-        ClusterLayout {
+        ClusterScreenLayout {
             frame,
             cards_area,
             headings,

@@ -3,7 +3,7 @@
 //! Invariants: only [`super::update`] changes it. It stores the names of selected items, never their positions.
 
 use super::layout::{PartitionTableLine, ScreenLayout, TimelineHeight, build_table_lines};
-use super::msg::CommandPreview;
+use super::msg::CommandEffectPreview;
 use super::overlays::Dialog;
 use super::overlays::toast::Toast;
 use super::screens::cluster::WINDOW_MS;
@@ -14,7 +14,7 @@ use super::theme::{ColorDepth, Theme};
 use super::widgets::timeline::TimeAxis;
 use super::{headline, screens};
 use kafkarium_command::CommandDoc;
-use kafkarium_observer::view::{ClusterView, ExplainSubject, PartitionRow, ViewRequest};
+use kafkarium_observer::view::{ClusterView, ExplanationSubject, PartitionRow, ViewRequest};
 use ratatui::layout::Rect;
 use std::sync::Arc;
 
@@ -112,7 +112,7 @@ pub struct PressedKeyLabel {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PendingKeyConfirm {
     /// The line and its effect.
-    pub forecast: CommandPreview,
+    pub forecast: CommandEffectPreview,
     /// Since when it is shown, in real time.
     pub since_ms: u64,
     /// The simulated cluster was rewound: the line starts a new history.
@@ -244,7 +244,7 @@ impl Model {
 
     /// The subject of `w`: a partition with a problem that the user selected, else that of the headline. If a broker is
     /// down, the headline also explains the under-replicated partitions.
-    pub(crate) fn subject_to_explain(&self) -> ExplainSubject {
+    pub(crate) fn subject_to_explain(&self) -> ExplanationSubject {
         use kafkarium_observer::view::PartitionSeverity::{Healthy, MissingCopy};
         let is_down = self.view.health.last_outage.as_ref().is_some_and(|outage| outage.back_at_ms.is_none());
         let is_partition_screen = self.screen == Screen::Partition;
@@ -254,29 +254,29 @@ impl Model {
             Some(row)
                 if row.severity != Healthy && !(row.severity == MissingCopy && is_down && !is_partition_screen) =>
             {
-                ExplainSubject::Partition(row.name.clone())
+                ExplanationSubject::Partition(row.name.clone())
             }
             _ => match headline::cluster_headline(&self.view).subject {
-                ExplainSubject::Headline => self.selected_explain_subject().unwrap_or(ExplainSubject::Headline),
+                ExplanationSubject::Headline => self.selected_explain_subject().unwrap_or(ExplanationSubject::Headline),
                 about => about,
             },
         }
     }
 
     /// The selected partition or group, if more is known about its clients.
-    fn selected_explain_subject(&self) -> Option<ExplainSubject> {
+    fn selected_explain_subject(&self) -> Option<ExplanationSubject> {
         match self.screen {
             Screen::Partition => {
                 let partition =
                     self.view.partition_detail.as_ref().filter(|partition| !partition.follower_readers.is_empty())?;
-                Some(ExplainSubject::Partition(partition.name.clone()))
+                Some(ExplanationSubject::Partition(partition.name.clone()))
             }
             Screen::Groups => {
                 let detail = self.view.groups.as_ref()?.detail.as_ref()?;
                 let has_near = detail.partitions.iter().any(|one| one.follower.is_some());
                 let mut members = detail.members.iter();
                 let has_details = has_near || members.any(|one| one.throttle_ms > 0 || !one.measured.is_empty());
-                has_details.then(|| ExplainSubject::Group(detail.name.clone()))
+                has_details.then(|| ExplanationSubject::Group(detail.name.clone()))
             }
             _ => None,
         }

@@ -4,8 +4,8 @@ use crate::input::{KeyEvent, MouseEvent};
 use crate::screens::Screen;
 use kafkarium_command::{CommandDoc, LineCompletion, ProduceFormInput, Reply};
 use kafkarium_observer::view::{
-    ClusterView, CommandReply, DeletionPreview, LessonAction, NewPassword, PredictedEffect, SqlQueryState, TailBatch,
-    TailStart, TopicReadRequest, TopicSummary,
+    ClusterView, CommandReply, DeletionPreview, LessonAction, NewScramCredential, PredictedEffect, SqlQueryState,
+    TailRequest, TailStart, TailUpdate, TopicSummary,
 };
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -28,7 +28,7 @@ pub enum Msg {
     /// The reply to a command.
     Reply(CommandReply),
     /// The response to [`Cmd::RequestForecast`].
-    Forecast(CommandPreview),
+    Forecast(CommandEffectPreview),
     /// The response to [`Cmd::Complete`].
     Completion {
         /// The line of the request.
@@ -41,7 +41,7 @@ pub enum Msg {
     /// The response to [`Cmd::RequestTopics`].
     Topics(Vec<TopicSummary>),
     /// Records of the open tail.
-    Tail(TailBatch),
+    Tail(TailUpdate),
     /// The state of [`Cmd::RunSql`].
     Sql(SqlQueryState),
     /// The line of a [`Cmd::Query`] and its response.
@@ -64,7 +64,7 @@ pub(crate) const TOPICS_MAX: usize = 200;
 
 /// The effect of a line, and how to undo it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct CommandPreview {
+pub struct CommandEffectPreview {
     /// The line of the request.
     pub line: String,
     pub effect: Option<PredictedEffect>,
@@ -95,13 +95,13 @@ pub enum Cmd {
     /// Read a topic in a dialog.
     OpenTail(String, TailStart),
     /// Read records for the messages screen.
-    Read(TopicReadRequest),
+    Read(TailRequest),
     /// Run an SQL query continuously; `None`: stop it.
     RunSql(Option<String>),
     /// Send a query for a screen: a line of the command language that changes nothing.
     Query(String),
     /// Set a user's password.
-    SetPassword(NewPassword),
+    SetPassword(NewScramCredential),
     /// Save an SQL query.
     SaveQuery {
         name: String,

@@ -4,7 +4,7 @@
 //! Not here: the clients (`Workload` on sockets, `sim/run/execute/clients.rs` in a simulated cluster).
 
 use super::DEMO;
-use kafkarium_admin::reassignment::Reassigner;
+use kafkarium_admin::reassignment::ReassignmentStateMachine;
 use kafkarium_command::values::RecordRate;
 use kafkarium_command::{
     AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeCommand, ConsumeOptions, ProduceCommand, ProduceOptions, Reply,
@@ -55,7 +55,7 @@ pub trait WorkloadClients {
     /// Reads until the requested number of records, the end or a timeout is reached.
     fn consume_until_done(&mut self, consume: &ConsumeOptions) -> Reply;
     /// Continues moves that a command has started.
-    fn start_reassigner(&mut self, reassigner: Reassigner);
+    fn start_reassigner(&mut self, reassigner: ReassignmentStateMachine);
     /// Starts no further moves for [`WorkloadClients::start_reassigner`].
     fn stop_reassigners(&mut self);
     /// A topic is about to be deleted: loads that write to it alone end, and its records are no longer followed.

@@ -13,7 +13,7 @@ use kafkarium_client::consumer::{ConsumerRecord, StartOffset};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::producer::{DeliveryError, Producer, ProducerOptions, ProducerRecord};
 use kafkarium_client::{Client, PollOutput, RequestResult};
-use kafkarium_command::values::StartPosition;
+use kafkarium_command::values::ConsumeStartPosition;
 use kafkarium_command::{Acks, ConsumeOptions, DisplayRecord, ProduceFormInput, ProduceOptions, Reply};
 use kafkarium_engine::time::Instant;
 use serde_json::{Value, json};
@@ -245,14 +245,16 @@ fn format_partition_count(count: usize) -> String {
 const NO_ASSIGNMENT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Where a reader begins, at a wall time in milliseconds.
-pub fn to_start_offset(from: StartPosition, wall_ms: i64) -> StartOffset {
+pub fn to_start_offset(from: ConsumeStartPosition, wall_ms: i64) -> StartOffset {
     match from {
-        StartPosition::Earliest => StartOffset::Earliest,
-        StartPosition::Latest => StartOffset::Latest,
-        StartPosition::Offset(offset) => StartOffset::Offset(offset),
-        StartPosition::Last(count) => StartOffset::BeforeEnd(i64::from(count)),
-        StartPosition::Ago(ago) => StartOffset::Timestamp(wall_ms - i64::try_from(ago.as_millis()).unwrap_or(i64::MAX)),
-        StartPosition::Timestamp(moment) => StartOffset::Timestamp(moment),
+        ConsumeStartPosition::Earliest => StartOffset::Earliest,
+        ConsumeStartPosition::Latest => StartOffset::Latest,
+        ConsumeStartPosition::Offset(offset) => StartOffset::Offset(offset),
+        ConsumeStartPosition::Last(count) => StartOffset::BeforeEnd(i64::from(count)),
+        ConsumeStartPosition::Ago(ago) => {
+            StartOffset::Timestamp(wall_ms - i64::try_from(ago.as_millis()).unwrap_or(i64::MAX))
+        }
+        ConsumeStartPosition::Timestamp(moment) => StartOffset::Timestamp(moment),
     }
 }
 

@@ -5,7 +5,7 @@ use kafkarium_cluster::attached::{AttachOptions, AttachedBackend, AttachedCluste
 use kafkarium_cluster::data_dir::DataDir;
 use kafkarium_cluster::live::{LiveBackend, LiveCluster};
 use kafkarium_cluster::options::{ClusterOptions, DataDirLocation, Durability};
-use kafkarium_command::{CommandOutcome, Reply, parse_line};
+use kafkarium_command::{ConsoleCommandOutcome, Reply, parse_line};
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_observer::view::{
     BrokerState, ClusterView, ConsoleBackend, GroupPartitionView, GroupsViewRequest, PartitionDetailRequest,
@@ -180,8 +180,8 @@ fn run_line(backend: &mut AttachedBackend, line: &str) -> Result<String, String>
     let id = backend.submit(line);
     let reply = eventually(line, || backend.take_replies().into_iter().find(|reply| reply.id == id));
     match reply.outcome {
-        CommandOutcome::Done { summary, output } => Ok(format!("{summary}{}", output.join("\n"))),
-        CommandOutcome::Failed { reason, .. } => Err(reason),
+        ConsoleCommandOutcome::Done { summary, output } => Ok(format!("{summary}{}", output.join("\n"))),
+        ConsoleCommandOutcome::Failed { reason, .. } => Err(reason),
     }
 }
 

@@ -15,7 +15,7 @@ use kafkarium_http::HttpServer;
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_observer::cluster_api::ClusterApi;
 use kafkarium_observer::view::{
-    ConsoleBackend, ExplainSubject, GroupState, GroupsViewRequest, PartitionName, ViewRequest,
+    ConsoleBackend, ExplanationSubject, GroupState, GroupsViewRequest, PartitionName, ViewRequest,
 };
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -213,13 +213,13 @@ impl ClusterUnderTest {
         let mut reported = BTreeMap::new();
         for (topic, number) in [("orders", 0), ("solo", 0)] {
             let name = PartitionName::new(topic, number);
-            let title = question(ExplainSubject::Partition(name.clone()));
+            let title = question(ExplanationSubject::Partition(name.clone()));
             let leader = title.strip_prefix("Why does ").and_then(|rest| rest.strip_suffix(&format!(" lead {name}?")));
             let has_none = title == format!("Why does {name} have no leader?");
             let leader = leader.or(has_none.then_some("none"));
             reported.extend(leader.map(|leader| (format!("leader {name}"), leader.to_owned())));
         }
-        let title = question(ExplainSubject::Group(Arc::from("billing")));
+        let title = question(ExplanationSubject::Group(Arc::from("billing")));
         reported.extend(
             (!title.is_empty()).then(|| ("coordinator".to_owned(), presence(!title.contains("no coordinator")))),
         );

@@ -191,8 +191,7 @@ fn a_request_goes_to_the_route_of_its_path_and_method() {
         ("GET /events?from_ms=x", 400, "from_ms=x is no number"),
     ];
     assert_responses(&server.http(), &[], &cases);
-    let cases =
-        [("GET /nothing", 403, "other sites"), ("PUT /status", 403, "other sites"), ("GET /healthz", 200, "ok")];
+    let cases = [("GET /nothing", 403, "cross-site"), ("PUT /status", 403, "cross-site"), ("GET /healthz", 200, "ok")];
     assert_responses(&server.http(), &[("origin", "https://example.org")], &cases);
 }
 

@@ -110,7 +110,7 @@ fn a_request_goes_to_the_route_of_its_path_and_method() {
     assert_responses(&server.http(), &[], &cases);
     let unknown = ["GET /subjects/", "GET /Subjects", "GET /subjects//versions/1", "GET //subjects", "GET /config/"];
     assert_responses(&server.http(), &[], &unknown.map(|line| (line, 404, "the schema registry has no such page")));
-    assert_responses(&server.http(), &[("origin", "https://example.org")], &[("PUT /subjects", 403, "other sites")]);
+    assert_responses(&server.http(), &[("origin", "https://example.org")], &[("PUT /subjects", 403, "cross-site")]);
 }
 
 /// What a verb prints.

@@ -7,7 +7,7 @@ use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::plan_file::FaultPlanFile;
 use kafkarium_cluster::sim::run::timeline::SimTimeline;
 use kafkarium_cluster::sim::run::{ASSERTION_RULE, SimOptions, SimPhase, SimRun, run};
-use kafkarium_cluster::sim::world::SimEvent;
+use kafkarium_cluster::sim::world::ScheduledSimEvent;
 use kafkarium_command::parse_line;
 use kafkarium_engine::mutant::Mutant;
 use kafkarium_engine::time::Instant;
@@ -93,7 +93,7 @@ fn an_assertion_of_the_engine_ends_its_line_of_history_before_it() {
     let at = |ms| Instant::from_millis(ms);
     let mut run = SimRun::interactive(3, 3);
     // There is no such broker.
-    run.world.schedule(at(3_000), SimEvent::Fault(Arc::new(SimFault::Skew(BrokerId(9), 1))));
+    run.world.schedule(at(3_000), ScheduledSimEvent::Fault(Arc::new(SimFault::Skew(BrokerId(9), 1))));
     let mut timeline = SimTimeline::with_observer(run);
     let execute =
         |timeline: &mut SimTimeline, line| timeline.execute(parse_line(line).expect("a command")).is_success();
@@ -211,7 +211,7 @@ fn whatever_the_simulator_counts_has_to_happen() {
     let covers = read("tests/sim_covers.txt");
     let demanded: Vec<&str> = covers.lines().filter(|line| !line.starts_with('#')).collect();
     let tables = [
-        ("world/names.rs", "fn event_name("),
+        ("world/names.rs", "fn event_counter_name("),
         ("faults/mod.rs", "fn summary_label("),
         ("faults/disks.rs", "fn summary_label("),
         ("faults/links.rs", "fn summary_label("),

@@ -23,14 +23,14 @@ use kafka_protocol::messages::{
 };
 use kafkarium_client::RequestTarget;
 use kafkarium_client::metadata::to_topic_name;
-use kafkarium_command::values::StartPosition;
+use kafkarium_command::values::ConsumeStartPosition;
 use kafkarium_command::{GroupCommand, Reply};
 use kafkarium_engine::group::snapshot::SHARE_GROUP_TYPE;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use topic_lock::MemberGeneration;
+use topic_lock::MemberIdAndGeneration;
 
 /// Shown for an unknown value.
 const PLACEHOLDER: &str = "–";
@@ -130,7 +130,7 @@ fn fetch_topic_metadata(name: &str, transport: &mut dyn Transport) -> Result<Met
 fn reset(
     name: &str,
     topic: &str,
-    to: StartPosition,
+    to: ConsumeStartPosition,
     execute: bool,
     transport: &mut dyn Transport,
 ) -> Result<Reply, AdminError> {
@@ -186,13 +186,13 @@ fn offset_reset_reply(name: &str, before: &OffsetsByPartition, after: &OffsetsBy
 /// The new offset of each partition, within its log.
 fn resolve_reset_offsets(
     topic: &MetadataResponseTopic,
-    to: StartPosition,
+    to: ConsumeStartPosition,
     transport: &mut dyn Transport,
 ) -> BTreeMap<i32, i64> {
     let (starts, ends) = topics::fetch_offset_ranges(topic, transport);
     let timestamp_ms = match to {
-        StartPosition::Timestamp(at_ms) => Some(at_ms),
-        StartPosition::Ago(ago) => {
+        ConsumeStartPosition::Timestamp(at_ms) => Some(at_ms),
+        ConsumeStartPosition::Ago(ago) => {
             transport.wall_ms().map(|now_ms| now_ms.saturating_sub(i64::try_from(ago.as_millis()).unwrap_or(i64::MAX)))
         }
         _ => None,
@@ -201,15 +201,17 @@ fn resolve_reset_offsets(
     let target = |(part, end): (i32, i64)| {
         let start = starts.get(&part).copied()?;
         let wanted = match to {
-            StartPosition::Earliest => start,
-            StartPosition::Latest => end,
-            StartPosition::Offset(offset) => offset,
-            StartPosition::Last(records) => end - i64::from(records),
-            StartPosition::Ago(_) | StartPosition::Timestamp(_) => match at_timestamp.get(&part).copied()? {
-                // No record is that late.
-                ..0 => end,
-                offset => offset,
-            },
+            ConsumeStartPosition::Earliest => start,
+            ConsumeStartPosition::Latest => end,
+            ConsumeStartPosition::Offset(offset) => offset,
+            ConsumeStartPosition::Last(records) => end - i64::from(records),
+            ConsumeStartPosition::Ago(_) | ConsumeStartPosition::Timestamp(_) => {
+                match at_timestamp.get(&part).copied()? {
+                    // No record is that late.
+                    ..0 => end,
+                    offset => offset,
+                }
+            }
         };
         Some((part, wanted.clamp(start, end)))
     };
@@ -230,7 +232,7 @@ fn commit(
 fn commit_with_metadata<'a>(
     name: &str,
     offsets: impl Iterator<Item = (&'a str, i32, i64, &'a str)>,
-    membership: Option<&MemberGeneration>,
+    membership: Option<&MemberIdAndGeneration>,
     coordinator: BrokerId,
     transport: &mut dyn Transport,
 ) -> Result<(), AdminError> {

@@ -3,7 +3,7 @@
 //! Not here: the source of the new offsets (a file, a copy of the cluster).
 
 use super::super::{AdminError, Transport, check_error, format_counted_noun, send_request, topics, with_retries};
-use super::topic_lock::MemberGeneration;
+use super::topic_lock::MemberIdAndGeneration;
 use super::{
     OffsetsByPartition, commit, commit_with_metadata, fetch_committed, find_coordinator, offset_reset_reply,
     require_no_members, resolve_reset_offsets, to_group_id,
@@ -13,7 +13,7 @@ use kafka_protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, Of
 use kafkarium_client::RequestTarget;
 use kafkarium_client::metadata::{TopicPartition, to_topic_name};
 use kafkarium_command::Reply;
-use kafkarium_command::values::StartPosition;
+use kafkarium_command::values::ConsumeStartPosition;
 use kafkarium_protocol::error::ErrorCode;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -116,7 +116,7 @@ fn try_fetch_stable(
 pub fn commit_as_member(
     group: &str,
     offsets: &OffsetsAndMetadata,
-    membership: impl Fn() -> MemberGeneration,
+    membership: impl Fn() -> MemberIdAndGeneration,
     transport: &mut dyn Transport,
 ) -> Result<(), String> {
     let result = with_retries(transport, |transport| {
@@ -130,14 +130,14 @@ pub fn commit_as_member(
 }
 
 /// Shows the new offsets of a group without members in every topic with committed offsets, and commits them if `execute` is set.
-pub fn reset_all_topics(group: &str, to: StartPosition, execute: bool, transport: &mut dyn Transport) -> Reply {
+pub fn reset_all_topics(group: &str, to: ConsumeStartPosition, execute: bool, transport: &mut dyn Transport) -> Reply {
     with_retries(transport, |transport| try_reset_all_topics(group, to, execute, transport))
         .unwrap_or_else(|error| error.into_reply(transport))
 }
 
 fn try_reset_all_topics(
     group: &str,
-    to: StartPosition,
+    to: ConsumeStartPosition,
     execute: bool,
     transport: &mut dyn Transport,
 ) -> Result<Reply, AdminError> {

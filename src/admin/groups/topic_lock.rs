@@ -42,16 +42,16 @@ const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(1_000);
 
 /// The member id and the group generation with which a member commits offsets.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct MemberGeneration {
+pub struct MemberIdAndGeneration {
     pub member_id: String,
     /// The generation of the group.
     pub generation: i32,
 }
 
-impl Default for MemberGeneration {
+impl Default for MemberIdAndGeneration {
     /// No member.
-    fn default() -> MemberGeneration {
-        MemberGeneration { member_id: String::new(), generation: -1 }
+    fn default() -> MemberIdAndGeneration {
+        MemberIdAndGeneration { member_id: String::new(), generation: -1 }
     }
 }
 
@@ -60,20 +60,20 @@ impl Default for MemberGeneration {
 pub enum TopicLockStatus {
     /// Not decided yet.
     Pending,
-    Held(MemberGeneration),
+    Held(MemberIdAndGeneration),
     /// Others have some topics.
     HeldByOthers,
     /// The lock was lost or could not be acquired, with the reason.
-    Ended(MemberGeneration, String),
+    Ended(MemberIdAndGeneration, String),
 }
 
 /// A member of the group.
 #[derive(Debug, Clone)]
-pub struct LockGroupMember {
+pub struct TopicLockMember {
     group: String,
     partitions: TopicPartitionList,
     /// Its member id can be known before it is in a generation.
-    pub membership: MemberGeneration,
+    pub membership: MemberIdAndGeneration,
     /// It got its partitions once, and sends heartbeats since.
     pub is_held: bool,
     session_ms: i32,
@@ -81,7 +81,7 @@ pub struct LockGroupMember {
 
 /// The result of a request to the coordinator.
 #[derive(Debug, PartialEq, Eq)]
-enum MembershipStatus {
+enum CoordinatorRequestOutcome {
     Done,
     /// The group begins a new generation.
     Rejoin,
@@ -89,13 +89,13 @@ enum MembershipStatus {
     UnknownMember,
 }
 
-impl LockGroupMember {
+impl TopicLockMember {
     /// A member that has not joined yet.
-    pub fn new(group: &str, partitions: &[TopicPartition]) -> LockGroupMember {
-        LockGroupMember {
+    pub fn new(group: &str, partitions: &[TopicPartition]) -> TopicLockMember {
+        TopicLockMember {
             group: group.to_owned(),
             partitions: partitions.iter().map(|at| (at.topic.clone(), at.partition)).collect(),
-            membership: MemberGeneration::default(),
+            membership: MemberIdAndGeneration::default(),
             is_held: false,
             session_ms: SESSION_TIMEOUT_MS,
         }
@@ -109,14 +109,16 @@ impl LockGroupMember {
     pub fn run_membership(
         &mut self,
         transport: &mut dyn Transport,
-        on_held: impl Fn(MemberGeneration),
+        on_held: impl Fn(MemberIdAndGeneration),
         wait_for_release: impl Fn(Duration) -> bool,
     ) -> Result<TopicLockStatus, AdminError> {
         let to = find_coordinator(&self.group, transport)?;
         loop {
             let members = match self.join(to, transport)? {
                 Ok(members) => members,
-                Err(MembershipStatus::UnknownMember) if self.is_held => return Ok(self.session_expired_status()),
+                Err(CoordinatorRequestOutcome::UnknownMember) if self.is_held => {
+                    return Ok(self.session_expired_status());
+                }
                 Err(_) => continue,
             };
             match self.sync(&members, to, transport)? {
@@ -134,9 +136,9 @@ impl LockGroupMember {
                     return Ok(self.session_expired_status());
                 }
                 match self.heartbeat(to, transport)? {
-                    MembershipStatus::Done => {}
-                    MembershipStatus::Rejoin => break,
-                    MembershipStatus::UnknownMember => return Ok(self.session_expired_status()),
+                    CoordinatorRequestOutcome::Done => {}
+                    CoordinatorRequestOutcome::Rejoin => break,
+                    CoordinatorRequestOutcome::UnknownMember => return Ok(self.session_expired_status()),
                 }
             }
         }
@@ -154,7 +156,7 @@ impl LockGroupMember {
         &mut self,
         coordinator: BrokerId,
         transport: &mut dyn Transport,
-    ) -> Result<Result<Vec<(String, ConsumerSubscription)>, MembershipStatus>, AdminError> {
+    ) -> Result<Result<Vec<(String, ConsumerSubscription)>, CoordinatorRequestOutcome>, AdminError> {
         let topics: BTreeSet<&String> = self.partitions.iter().map(|(topic, _)| topic).collect();
         let subscription = ConsumerSubscription {
             topics: topics.into_iter().cloned().collect(),
@@ -176,22 +178,22 @@ impl LockGroupMember {
             // KIP-394: so that a lost response does not leave an unused member behind.
             ErrorCode::MemberIdRequired => {
                 self.membership.member_id = response.member_id.to_string();
-                return Ok(Err(MembershipStatus::Rejoin));
+                return Ok(Err(CoordinatorRequestOutcome::Rejoin));
             }
             ErrorCode::InvalidSessionTimeout if self.session_ms < SESSION_TIMEOUT_MS_MAX => {
                 self.session_ms *= 2;
-                return Ok(Err(MembershipStatus::Rejoin));
+                return Ok(Err(CoordinatorRequestOutcome::Rejoin));
             }
             ErrorCode::UnknownMemberId => {
                 if !self.is_held {
                     self.membership.member_id.clear();
                 }
-                return Ok(Err(MembershipStatus::UnknownMember));
+                return Ok(Err(CoordinatorRequestOutcome::UnknownMember));
             }
             error => return Err(AdminError::from_code(&self.group, error, None)),
         }
         self.membership =
-            MemberGeneration { member_id: response.member_id.to_string(), generation: response.generation_id };
+            MemberIdAndGeneration { member_id: response.member_id.to_string(), generation: response.generation_id };
         let subscription = |metadata| decode_subscription(metadata).unwrap_or_default();
         let members = response.members.into_iter();
         Ok(Ok(members.map(|member| (member.member_id.to_string(), subscription(member.metadata))).collect()))
@@ -203,7 +205,7 @@ impl LockGroupMember {
         members: &[(String, ConsumerSubscription)],
         coordinator: BrokerId,
         transport: &mut dyn Transport,
-    ) -> Result<Result<bool, MembershipStatus>, AdminError> {
+    ) -> Result<Result<bool, CoordinatorRequestOutcome>, AdminError> {
         let assignment = |(member, assigned): (&str, TopicPartitionList)| {
             let assignment = SyncGroupRequestAssignment::default().with_member_id(str_bytes(member));
             assignment.with_assignment(encode_assignment(&assigned))
@@ -217,14 +219,18 @@ impl LockGroupMember {
             .with_assignments(assign_topics(members).into_iter().map(assignment).collect());
         let response = send_request!(transport, RequestTarget::Coordinator(coordinator), SyncGroup, request)?;
         Ok(match self.classify_error(response.error_code)? {
-            MembershipStatus::Done => {
+            CoordinatorRequestOutcome::Done => {
                 Ok(decode_assignment(response.assignment).is_some_and(|assigned| !assigned.is_empty()))
             }
             outcome => Err(outcome),
         })
     }
 
-    fn heartbeat(&self, coordinator: BrokerId, transport: &mut dyn Transport) -> Result<MembershipStatus, AdminError> {
+    fn heartbeat(
+        &self,
+        coordinator: BrokerId,
+        transport: &mut dyn Transport,
+    ) -> Result<CoordinatorRequestOutcome, AdminError> {
         let request = HeartbeatRequest::default()
             .with_group_id(to_group_id(&self.group))
             .with_generation_id(self.membership.generation)
@@ -236,11 +242,11 @@ impl LockGroupMember {
         }
     }
 
-    fn classify_error(&self, code: i16) -> Result<MembershipStatus, AdminError> {
+    fn classify_error(&self, code: i16) -> Result<CoordinatorRequestOutcome, AdminError> {
         match ErrorCode::from_code(code) {
-            ErrorCode::None => Ok(MembershipStatus::Done),
-            ErrorCode::RebalanceInProgress | ErrorCode::IllegalGeneration => Ok(MembershipStatus::Rejoin),
-            ErrorCode::UnknownMemberId => Ok(MembershipStatus::UnknownMember),
+            ErrorCode::None => Ok(CoordinatorRequestOutcome::Done),
+            ErrorCode::RebalanceInProgress | ErrorCode::IllegalGeneration => Ok(CoordinatorRequestOutcome::Rejoin),
+            ErrorCode::UnknownMemberId => Ok(CoordinatorRequestOutcome::UnknownMember),
             error => Err(AdminError::from_code(&self.group, error, None)),
         }
     }

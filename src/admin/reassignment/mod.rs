@@ -2,7 +2,8 @@
 //! [`placement`](kafkarium_command::placement) chooses the new replicas, and Kafka's reassignment moves them.
 //!
 //! Invariants: before replicas of a drained broker are copied, in-sync replicas elsewhere take over as leaders. Work that remains after the reply to
-//! a command belongs to a [`Reassigner`], which the process that runs the command has to drive. Without it, moves in progress complete by themselves, and
+//! a command belongs to a [`ReassignmentStateMachine`], which the process that runs the command has to drive. Without
+//! it, moves in progress complete by themselves, and
 //! the same command starts the rest.
 //!
 //! Not here: the requests (`partitions`), and the progress of moves (`progress`).
@@ -14,7 +15,7 @@ mod tests;
 mod throttle;
 
 pub(super) use progress::list;
-pub use reassigner::{Reassigner, ReassignmentOutcome, ReassignmentProgress, ReassignmentRunner};
+pub use reassigner::{ReassignmentOutcome, ReassignmentProgress, ReassignmentRunner, ReassignmentStateMachine};
 
 use super::{AdminError, Transport, fetch_metadata, format_counted_noun, from_wire_id, partitions, with_retries};
 use kafka_protocol::messages::metadata_response::MetadataResponsePartition;
@@ -30,7 +31,7 @@ use std::time::Duration;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The reply to a command, and the work that remains.
-type StartedReassignment = (Reply, Option<Reassigner>);
+type StartedReassignment = (Reply, Option<ReassignmentStateMachine>);
 
 /// Runs a command that moves partitions or cancels moves. `None`: it is another one. The caller has to drive the reassigner until it has
 /// ended.
@@ -59,7 +60,7 @@ pub fn start(command: &Command, transport: &mut dyn Transport) -> Option<Started
                 ReassignmentGoal::Drain { brokers, only_leaders } => {
                     let (layout, moves) = plan_moves(&request, false, transport)?;
                     let plan = ReassignmentPlan::new(moves, moving).detect_obstacles(&layout);
-                    BrokerDrain { brokers, only_leaders: *only_leaders, waits: is_plain }
+                    DrainOptions { brokers, only_leaders: *only_leaders, waits: is_plain }
                         .start(&layout, plan, transport)
                 }
                 _ => {
@@ -69,8 +70,11 @@ pub fn start(command: &Command, transport: &mut dyn Transport) -> Option<Started
                     if let ReassignmentGoal::Spread { topics, over: None } = &request {
                         elect_preferred_leaders(&layout, topics, transport);
                     }
-                    let reassigner =
-                        if plan.moves.is_empty() { None } else { Some(Reassigner::new(&plan).try_poll(transport)?) };
+                    let reassigner = if plan.moves.is_empty() {
+                        None
+                    } else {
+                        Some(ReassignmentStateMachine::new(&plan).try_poll(transport)?)
+                    };
                     Ok((started_reply(&request, &plan), reassigner))
                 }
             });
@@ -244,18 +248,18 @@ fn cancel(named: &[PartitionArg], transport: &mut dyn Transport) -> Result<Start
         [] => Reply::done_with_data("no reassignment in progress", json!({"partitions": [], "to": Value::Null})),
         selected => partitions::reassign(selected, None, transport)?,
     };
-    Ok((reply, Some(Reassigner::new_cleanup_only())))
+    Ok((reply, Some(ReassignmentStateMachine::new_cleanup_only())))
 }
 
 /// `drain`: removes leaders, and unless `only_leaders` replicas too, from brokers that keep running.
-struct BrokerDrain<'a> {
+struct DrainOptions<'a> {
     brokers: &'a [BrokerId],
     only_leaders: bool,
     /// Whether the reply waits for the replicas too, as long as there is time.
     waits: bool,
 }
 
-impl BrokerDrain<'_> {
+impl DrainOptions<'_> {
     fn start(
         &self,
         layout: &ClusterPlacement,
@@ -274,7 +278,7 @@ impl BrokerDrain<'_> {
             self.move_leaders_away(layout, transport);
         }
         let mut reassigner =
-            if plan.moves.is_empty() { None } else { Some(Reassigner::new(&plan).try_poll(transport)?) };
+            if plan.moves.is_empty() { None } else { Some(ReassignmentStateMachine::new(&plan).try_poll(transport)?) };
         self.move_leaders_away(layout, transport);
         let is_touched =
             |held: &&PartitionPlacement| held.replicas.iter().any(|replica| self.brokers.contains(replica));

@@ -76,7 +76,7 @@ impl fmt::Display for ReassignmentProgress {
 /// Drives a reassignment plan: starts each batch of moves, elects preferred leaders and removes the throttles at the
 /// end.
 #[derive(Debug, Clone)]
-pub struct Reassigner {
+pub struct ReassignmentStateMachine {
     plan: Arc<ReassignmentPlan>,
     states: Vec<PartitionMoveState>,
     /// How many checks have to find no moves before throttles are removed; `None`: they are not its own.
@@ -98,14 +98,14 @@ fn same_brokers(one: &[BrokerId], other: &[BrokerId]) -> bool {
     one.len() == other.len() && one.iter().all(|broker| other.contains(broker))
 }
 
-impl Reassigner {
+impl ReassignmentStateMachine {
     /// A reassigner that has not started any move.
-    pub fn new(plan: &ReassignmentPlan) -> Reassigner {
+    pub fn new(plan: &ReassignmentPlan) -> ReassignmentStateMachine {
         // If only leaders change, there is no copying to throttle.
         let plan =
             ReassignmentPlan { throttle: plan.throttle.filter(|_| plan.new_replica_count() > 0), ..plan.clone() };
         let idle_polls_required = plan.throttle.map(|_| 0);
-        Reassigner {
+        ReassignmentStateMachine {
             states: vec![PartitionMoveState::Pending; plan.moves.len()],
             plan: Arc::new(plan),
             idle_polls_required,
@@ -120,14 +120,20 @@ impl Reassigner {
     }
 
     /// A reassigner without moves: it waits until all current moves have ended, and removes the throttles.
-    pub fn new_cleanup_only() -> Reassigner {
+    pub fn new_cleanup_only() -> ReassignmentStateMachine {
         let nothing = ReassignmentPlan { moves: Vec::new(), throttle: None, batch_size: 1, obstacles: Vec::new() };
-        Reassigner { idle_polls_required: Some(IDLE_POLLS_AFTER_CANCEL), ..Reassigner::new(&nothing) }
+        ReassignmentStateMachine {
+            idle_polls_required: Some(IDLE_POLLS_AFTER_CANCEL),
+            ..ReassignmentStateMachine::new(&nothing)
+        }
     }
 
     /// The same for a process that does not know whether others are about to start moves.
-    pub fn new_watch_only() -> Reassigner {
-        Reassigner { idle_polls_required: Some(IDLE_POLLS), ..Reassigner::new_cleanup_only() }
+    pub fn new_watch_only() -> ReassignmentStateMachine {
+        ReassignmentStateMachine {
+            idle_polls_required: Some(IDLE_POLLS),
+            ..ReassignmentStateMachine::new_cleanup_only()
+        }
     }
 
     pub fn progress(&self) -> ReassignmentProgress {
@@ -182,7 +188,7 @@ impl Reassigner {
     }
 
     /// Checks all moves, and takes the next step.
-    pub fn poll(&self, transport: &mut dyn Transport) -> Reassigner {
+    pub fn poll(&self, transport: &mut dyn Transport) -> ReassignmentStateMachine {
         self.execute(transport)
     }
 
@@ -202,8 +208,8 @@ impl Reassigner {
     }
 
     /// Checks all moves, and takes the next step.
-    pub(super) fn try_poll(&self, transport: &mut dyn Transport) -> Result<Reassigner, AdminError> {
-        let mut next = Reassigner { failures: 0, ..self.clone() };
+    pub(super) fn try_poll(&self, transport: &mut dyn Transport) -> Result<ReassignmentStateMachine, AdminError> {
+        let mut next = ReassignmentStateMachine { failures: 0, ..self.clone() };
         let in_progress = partitions::fetch_moving_partitions(transport)?;
         next.record_ended_moves(&in_progress, transport)?;
         let moving = next.progress().moving;
@@ -351,34 +357,34 @@ impl Reassigner {
     }
 }
 
-impl AdminOperation for Reassigner {
-    type Outcome = Reassigner;
+impl AdminOperation for ReassignmentStateMachine {
+    type Outcome = ReassignmentStateMachine;
 
-    fn execute(&self, transport: &mut dyn Transport) -> Reassigner {
+    fn execute(&self, transport: &mut dyn Transport) -> ReassignmentStateMachine {
         self.try_poll(transport).unwrap_or_else(|error| self.failure_outcome(error.reason))
     }
 
     /// A broker may be down for a while.
-    fn failure_outcome(&self, reason: String) -> Reassigner {
+    fn failure_outcome(&self, reason: String) -> ReassignmentStateMachine {
         let failures = self.failures + 1;
         let outcome = (failures >= FAILURES_MAX).then_some(ReassignmentOutcome::Failed(reason));
-        Reassigner { failures, outcome, ..self.clone() }
+        ReassignmentStateMachine { failures, outcome, ..self.clone() }
     }
 }
 
-/// Runs a [`Reassigner`], one check after the other.
+/// Runs a [`ReassignmentStateMachine`], one check after the other.
 #[derive(Debug, Clone)]
 pub struct ReassignmentRunner {
     /// The state.
-    pub reassigner: Reassigner,
-    runner: Option<AdminRunner<Reassigner>>,
+    pub reassigner: ReassignmentStateMachine,
+    runner: Option<AdminRunner<ReassignmentStateMachine>>,
     next_poll_ms: u64,
     last_request_id: u64,
 }
 
 impl ReassignmentRunner {
     /// A runner that polls for the first time after a pause.
-    pub fn new(reassigner: Reassigner, now_ms: u64) -> ReassignmentRunner {
+    pub fn new(reassigner: ReassignmentStateMachine, now_ms: u64) -> ReassignmentRunner {
         ReassignmentRunner { reassigner, runner: None, next_poll_ms: now_ms + POLL_INTERVAL_MS, last_request_id: 0 }
     }
 

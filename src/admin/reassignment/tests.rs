@@ -170,7 +170,7 @@ impl FakeCluster {
         Response::DescribeLogDirs(m::DescribeLogDirsResponse::default().with_results(vec![result]))
     }
 
-    fn start_command(&mut self, line: &str) -> (String, Option<Reassigner>) {
+    fn start_command(&mut self, line: &str) -> (String, Option<ReassignmentStateMachine>) {
         let command = parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}"));
         match start(&command, self).expect("it moves") {
             (Reply::Done { text, .. }, rest) => (text, rest),
@@ -298,7 +298,7 @@ fn a_move_without_a_throttle_removes_what_an_earlier_one_has_left() {
     assert_eq!((fake.moving().len(), fake.throttles().len()), (2, 0), "a move without a throttle has none");
 }
 
-fn expect_failure(fake: &mut FakeCluster, line: &str) -> (String, Option<Reassigner>) {
+fn expect_failure(fake: &mut FakeCluster, line: &str) -> (String, Option<ReassignmentStateMachine>) {
     match start(&parse_line(line).expect("a command"), fake).expect("it moves") {
         (Reply::Failed { reason, .. }, rest) => (reason, rest),
         (reply, _) => panic!("{line}: {reply:?}"),
@@ -393,7 +393,7 @@ fn a_plan_reports_what_blocks_it() {
 fn a_watcher_of_an_ongoing_move_removes_its_throttles_at_the_end() {
     let mut fake = FakeCluster::new(3, 1);
     drop(fake.start_command("topic replicate orders 3 --throttle 2MB/s"));
-    let mut watching = Reassigner::new_watch_only();
+    let mut watching = ReassignmentStateMachine::new_watch_only();
     for _ in 0..10 {
         watching = watching.poll(&mut fake);
     }

@@ -27,14 +27,14 @@ use kafkarium_client::copying::{CopyCheckpoint, PartitionCopyTask, TopicCopier};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::Reply;
 use kafkarium_command::record_filter::{self, RecordFilter};
-use kafkarium_command::values::StartPosition;
+use kafkarium_command::values::ConsumeStartPosition;
 use kafkarium_net::wall_ms;
 use kafkarium_workload::transfer::TransferOutcome;
 use kafkarium_workload::transfer::copy::{self, TopicCopyOptions, TopicCopyProgress};
 use lock::{CopyLock, fetch_stored_progress};
 use patterns::{NamePattern, TopicRenameRule};
 use plan::{CopyPlan, TopicCopyPlan};
-use progress::CopyProgressLine;
+use progress::CopyProgressPrinter;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -66,10 +66,10 @@ pub struct CopyArgs {
     topics: Vec<NamePattern>,
     /// The first record: earliest, an offset, -1000 (the last thousand of each partition), 2h (the last two hours) or a timestamp
     #[arg(long, value_name = "WHERE", default_value = "earliest", allow_hyphen_values = true, help_heading = "Source")]
-    since: StartPosition,
+    since: ConsumeStartPosition,
     /// The last record: 1h (an hour ago) or a timestamp [default: the end when the copy starts]
     #[arg(long, value_name = "WHEN", value_parser = parse_time, help_heading = "Source")]
-    until: Option<StartPosition>,
+    until: Option<ConsumeStartPosition>,
     /// Copy only records that match a filter of the Records screen: value.total > 100 and key ~ "eu-"
     #[arg(long = "where", value_name = "CONDITION", help_heading = "Source")]
     condition: Option<String>,
@@ -114,15 +114,15 @@ pub struct CopyArgs {
 }
 
 /// Parses a time; offsets are rejected.
-fn parse_time(text: &str) -> Result<StartPosition, String> {
+fn parse_time(text: &str) -> Result<ConsumeStartPosition, String> {
     match text.parse()? {
-        from @ (StartPosition::Ago(_) | StartPosition::Timestamp(_)) => Ok(from),
+        from @ (ConsumeStartPosition::Ago(_) | ConsumeStartPosition::Timestamp(_)) => Ok(from),
         _ => Err(format!("`{text}` is not a time: write 1h (an hour ago) or 2026-01-31T12:00:00Z")),
     }
 }
 
 /// Both clusters.
-struct SourceAndTarget {
+struct CopyClusters {
     from: ConnectionArgs,
     to: ConnectionArgs,
 }
@@ -144,7 +144,7 @@ impl CopyArgs {
     fn run_once(&self) -> CliResult {
         let text = self.condition.as_deref().unwrap_or_default();
         let filter = record_filter::parse(text, wall_ms(), 0).map_err(CliError::usage)?;
-        let clusters = SourceAndTarget {
+        let clusters = CopyClusters {
             from: ConnectionArgs::from_name_or_address(&self.from, self.from_config.as_ref(), self.insecure)?,
             to: ConnectionArgs::from_name_or_address(&self.to, self.to_config.as_ref(), self.insecure)?,
         };
@@ -215,7 +215,7 @@ impl CopyArgs {
         &self,
         plan: &CopyPlan,
         groups: &OffsetsByGroup,
-        clusters: &SourceAndTarget,
+        clusters: &CopyClusters,
     ) -> Result<BTreeMap<TopicPartition, PartitionCopyTask>, CliError> {
         let mut progress = plan.resolve_checkpoints(&fetch_stored_progress(plan, &clusters.to)?);
         let names: Vec<String> = plan.topics.iter().map(|topic| topic.to.clone()).collect();
@@ -250,7 +250,7 @@ impl CopyArgs {
         plan: &CopyPlan,
         filter: &RecordFilter,
         groups: &OffsetsByGroup,
-        clusters: &SourceAndTarget,
+        clusters: &CopyClusters,
         lock: CopyLock,
     ) -> Result<(BTreeMap<TopicPartition, PartitionCopyTask>, TransferOutcome), CliError> {
         let sync = (self.follow && !self.groups.is_empty()).then(GroupOffsetSync::default);
@@ -269,7 +269,7 @@ impl CopyArgs {
     fn copy_with_retries(
         &self,
         (plan, filter, groups): (&CopyPlan, &RecordFilter, &OffsetsByGroup),
-        clusters: &SourceAndTarget,
+        clusters: &CopyClusters,
         mut lock: CopyLock,
         sync: Option<&GroupOffsetSync>,
     ) -> Result<(BTreeMap<TopicPartition, PartitionCopyTask>, TransferOutcome), CliError> {
@@ -286,7 +286,7 @@ impl CopyArgs {
         let starts: BTreeMap<TopicPartition, i64> =
             plan.partition_pairs().map(|(from, to, _)| (to, plan.offset_ranges[from].0)).collect();
         let start = |copy: &PartitionCopyTask| starts.get(&copy.to).copied().unwrap_or(0);
-        let (mut attempts, mut progress) = (0, CopyProgressLine::new());
+        let (mut attempts, mut progress) = (0, CopyProgressPrinter::new());
         loop {
             options.transactional_id.clone_from(&lock.transactional_id);
             let mut copier = TopicCopier::new(self.build_partition_tasks(plan, groups, clusters)?);

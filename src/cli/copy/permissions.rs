@@ -1,12 +1,12 @@
 //! Names the missing right when a cluster refuses a request of a copy.
 
-use super::SourceAndTarget;
+use super::CopyClusters;
 use super::plan::CopyPlan;
 use crate::cli::connection::ConnectionArgs;
 use kafkarium_admin::permissions::{self, RequiredAcl};
 
 /// Adds the topic and the missing ACL to an authorization error.
-pub fn explain_missing_acl(plan: &CopyPlan, clusters: &SourceAndTarget, reason: String) -> String {
+pub fn explain_missing_acl(plan: &CopyPlan, clusters: &CopyClusters, reason: String) -> String {
     if !permissions::mentions_denial(&reason) {
         return reason;
     }

@@ -10,7 +10,7 @@ use crate::cli::output;
 use kafkarium_admin::topic_copy::{self, ClusterInfo, OffsetSpec, TopicConfigs};
 use kafkarium_client::copying::CopyCheckpoint;
 use kafkarium_client::metadata::TopicPartition;
-use kafkarium_command::values::{StartPosition, format_counted_noun};
+use kafkarium_command::values::{ConsumeStartPosition, format_counted_noun};
 use kafkarium_net::wall_ms;
 use std::collections::{BTreeMap, BTreeSet};
 use uuid::Uuid;
@@ -253,12 +253,15 @@ fn fetch_offset_ranges(
             open.join(", ")
         ));
     }
-    let moment = |from: StartPosition| match from {
-        StartPosition::Timestamp(at_ms) => Some(at_ms),
-        StartPosition::Ago(ago) => Some(wall_ms().saturating_sub(i64::try_from(ago.as_millis()).unwrap_or(i64::MAX))),
+    let moment = |from: ConsumeStartPosition| match from {
+        ConsumeStartPosition::Timestamp(at_ms) => Some(at_ms),
+        ConsumeStartPosition::Ago(ago) => {
+            Some(wall_ms().saturating_sub(i64::try_from(ago.as_millis()).unwrap_or(i64::MAX)))
+        }
         _ => None,
     };
-    let at = |from: StartPosition| moment(from).map(|at_ms| list_offsets(OffsetSpec::Timestamp(at_ms))).transpose();
+    let at =
+        |from: ConsumeStartPosition| moment(from).map(|at_ms| list_offsets(OffsetSpec::Timestamp(at_ms))).transpose();
     let (since, until) = (at(copy.since)?, copy.until.map(at).transpose()?.flatten());
     // No record so late: the end.
     let found = |offsets: &Offsets, at: &TopicPartition, end: i64| match offsets.get(at) {
@@ -269,9 +272,9 @@ fn fetch_offset_ranges(
         let end = ends[at];
         let start = match (copy.since, &since) {
             (_, Some(since)) => found(since, at, end),
-            (StartPosition::Latest, _) => end,
-            (StartPosition::Offset(offset), _) => offset,
-            (StartPosition::Last(records), _) => end - i64::from(records),
+            (ConsumeStartPosition::Latest, _) => end,
+            (ConsumeStartPosition::Offset(offset), _) => offset,
+            (ConsumeStartPosition::Last(records), _) => end - i64::from(records),
             _ => *first,
         };
         let end = until.as_ref().map_or(end, |until| found(until, at, end).min(end));

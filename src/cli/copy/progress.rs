@@ -5,7 +5,7 @@ use kafkarium_client::copying::PartitionCopyTask;
 use kafkarium_workload::transfer::copy::TopicCopyProgress;
 
 /// Prints the progress of a copy to standard error.
-pub struct CopyProgressLine {
+pub struct CopyProgressPrinter {
     timer: ProgressPrinter,
     stall: StallReporter,
     /// The offsets that were already copied at the start.
@@ -19,11 +19,11 @@ fn copied_and_total(copy: &PartitionCopyTask, start: i64) -> (u64, u64) {
     if copy.is_done() { (all, all) } else { (done, all) }
 }
 
-impl CopyProgressLine {
+impl CopyProgressPrinter {
     /// Nothing was shown yet.
-    pub fn new() -> CopyProgressLine {
+    pub fn new() -> CopyProgressPrinter {
         let (timer, stall) = (ProgressPrinter::new(reporting_interval()), StallReporter::new("Nothing has come"));
-        CopyProgressLine { timer, stall, initial_done: u64::MAX }
+        CopyProgressPrinter { timer, stall, initial_done: u64::MAX }
     }
 
     /// Prints the progress, if it is time. `start` is the first offset of each partition.

@@ -4,7 +4,7 @@
 
 use super::reference::escape_cell;
 use crate::cli::grouped_help::wrapping_options;
-use kafkarium_tui::keymap::{HelpSection, HostCapability, KEYMAP, ScreenKeymap};
+use kafkarium_tui::keymap::{HelpSection, KEYMAP, RequiredCapability, ScreenKeymap};
 use kafkarium_tui::overlays::help::pages;
 use std::fmt::Write as _;
 
@@ -77,9 +77,9 @@ fn write_table(text: &mut String, keys: Vec<String>) {
 }
 
 /// A key with its effect, as two cells.
-fn key_cells(requirement: HostCapability, key_label: &str, help: &str) -> String {
+fn key_cells(requirement: RequiredCapability, key_label: &str, help: &str) -> String {
     let where_it_works = match requirement {
-        HostCapability::Step | HostCapability::Rewind => " (simulated clusters)",
+        RequiredCapability::Step | RequiredCapability::Rewind => " (simulated clusters)",
         _ => "",
     };
     format!("{} | {}{where_it_works}", format_keys(key_label), escape_cell(help))

@@ -119,12 +119,12 @@ struct PartitionCopyState {
     buffered: VecDeque<FetchedBatch>,
     /// The offset up to which everything was fetched.
     read_to: i64,
-    in_flight: Option<UncommittedCopy>,
+    in_flight: Option<UncommittedCopyProgress>,
 }
 
 /// A partition's part of a transaction.
 #[derive(Debug, Clone)]
-struct UncommittedCopy {
+struct UncommittedCopyProgress {
     sources: Vec<Vec<(i64, i64)>>,
     after: CopyCheckpoint,
 }
@@ -287,7 +287,7 @@ impl PartitionCopyState {
         let after = CopyCheckpoint { next_offset, copied, ..progress.clone() };
         let (batches, sources) =
             packer.finish()?.into_iter().map(|CopyBatch { batch, sources }| (batch, sources)).unzip();
-        self.in_flight = Some(UncommittedCopy { sources, after });
+        self.in_flight = Some(UncommittedCopyProgress { sources, after });
         Ok((batches, released))
     }
 }

@@ -29,7 +29,7 @@ pub struct CopyBatch {
 }
 
 /// A batch that records are still added to.
-struct OpenBatch {
+struct CopyBatchBuilder {
     compression: Compression,
     builder: BatchBuilder,
     sources: Vec<(i64, i64)>,
@@ -43,7 +43,7 @@ pub struct CopyBatchPacker<'a> {
     /// How many more records may be added.
     remaining: u64,
     record_count: u64,
-    open: Option<OpenBatch>,
+    open: Option<CopyBatchBuilder>,
     packed: Vec<CopyBatch>,
 }
 
@@ -110,7 +110,7 @@ impl<'a> CopyBatchPacker<'a> {
         if is_full {
             self.close_batch()?;
         }
-        let open = self.open.get_or_insert_with(|| OpenBatch {
+        let open = self.open.get_or_insert_with(|| CopyBatchBuilder {
             compression,
             builder: BatchBuilder::new().with_compression(compression),
             sources: Vec::new(),
@@ -125,7 +125,7 @@ impl<'a> CopyBatchPacker<'a> {
     }
 
     fn close_batch(&mut self) -> Result<(), records::BatchBodyError> {
-        if let Some(OpenBatch { builder, sources, .. }) = self.open.take() {
+        if let Some(CopyBatchBuilder { builder, sources, .. }) = self.open.take() {
             self.packed.push(CopyBatch { batch: builder.build()?, sources });
         }
         Ok(())

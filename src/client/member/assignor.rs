@@ -135,7 +135,7 @@ fn assign_sticky(members: &[&MemberSubscription], partitions: &BTreeMap<String, 
     let owned = current_owners(members, partitions);
     let mut loads: PartitionsByMember = vec![BTreeSet::new(); members.len()];
     for (partition, owner) in &owned {
-        if let PartitionOwner::One { index, .. } = owner {
+        if let PartitionOwnerClaim::One { index, .. } = owner {
             loads[*index].insert(partition.clone());
         }
     }
@@ -145,7 +145,7 @@ fn assign_sticky(members: &[&MemberSubscription], partitions: &BTreeMap<String, 
     for (subscriber, load) in members.iter().zip(loads) {
         for partition in load {
             // The present owner has to revoke it first; then there is another rebalance.
-            let is_held = matches!(owned.get(&partition), Some(PartitionOwner::One { index, .. })
+            let is_held = matches!(owned.get(&partition), Some(PartitionOwnerClaim::One { index, .. })
                 if members[*index].member_id != subscriber.member_id);
             if !is_held {
                 assign_to(&mut assignments, &subscriber.member_id, partition);
@@ -157,7 +157,7 @@ fn assign_sticky(members: &[&MemberSubscription], partitions: &BTreeMap<String, 
 
 /// The present owner of a partition, as members report it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum PartitionOwner {
+enum PartitionOwnerClaim {
     One {
         index: usize,
         generation: i32,
@@ -172,8 +172,8 @@ enum PartitionOwner {
 fn current_owners(
     members: &[&MemberSubscription],
     partitions: &BTreeMap<String, i32>,
-) -> BTreeMap<TopicPartition, PartitionOwner> {
-    let mut owned: BTreeMap<TopicPartition, PartitionOwner> = BTreeMap::new();
+) -> BTreeMap<TopicPartition, PartitionOwnerClaim> {
+    let mut owned: BTreeMap<TopicPartition, PartitionOwnerClaim> = BTreeMap::new();
     for (index, subscriber) in members.iter().enumerate() {
         let generation = subscriber.subscription.generation;
         for (topic, number) in &subscriber.subscription.owned {
@@ -181,14 +181,14 @@ fn current_owners(
             if !is_there || !subscriber.subscribes_to(topic) {
                 continue;
             }
-            let mine = PartitionOwner::One { index, generation };
+            let mine = PartitionOwnerClaim::One { index, generation };
             let known = owned.entry(TopicPartition::new(topic, *number)).or_insert(mine);
-            let (PartitionOwner::One { generation: theirs, .. } | PartitionOwner::Disputed { generation: theirs }) =
-                *known;
+            let (PartitionOwnerClaim::One { generation: theirs, .. }
+            | PartitionOwnerClaim::Disputed { generation: theirs }) = *known;
             if generation > theirs {
                 *known = mine;
             } else if generation == theirs && *known != mine {
-                *known = PartitionOwner::Disputed { generation };
+                *known = PartitionOwnerClaim::Disputed { generation };
             }
         }
     }
@@ -199,14 +199,14 @@ fn current_owners(
 fn assign_unowned(
     members: &[&MemberSubscription],
     partitions: &BTreeMap<String, i32>,
-    owned: &BTreeMap<TopicPartition, PartitionOwner>,
+    owned: &BTreeMap<TopicPartition, PartitionOwnerClaim>,
     loads: &mut PartitionsByMember,
 ) {
     let mut free: Vec<(usize, TopicPartition)> = Vec::new();
     for (topic, count) in partitions {
         let candidates = members.iter().filter(|subscriber| subscriber.subscribes_to(topic)).count();
         for partition in (0..*count).map(|number| TopicPartition::new(topic, number)) {
-            if candidates > 0 && !matches!(owned.get(&partition), Some(PartitionOwner::One { .. })) {
+            if candidates > 0 && !matches!(owned.get(&partition), Some(PartitionOwnerClaim::One { .. })) {
                 free.push((candidates, partition));
             }
         }

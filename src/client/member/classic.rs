@@ -54,7 +54,7 @@ enum ClassicMemberPhase {
 
 /// The topics and partition counts for which the leader computed the assignment.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct MetadataSnapshot {
+struct AssignmentTopics {
     topics: Vec<String>,
     /// The partitions of existing topics; `None` as long as they are unknown, because the assignment is from before a
     /// restart.
@@ -68,7 +68,7 @@ pub(super) struct ClassicMemberState {
     phase: ClassicMemberPhase,
     assignor: Option<PartitionAssignor>,
     heartbeat_at_ms: u64,
-    watched: Option<MetadataSnapshot>,
+    watched: Option<AssignmentTopics>,
     rejoin_reason: &'static str,
     /// It took over an assignment that may be the first half of a cooperative rebalance.
     must_assign: bool,
@@ -208,7 +208,7 @@ impl GroupMember {
             // (KIP-814).
             self.classic.phase = ClassicMemberPhase::Syncing(GroupAssignment::new());
             self.classic.watched =
-                Some(MetadataSnapshot { topics: subscribed_topics(&candidates), partitions: None, check_at_ms: 0 });
+                Some(AssignmentTopics { topics: subscribed_topics(&candidates), partitions: None, check_at_ms: 0 });
             // Before its restart it may have lost partitions of this generation without reporting it: then no member
             // has them, and no other would notice. A rebalance interrupts no member in the cooperative protocol.
             self.classic.must_assign = self.options.is_cooperative();
@@ -228,7 +228,7 @@ impl GroupMember {
         let ClassicMemberPhase::Assigning(candidates) = std::mem::take(&mut self.classic.phase) else { return };
         self.classic.phase = ClassicMemberPhase::Syncing(assignor.assign(&candidates, &partitions));
         let check_at_ms = now_ms + self.watch_interval_ms(&topics, &partitions);
-        self.classic.watched = Some(MetadataSnapshot { topics, partitions: Some(partitions), check_at_ms });
+        self.classic.watched = Some(AssignmentTopics { topics, partitions: Some(partitions), check_at_ms });
     }
 
     /// The number of partitions of each existing topic.

@@ -23,7 +23,7 @@ use assignor::PartitionAssignor;
 use classic::ClassicMemberState;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::BrokerId;
-use reconcile::ReconciliationState;
+use reconcile::ConsumerProtocolState;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The group protocol (`group.protocol`).
@@ -187,7 +187,7 @@ pub struct GroupMember {
     not_before_ms: u64,
     addresses: Vec<(BrokerId, String, u16)>,
     classic: ClassicMemberState,
-    reconciling: ReconciliationState,
+    reconciling: ConsumerProtocolState,
     /// Empty until the coordinator gave one.
     member_id: String,
     /// −1 outside of any.
@@ -227,7 +227,7 @@ impl GroupMember {
             not_before_ms: 0,
             addresses: Vec::new(),
             classic: ClassicMemberState::default(),
-            reconciling: ReconciliationState::default(),
+            reconciling: ConsumerProtocolState::default(),
             member_id,
             generation: -1,
             owned: BTreeSet::new(),

@@ -28,7 +28,7 @@ const STATIC_LEAVE_EPOCH: i32 = -2;
 
 /// A member's state in this protocol. Its epoch is the member's generation.
 #[derive(Debug, Clone, Default)]
-pub(super) struct ReconciliationState {
+pub(super) struct ConsumerProtocolState {
     /// Its target assignment, until it has reached it.
     target: Option<BTreeMap<Uuid, Vec<i32>>>,
     topics: MetadataCache,
@@ -45,7 +45,7 @@ pub(super) struct ReconciliationState {
     release_until_ms: Option<u64>,
 }
 
-impl ReconciliationState {
+impl ConsumerProtocolState {
     pub(super) fn is_revoking(&self) -> bool {
         self.release_until_ms.is_some()
     }

@@ -8,13 +8,13 @@ use super::execute::unsupported_reason;
 use super::handle::{AttachedCluster, STALE_MS};
 use crate::requests::{ConsoleTasks, SIM_ONLY_COMMANDS};
 use kafkarium_command::{
-    Command, CommandDoc, CommandOutcome, LineCompletion, ProduceFormInput, Reply, RunLimit, command_docs, complete,
-    parse_line,
+    ClockRunLimit, Command, CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceFormInput, Reply, command_docs,
+    complete, parse_line,
 };
 use kafkarium_observer::cluster_api::ClusterApi;
 use kafkarium_observer::view::{
-    ClockMode, ClusterView, CommandId, CommandReply, ConsoleBackend, DeletionPreview, NewPassword, PredictedEffect,
-    SqlQueryState, TailBatch, TailId, TopicReadRequest, TopicSummary, ViewChange, ViewRequest,
+    ClockMode, ClusterView, CommandId, CommandReply, ConsoleBackend, DeletionPreview, NewScramCredential,
+    PredictedEffect, SqlQueryState, TailId, TailRequest, TailUpdate, TopicSummary, ViewRequest, ViewUpdateKind,
 };
 use std::sync::Arc;
 use std::time::Duration;
@@ -90,20 +90,20 @@ impl ConsoleBackend for AttachedBackend {
         Arc::new(view)
     }
 
-    fn poll_change(&mut self) -> ViewChange {
+    fn poll_change(&mut self) -> ViewUpdateKind {
         let change = self.cluster.inner.lock_state().observer.change_since_last_view();
         let has_aged = self.shown_age_s != self.view_age_s();
-        if has_aged { change.max(ViewChange::Progress) } else { change }
+        if has_aged { change.max(ViewUpdateKind::Progress) } else { change }
     }
 
     fn submit(&mut self, line: &str) -> CommandId {
-        let done = |summary: &str| CommandOutcome::Done { summary: summary.to_owned(), output: Vec::new() };
+        let done = |summary: &str| ConsoleCommandOutcome::Done { summary: summary.to_owned(), output: Vec::new() };
         match parse_line(line) {
             Ok(Command::Pause) => {
                 self.paused_at_ms = Some(self.cluster.inner.lock_state().observer.time().at_ms);
                 self.requests.reply_now(line, done("The view is paused; the cluster keeps running."))
             }
-            Ok(Command::Run { far: RunLimit::Unlimited }) => {
+            Ok(Command::Run { far: ClockRunLimit::Unlimited }) => {
                 self.paused_at_ms = None;
                 self.requests.reply_now(line, done("The view runs again."))
             }
@@ -111,9 +111,9 @@ impl ConsoleBackend for AttachedBackend {
                 let cluster = self.cluster.clone();
                 self.requests.spawn_command(line, move || cluster.execute(command).into_outcome())
             }
-            Err(error) => {
-                self.requests.reply_now(line, CommandOutcome::Failed { reason: error.to_string(), hint: String::new() })
-            }
+            Err(error) => self
+                .requests
+                .reply_now(line, ConsoleCommandOutcome::Failed { reason: error.to_string(), hint: String::new() }),
         }
     }
 
@@ -162,11 +162,11 @@ impl ConsoleBackend for AttachedBackend {
         self.requests.produce(&self.cluster.inner.workload, draft, self.cluster.read_only_reason())
     }
 
-    fn open_reader(&mut self, request: &TopicReadRequest) -> TailId {
+    fn open_reader(&mut self, request: &TailRequest) -> TailId {
         self.requests.open_tail(&self.cluster.inner.workload, request)
     }
 
-    fn poll_tail(&mut self, tail: TailId, limit: usize) -> TailBatch {
+    fn poll_tail(&mut self, tail: TailId, limit: usize) -> TailUpdate {
         self.cluster.inner.workload.poll_tail(tail, limit)
     }
 
@@ -183,7 +183,7 @@ impl ConsoleBackend for AttachedBackend {
         self.requests.take_background_reply()
     }
 
-    fn set_password(&mut self, new: &NewPassword) -> Option<CommandId> {
+    fn set_password(&mut self, new: &NewScramCredential) -> Option<CommandId> {
         let (cluster, new) = (self.cluster.clone(), new.clone());
         Some(
             self.requests

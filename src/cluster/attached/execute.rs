@@ -18,7 +18,7 @@ use kafkarium_command::{
 };
 use kafkarium_net::scram_users::DEFAULT_ITERATIONS;
 use kafkarium_net::tcp_transport::TcpTransport;
-use kafkarium_observer::view::NewPassword;
+use kafkarium_observer::view::NewScramCredential;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_workload::commands::{self, WorkloadClients};
@@ -184,7 +184,7 @@ impl AttachedCluster {
     }
 
     /// Sets a user's SCRAM password.
-    pub(super) fn set_password(&self, new: &NewPassword) -> Reply {
+    pub(super) fn set_password(&self, new: &NewScramCredential) -> Reply {
         match (self.read_only_reason(), self.open_transport()) {
             (Some(reason), _) => Reply::unavailable(reason),
             (None, Ok(transport)) => transport.set_scram_password(new, DEFAULT_ITERATIONS),

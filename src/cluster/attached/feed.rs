@@ -6,13 +6,14 @@
 //!
 //! Not here: the resulting view (`observation`).
 
-use super::poller::{INITIAL_POLL_BROKERS_MAX, Poller};
-use super::remote_state::{BROKER_EPOCH, RemoteState};
+use super::poller::{ClusterPoller, INITIAL_POLL_BROKERS_MAX};
+use super::remote_state::{BROKER_EPOCH, PolledClusterState};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::PartitionState;
-use kafkarium_engine::group::classic::RebalanceInfo;
+use kafkarium_engine::group::classic::RebalanceStart;
 use kafkarium_engine::observe::{
-    BrokerEvent, BrokerSnapshot, ElectionReason, EventId, EventKind, GroupEvent, LogDetail, QuorumRole,
+    BrokerEvent, BrokerSnapshot, CausalEventId, EventKind, GroupEvent, PartitionElectionReason, QuorumRole,
+    ReplicaLogOutline,
 };
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::observation::{ClusterTime, HostEventDescription, Observer};
@@ -35,7 +36,7 @@ pub(super) struct PollEventEmitter {
     /// The reported state of each broker.
     states: BTreeMap<BrokerId, BrokerState>,
     /// The events of brokers that fell silent.
-    unresponsive_events: BTreeMap<BrokerId, EventId>,
+    unresponsive_events: BTreeMap<BrokerId, CausalEventId>,
     /// Brokers that have been silent since the first response of the cluster.
     pub(super) unresponsive_from_start: BTreeSet<BrokerId>,
     controller: Option<(BrokerId, i32)>,
@@ -48,25 +49,31 @@ fn election_reason(
     before: &PartitionState,
     after: &PartitionState,
     is_silent: impl Fn(BrokerId) -> bool,
-) -> ElectionReason {
-    let Some(leader) = after.leader else { return ElectionReason::NoneEligible };
+) -> PartitionElectionReason {
+    let Some(leader) = after.leader else { return PartitionElectionReason::NoneEligible };
     let had_live_leader = before.leader.is_some_and(|old| !is_silent(old) && old != leader);
     match () {
         () if before.isr.contains(&leader) && had_live_leader && after.preferred_leader() == Some(leader) => {
-            ElectionReason::Preferred
+            PartitionElectionReason::Preferred
         }
-        () if before.isr.contains(&leader) => ElectionReason::InSync,
-        () if before.elr.contains(&leader) => ElectionReason::EligibleLeaderReplica,
+        () if before.isr.contains(&leader) => PartitionElectionReason::InSync,
+        () if before.elr.contains(&leader) => PartitionElectionReason::EligibleLeaderReplica,
         // Before it was among those in sync: it may have come back in between.
-        () if before.leader.is_none() && before.isr.is_empty() => ElectionReason::LastKnownLeader,
-        () if !before.replicas.contains(&leader) => ElectionReason::Reassignment,
-        () => ElectionReason::Unclean,
+        () if before.leader.is_none() && before.isr.is_empty() => PartitionElectionReason::LastKnownLeader,
+        () if !before.replicas.contains(&leader) => PartitionElectionReason::Reassignment,
+        () => PartitionElectionReason::Unclean,
     }
 }
 
 impl PollEventEmitter {
     /// Reports new responses to the observer.
-    pub(super) fn report_changes(&mut self, poller: &mut Poller, observer: &mut Observer, now_ms: u64, wall_ms: i64) {
+    pub(super) fn report_changes(
+        &mut self,
+        poller: &mut ClusterPoller,
+        observer: &mut Observer,
+        now_ms: u64,
+        wall_ms: i64,
+    ) {
         let clock = ClockMode::Live { speed_permille: 1_000 };
         observer.set_time(ClusterTime { at_ms: now_ms, wall_ms, clock });
         self.report_nodes(&poller.remote, observer);
@@ -111,7 +118,7 @@ impl PollEventEmitter {
     }
 
     /// Reports brokers in the metadata or with replicas, and controllers that are not brokers.
-    fn report_nodes(&self, remote: &RemoteState, observer: &mut Observer) {
+    fn report_nodes(&self, remote: &PolledClusterState, observer: &mut Observer) {
         let known: BTreeSet<BrokerId> = observer.nodes().map(|(id, _)| id).collect();
         for (id, node) in &remote.nodes {
             if !known.contains(id) {
@@ -135,7 +142,7 @@ impl PollEventEmitter {
     }
 
     /// Reports which brokers answer.
-    fn report_liveness(&mut self, poller: &Poller, observer: &mut Observer) {
+    fn report_liveness(&mut self, poller: &ClusterPoller, observer: &mut Observer) {
         let silent = |reason: &str| Some(BrokerState::Silent { reason: reason.to_owned() });
         let members: Vec<(BrokerId, bool)> = observer.nodes().collect();
         for (id, is_controller_only) in members {
@@ -173,20 +180,20 @@ impl PollEventEmitter {
                 self.unresponsive_events.remove(&id);
                 self.unresponsive_from_start.remove(&id);
                 let kind = EventKind::BrokerUnfenced { broker: id };
-                self.emit_event(observer, EventId::HOST, None, kind);
+                self.emit_event(observer, CausalEventId::HOST, None, kind);
             }
             observer.set_earliest_event_time(None);
             self.states.insert(id, state);
         }
     }
 
-    fn emit_event(&self, observer: &mut Observer, source: BrokerId, cause: Option<EventId>, kind: EventKind) {
+    fn emit_event(&self, observer: &mut Observer, source: BrokerId, cause: Option<CausalEventId>, kind: EventKind) {
         let (id, at) = (observer.allocate_event_id(source), Instant::from_millis(observer.time().at_ms));
         observer.apply_event(&BrokerEvent { id, cause, at, kind });
     }
 
     /// Reports the events between the previous and the newest metadata, then the metadata. Returns whether it is new.
-    fn report_metadata(&mut self, poller: &Poller, observer: &mut Observer, now_ms: u64) -> bool {
+    fn report_metadata(&mut self, poller: &ClusterPoller, observer: &mut Observer, now_ms: u64) -> bool {
         let remote = &poller.remote;
         let before = std::mem::replace(&mut self.image, Arc::clone(&remote.image));
         let metadata_ms = std::mem::replace(&mut self.metadata_ms, remote.metadata_ms);
@@ -203,17 +210,17 @@ impl PollEventEmitter {
         true
     }
 
-    fn report_metadata_changes(&self, before: &MetadataImage, poller: &Poller, observer: &mut Observer) {
+    fn report_metadata_changes(&self, before: &MetadataImage, poller: &ClusterPoller, observer: &mut Observer) {
         let after = &self.image;
         let delta = MetadataImage::diff(before, after);
         for topic in delta.removed_topics.values().filter(|topic| !after.topic_ids.contains_key(&topic.name)) {
-            self.emit_event(observer, EventId::HOST, None, EventKind::TopicDeleted { topic: topic.name.clone() });
+            self.emit_event(observer, CausalEventId::HOST, None, EventKind::TopicDeleted { topic: topic.name.clone() });
         }
         let new = after.topics.iter().filter(|(id, _)| !before.topics.contains_key(id));
         for (id, topic) in new {
             let partitions = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
             let kind = EventKind::TopicCreated { topic: topic.name.clone(), id: *id, partitions };
-            self.emit_event(observer, EventId::HOST, None, kind);
+            self.emit_event(observer, CausalEventId::HOST, None, kind);
         }
         let both = |id: &PartitionId| Some((*id, before.partition(*id)?, after.partition(*id)?));
         let changed: Vec<_> = delta.partitions.iter().filter_map(both).collect();
@@ -230,7 +237,7 @@ impl PollEventEmitter {
     }
 
     /// The event that a broker fell silent, if it did.
-    fn unresponsive_event_id(&self, broker: &BrokerId) -> Option<EventId> {
+    fn unresponsive_event_id(&self, broker: &BrokerId) -> Option<CausalEventId> {
         self.unresponsive_events.get(broker).copied()
     }
 
@@ -240,7 +247,7 @@ impl PollEventEmitter {
         partition: PartitionId,
         old: &PartitionState,
         new: &PartitionState,
-        poller: &Poller,
+        poller: &ClusterPoller,
         observer: &mut Observer,
     ) {
         let is_silent = |broker: BrokerId| {
@@ -251,7 +258,7 @@ impl PollEventEmitter {
             let cause = old.leader.as_ref().and_then(|leader| self.unresponsive_event_id(leader));
             let (leader, leader_epoch) = (new.leader, new.leader_epoch);
             let kind = EventKind::LeaderElected { partition, leader, leader_epoch, reason };
-            self.emit_event(observer, EventId::HOST, cause, kind);
+            self.emit_event(observer, CausalEventId::HOST, cause, kind);
         }
     }
 
@@ -270,16 +277,21 @@ impl PollEventEmitter {
             let left = old.isr.iter().filter(|broker| !new.isr.contains(broker));
             let cause = left.into_iter().find_map(|broker| self.unresponsive_event_id(broker));
             let (isr, elr, shrunk) = (new.isr.clone(), new.elr.clone(), new.isr.len() < old.isr.len());
-            self.emit_event(observer, EventId::HOST, cause, EventKind::IsrChanged { partition, isr, elr, shrunk });
+            self.emit_event(
+                observer,
+                CausalEventId::HOST,
+                cause,
+                EventKind::IsrChanged { partition, isr, elr, shrunk },
+            );
         }
         if old.is_reassigning() && !new.is_reassigning() && !same(&old.replicas, &new.replicas) {
             let replicas = new.replicas.clone();
-            self.emit_event(observer, EventId::HOST, None, EventKind::ReassignmentDone { partition, replicas });
+            self.emit_event(observer, CausalEventId::HOST, None, EventKind::ReassignmentDone { partition, replicas });
         }
     }
 
     /// Reports a new controller.
-    fn report_controller(&mut self, remote: &RemoteState, observer: &mut Observer, now_ms: u64) {
+    fn report_controller(&mut self, remote: &PolledClusterState, observer: &mut Observer, now_ms: u64) {
         let Some(quorum) = &remote.quorum else { return };
         let now = quorum.leader.map(|leader| (leader, quorum.epoch));
         let known = now.or(self.controller);
@@ -296,11 +308,11 @@ impl PollEventEmitter {
     }
 
     /// Reports rebalances between two responses about a group.
-    fn report_rebalances(&mut self, remote: &RemoteState, observer: &mut Observer, broker: BrokerId) {
+    fn report_rebalances(&mut self, remote: &PolledClusterState, observer: &mut Observer, broker: BrokerId) {
         for (name, group) in remote.groups.get(&broker).into_iter().flatten() {
             let reported_ms = self.rebalances.get(name).copied().unwrap_or(0);
             let new = group.snapshot.rebalances.iter().filter(|rebalance| rebalance.at.as_millis() > reported_ms);
-            for RebalanceInfo { at, cause, .. } in new {
+            for RebalanceStart { at, cause, .. } in new {
                 observer.set_earliest_event_time(group.before_rebalance_ms);
                 let event = GroupEvent::Rebalancing {
                     group: name.to_string(),
@@ -316,12 +328,12 @@ impl PollEventEmitter {
     }
 
     /// A broker's snapshot, as far as clients can request it.
-    fn build_broker_snapshot(&self, remote: &RemoteState, broker: BrokerId, now_ms: u64) -> BrokerSnapshot {
+    fn build_broker_snapshot(&self, remote: &PolledClusterState, broker: BrokerId, now_ms: u64) -> BrokerSnapshot {
         let log_detail = remote
             .producers
             .as_ref()
             .filter(|(id, _)| remote.image.partition(*id).is_some_and(|state| state.leader == Some(broker)));
-        let log_detail = log_detail.map(|(partition, producers)| LogDetail {
+        let log_detail = log_detail.map(|(partition, producers)| ReplicaLogOutline {
             partition: *partition,
             last_stable_offset: -1,
             from: 0,

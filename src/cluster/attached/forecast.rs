@@ -4,7 +4,7 @@
 //!
 //! Not here: predictions from known data (`observation::forecast`).
 
-use super::handle::{AttachedCluster, AttachedState};
+use super::handle::{AttachedCluster, AttachedObserverState};
 use kafkarium_command::{Command, GroupCommand, TopicCommand};
 use kafkarium_observer::view::{EffectSeverity, PredictedEffect};
 
@@ -22,7 +22,7 @@ impl AttachedCluster {
     }
 }
 
-impl AttachedState {
+impl AttachedObserverState {
     /// The warning for a command that concerns unknown data.
     fn unknown_data_warning(&self, command: &Command) -> Option<(EffectSeverity, String)> {
         match command {

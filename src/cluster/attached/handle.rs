@@ -1,10 +1,10 @@
 //! [`AttachedCluster`]: the handle, and the task that observes the cluster while a handle exists.
 
 use super::feed::PollEventEmitter;
-use super::poller::{PollScope, Poller, WatchedPredicate};
-use super::remote_state::{GroupProtocolKind, MIN_ISR, RemoteBroker};
+use super::poller::{AwaitedPredicate, ClusterPoller, PollScope};
+use super::remote_state::{GroupProtocolKind, MIN_ISR, PolledBroker};
 use kafkarium_admin::permissions::RequiredAcl;
-use kafkarium_admin::reassignment::Reassigner;
+use kafkarium_admin::reassignment::ReassignmentStateMachine;
 use kafkarium_client::{RequestError, RequestErrorKind};
 use kafkarium_command::ClusterPredicate;
 use kafkarium_engine::config::{ClusterConfig, Timing};
@@ -85,7 +85,7 @@ pub(super) struct PollCoverage {
 }
 
 /// The observer, its recorded past, and which data is wanted next.
-pub(super) struct AttachedState {
+pub(super) struct AttachedObserverState {
     servers: String,
     pub(super) observer: Observer,
     recorder: StateRecorder,
@@ -103,29 +103,33 @@ pub(super) struct AttachedState {
     /// Everything in view has to be requested at once.
     needs_refresh: bool,
     /// Predicates that callers wait for: their data is requested, in view or not.
-    predicates: Vec<WatchedPredicate>,
+    predicates: Vec<AwaitedPredicate>,
     last_predicate_id: u64,
 }
 
-pub(super) struct AttachedShared {
+pub(super) struct AttachedClusterInner {
     pub(super) options: AttachOptions,
     /// The entry in `clusters.toml` forbids every change.
     pub(super) is_read_only: bool,
     pub(super) workload: Workload,
-    observed: Mutex<AttachedState>,
+    observed: Mutex<AttachedObserverState>,
     /// Wakes callers that wait for new data, which arrives every [`UPDATE_INTERVAL`].
     updated: Condvar,
     started_at: Instant,
     runtime: Option<Runtime>,
 }
 
-impl AttachedShared {
-    pub(super) fn lock_state(&self) -> MutexGuard<'_, AttachedState> {
+impl AttachedClusterInner {
+    pub(super) fn lock_state(&self) -> MutexGuard<'_, AttachedObserverState> {
         self.observed.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Waits until a condition on the view holds, for `limit` at most. Returns whether it does.
-    pub(super) fn wait_until(&self, limit: Duration, mut condition: impl FnMut(&mut AttachedState) -> bool) -> bool {
+    pub(super) fn wait_until(
+        &self,
+        limit: Duration,
+        mut condition: impl FnMut(&mut AttachedObserverState) -> bool,
+    ) -> bool {
         let waited = self.updated.wait_timeout_while(self.lock_state(), limit, |observed| !condition(observed));
         !waited.unwrap_or_else(PoisonError::into_inner).1.timed_out()
     }
@@ -135,7 +139,7 @@ impl AttachedShared {
     }
 }
 
-impl Drop for AttachedShared {
+impl Drop for AttachedClusterInner {
     fn drop(&mut self) {
         self.workload.shut_down();
         // The last handle may go in a task of the runtime itself.
@@ -148,7 +152,7 @@ impl Drop for AttachedShared {
 /// A handle to an existing Kafka cluster that is observed and operated through client requests.
 #[derive(Clone)]
 pub struct AttachedCluster {
-    pub(super) inner: Arc<AttachedShared>,
+    pub(super) inner: Arc<AttachedClusterInner>,
 }
 
 fn build_observer_config(options: &AttachOptions) -> ObserverConfig {
@@ -182,9 +186,9 @@ impl AttachedCluster {
         let handle = runtime.handle().clone();
         let driver = {
             let _context = runtime.enter();
-            TcpDriver::from_config(Poller::new(options.requests_per_s), options.config.clone())
+            TcpDriver::from_config(ClusterPoller::new(options.requests_per_s), options.config.clone())
         };
-        let observed = AttachedState {
+        let observed = AttachedObserverState {
             servers: options.config.bootstrap_servers(),
             observer: Observer::for_attached(build_observer_config(&options)),
             recorder: StateRecorder::default(),
@@ -208,7 +212,7 @@ impl AttachedCluster {
             predicates: Vec::new(),
             last_predicate_id: 0,
         };
-        let inner = Arc::new(AttachedShared {
+        let inner = Arc::new(AttachedClusterInner {
             workload: Workload::with_config(handle.clone(), options.config.clone(), MIN_SESSION_MS),
             options,
             is_read_only,
@@ -220,7 +224,7 @@ impl AttachedCluster {
         handle.spawn(poll_loop(Arc::downgrade(&inner), driver));
         if may_change {
             // The program that started moves may have ended before them.
-            (&inner.workload).start_reassigner(Reassigner::new_watch_only());
+            (&inner.workload).start_reassigner(ReassignmentStateMachine::new_watch_only());
         }
         Ok(AttachedCluster { inner })
     }
@@ -250,7 +254,7 @@ impl AttachedCluster {
 }
 
 /// Observes the cluster until its last handle is dropped.
-async fn poll_loop(inner: Weak<AttachedShared>, mut driver: TcpDriver<Poller>) {
+async fn poll_loop(inner: Weak<AttachedClusterInner>, mut driver: TcpDriver<ClusterPoller>) {
     let mut updated_at = None::<Instant>;
     loop {
         {
@@ -276,9 +280,9 @@ async fn poll_loop(inner: Weak<AttachedShared>, mut driver: TcpDriver<Poller>) {
     driver.flush_and_close().await;
 }
 
-impl AttachedState {
+impl AttachedObserverState {
     /// Applies new responses, and the results of our own loads.
-    fn update(&mut self, poller: &mut Poller, workload: &Workload, now_ms: u64) {
+    fn update(&mut self, poller: &mut ClusterPoller, workload: &Workload, now_ms: u64) {
         poller.remote.set_generations(&workload.group_generations());
         self.feed.report_changes(poller, &mut self.observer, now_ms, wall_ms());
         if workload.take_throttles_cleared() {
@@ -330,7 +334,7 @@ impl AttachedState {
         coverage.groups_with_offsets = groups.map(|(name, _)| Arc::clone(name)).collect();
         (coverage.knows_groups, coverage.knows_topics) = (poller.knows_groups(), remote.metadata_ms.is_some());
         if self.polls_everything {
-            let address = |(id, node): (&BrokerId, &RemoteBroker)| (*id, format_host_port(&node.host, node.port));
+            let address = |(id, node): (&BrokerId, &PolledBroker)| (*id, format_host_port(&node.host, node.port));
             coverage.addresses = remote.nodes.iter().map(address).collect();
             coverage.knows_start_offsets = remote.knows_start_offsets();
         }
@@ -340,7 +344,7 @@ impl AttachedState {
     /// Polls the data that decides a predicate from now on. Returns an id for `unwatch_predicate`.
     pub(super) fn watch_predicate(&mut self, predicate: ClusterPredicate) -> u64 {
         self.last_predicate_id += 1;
-        self.predicates.push(WatchedPredicate { id: self.last_predicate_id, predicate });
+        self.predicates.push(AwaitedPredicate { id: self.last_predicate_id, predicate });
         // No response has arrived since.
         self.coverage.attached.is_loading = true;
         self.last_predicate_id
@@ -512,8 +516,8 @@ impl AttachedState {
 }
 
 /// The brokers that do not answer, and why.
-fn unresponsive_brokers(poller: &Poller, servers: &str) -> Vec<(String, RequestError)> {
-    let of_broker = |(id, node): (&kafkarium_protocol::ids::BrokerId, &super::remote_state::RemoteBroker)| {
+fn unresponsive_brokers(poller: &ClusterPoller, servers: &str) -> Vec<(String, RequestError)> {
+    let of_broker = |(id, node): (&kafkarium_protocol::ids::BrokerId, &super::remote_state::PolledBroker)| {
         let silence = poller.unresponsive.get(id)?;
         Some((format!("{}:{}", node.host, node.port), silence.error.clone()))
     };

@@ -14,7 +14,7 @@ use kafkarium_command::{
     parse_line,
 };
 use kafkarium_observer::cluster_api::ClusterApi;
-use kafkarium_observer::lesson_model::{Lesson, LessonLine, LessonLineAction};
+use kafkarium_observer::lesson_model::{Lesson, LessonCommand, LessonCommandAction};
 use kafkarium_observer::view::{BrokerState, ConsoleBackend, PartitionRow, ViewRequest};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
@@ -128,7 +128,7 @@ pub fn unplayable_reason(lesson: &Lesson, brokers: usize, has_nodes: bool) -> Op
         Some(format!("`{command}`: {reason}"))
     };
     let step = lesson.command_lines().find_map(|line| match &line.action {
-        LessonLineAction::Command(command) => cannot(command),
+        LessonCommandAction::Command(command) => cannot(command),
         _ => None,
     });
     let needs = usize::from(lesson.brokers);
@@ -161,7 +161,7 @@ impl AttachedLessonHost {
     ) -> Result<AttachedLessonHost, String> {
         let (mut topics, mut groups) = (BTreeSet::new(), BTreeSet::new());
         for line in lesson.command_lines() {
-            let LessonLineAction::Command(command) = &line.action else { continue };
+            let LessonCommandAction::Command(command) = &line.action else { continue };
             match &**command {
                 Command::Topic(TopicCommand::Create { name, .. }) => _ = topics.insert(name.clone()),
                 Command::Consume(ConsumeCommand::Records(consume)) => groups.extend(consume.membership.group.clone()),
@@ -388,9 +388,9 @@ impl LessonHost for AttachedLessonHost {
         WAIT_TIMEOUT
     }
 
-    fn output_matches(&self, line: &LessonLine, output: &str, expected: &str) -> bool {
+    fn output_matches(&self, line: &LessonCommand, output: &str, expected: &str) -> bool {
         let is_of_group =
-            matches!(&line.action, LessonLineAction::Command(command) if matches!(**command, Command::Group(_)));
+            matches!(&line.action, LessonCommandAction::Command(command) if matches!(**command, Command::Group(_)));
         // Real time decides how far a load is, and the cluster which broker coordinates a group.
         let has_own_numbers = self.has_load || is_of_group;
         // Such a state may be over before a client sees it.

@@ -3,11 +3,11 @@
 //!
 //! Invariant: the user has to type the full name of the resource.
 
-use super::handle::{AttachedCluster, AttachedState};
-use kafkarium_command::values::StartPosition;
+use super::handle::{AttachedCluster, AttachedObserverState};
+use kafkarium_command::values::ConsumeStartPosition;
 use kafkarium_command::{
-    AclCommand, Command, ConfigCommand, ConfigEntity, CredentialCommand, ElectCommand, GroupCommand, PartitionArg,
-    QuotaCommand, TopicCommand, TransactionCommand, UserCommand,
+    AclCommand, Command, ConfigCommand, ConfigEntity, ElectCommand, GroupCommand, PartitionArg, QuotaCommand,
+    ScramUserCommand, TopicCommand, TransactionCommand, UserCommand,
 };
 use kafkarium_observer::observation::Observer;
 use kafkarium_observer::view::{ClusterDataKind, DeletionPreview};
@@ -21,7 +21,7 @@ fn join_partitions(partitions: &[PartitionArg]) -> String {
 
 /// Describes the leader of a partition.
 fn format_leader(partition: &PartitionArg, observer: &Observer) -> String {
-    let leader = kafkarium_command::predicate::ClusterStateSource::leader(observer, partition).flatten();
+    let leader = kafkarium_command::predicate::PredicateValueSource::leader(observer, partition).flatten();
     leader.map_or_else(|| format!("the leader of {partition}"), |leader| format!("its leader, broker {leader}"))
 }
 
@@ -173,7 +173,7 @@ fn preview_access_change(command: &Command, observer: &Observer, server: &str) -
             to: controller(),
             same_as: tool("kafka-acls", change.format_kafka_acls_flags("remove")),
         },
-        Command::User(UserCommand::Scram(CredentialCommand::Remove { name })) => DeletionPreview {
+        Command::User(UserCommand::Scram(ScramUserCommand::Remove { name })) => DeletionPreview {
             name: name.clone(),
             users: Vec::new(),
             request: format!("AlterUserScramCredentials: the passwords of {name} are removed"),
@@ -209,18 +209,18 @@ fn format_election_flags(partitions: &[PartitionArg]) -> String {
 }
 
 /// The option of `kafka-consumer-groups.sh` for the new offset.
-fn format_reset_flag(to: &StartPosition) -> String {
+fn format_reset_flag(to: &ConsumeStartPosition) -> String {
     match to {
-        StartPosition::Earliest => "--to-earliest".to_owned(),
-        StartPosition::Latest => "--to-latest".to_owned(),
-        StartPosition::Offset(offset) => format!("--to-offset {offset}"),
-        StartPosition::Last(records) => format!("--to-latest, then --shift-by -{records}"),
-        StartPosition::Ago(span) => format!("--by-duration PT{}S", span.as_secs()),
-        StartPosition::Timestamp(_) => format!("--to-datetime {to}"),
+        ConsumeStartPosition::Earliest => "--to-earliest".to_owned(),
+        ConsumeStartPosition::Latest => "--to-latest".to_owned(),
+        ConsumeStartPosition::Offset(offset) => format!("--to-offset {offset}"),
+        ConsumeStartPosition::Last(records) => format!("--to-latest, then --shift-by -{records}"),
+        ConsumeStartPosition::Ago(span) => format!("--by-duration PT{}S", span.as_secs()),
+        ConsumeStartPosition::Timestamp(_) => format!("--to-datetime {to}"),
     }
 }
 
-impl AttachedState {
+impl AttachedObserverState {
     /// Why a topic may have users that are not known.
     fn unknown_consumers_warning(&self, command: &Command) -> Option<String> {
         let is_read =

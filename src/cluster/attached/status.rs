@@ -4,7 +4,7 @@ use super::handle::AttachedCluster;
 use crate::execute::{ClusterStatus, PartitionCounts, with_http_url};
 use kafkarium_command::Reply;
 use kafkarium_command::placement::format_bytes;
-use kafkarium_command::predicate::{ClusterMetric, ClusterStateSource};
+use kafkarium_command::predicate::{ClusterMetric, PredicateValueSource};
 use kafkarium_command::values::format_counted_noun;
 use kafkarium_observer::view::{
     AttachedClusterStatus, BrokerState, PartitionTotals, UnavailableClusterData, ViewRequest,

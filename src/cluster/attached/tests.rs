@@ -1,7 +1,7 @@
 //! The poller against scripted broker responses, without a socket.
 
 use super::feed::PollEventEmitter;
-use super::poller::{PollScope, Poller, WatchedPredicate};
+use super::poller::{AwaitedPredicate, ClusterPoller, PollScope};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::describe_quorum_response::{PartitionData, ReplicaState, TopicData};
 use kafka_protocol::messages::list_groups_response::ListedGroup;
@@ -19,7 +19,7 @@ use kafkarium_client::{Client, OutgoingRequest, RequestError, RequestErrorKind, 
 use kafkarium_command::timeouts::kafka_default_config;
 use kafkarium_observer::observation::{GroupLag, Observer, ObserverConfig};
 use kafkarium_observer::view::{
-    BrokerState, ClusterDataKind, ClusterView, ExplainSubject, PartitionRow, PartitionSeverity, TimelineEventKind,
+    BrokerState, ClusterDataKind, ClusterView, ExplanationSubject, PartitionRow, PartitionSeverity, TimelineEventKind,
     ViewRequest,
 };
 use kafkarium_protocol::api::ApiKey;
@@ -192,7 +192,7 @@ impl FakeCluster {
 
 /// An observer of the cluster.
 struct PollerHarness {
-    poller: Poller,
+    poller: ClusterPoller,
     feed: PollEventEmitter,
     observer: Observer,
     now_ms: u64,
@@ -200,7 +200,7 @@ struct PollerHarness {
     /// The groups in view.
     groups: Option<Vec<Arc<str>>>,
     /// What is waited for.
-    predicates: Vec<WatchedPredicate>,
+    predicates: Vec<AwaitedPredicate>,
 }
 
 impl PollerHarness {
@@ -215,7 +215,7 @@ impl PollerHarness {
             brokers: Vec::new(),
         };
         let (poller, feed, observer) =
-            (Poller::new(budget), PollEventEmitter::default(), Observer::for_attached(setup));
+            (ClusterPoller::new(budget), PollEventEmitter::default(), Observer::for_attached(setup));
         PollerHarness { poller, feed, observer, now_ms: 1_000, cluster, groups: None, predicates: Vec::new() }
     }
 
@@ -244,7 +244,7 @@ impl PollerHarness {
         PollScope { partitions, ends, groups, predicates: self.predicates.clone(), ..PollScope::default() }
     }
 
-    fn view(&mut self, explain: Option<ExplainSubject>) -> ClusterView {
+    fn view(&mut self, explain: Option<ExplanationSubject>) -> ClusterView {
         self.observer.view(&ViewRequest { explain, ..ViewRequest::default() })
     }
 }
@@ -293,7 +293,7 @@ fn a_dead_broker_is_reported_with_its_consequences() {
     assert_eq!(view.rows.rows[0].severity, PartitionSeverity::NoLeader, "its leader does not answer");
     harness.cluster.has_failed_over = true;
     harness.advance(3_000);
-    let view = harness.view(Some(ExplainSubject::Broker(BrokerId(2))));
+    let view = harness.view(Some(ExplanationSubject::Broker(BrokerId(2))));
     assert_eq!((view.totals.no_leader, view.totals.missing_copy), (0, 2));
     let kinds: Vec<TimelineEventKind> = view.timeline.events.iter().map(|event| event.kind).collect();
     assert_eq!(kinds, [TimelineEventKind::BrokerDied, TimelineEventKind::LeaderElected, TimelineEventKind::IsrShrunk]);
@@ -381,7 +381,7 @@ fn a_failure_keeps_its_cause_and_loses_the_address() {
         ("TLS: it ends", "TLS: it ends"),
         ("no answer in time", "no answer in time"),
     ] {
-        let mut poller = Poller::new(20);
+        let mut poller = ClusterPoller::new(20);
         let call = poller.poll(0).requests.remove(0);
         poller.on_result(10, call.id, RequestResult::Failed(RequestError::connection_failed(error)));
         assert_eq!(poller.bootstrap_error, Some(RequestError::connection_failed(expected)));
@@ -400,7 +400,7 @@ fn a_responding_broker_without_partitions_is_running() {
 fn the_data_of_a_watched_predicate_is_polled_at_once_and_often() {
     let mut harness = PollerHarness::new(FakeCluster::new(3), 20);
     harness.advance(5_000);
-    let predicate = |id, text: &str| WatchedPredicate { id, predicate: text.parse().expect("a predicate") };
+    let predicate = |id, text: &str| AwaitedPredicate { id, predicate: text.parse().expect("a predicate") };
     let start = |harness: &mut PollerHarness| harness.view(None).rows.rows[0].replicas[0].log_start;
     assert_eq!(start(&mut harness), 10);
     harness.cluster.start = 49;

@@ -16,7 +16,7 @@ mod status;
 pub use status::{ClusterStatus, PartitionCounts, with_http_url};
 
 use kafkarium_admin::Transport;
-use kafkarium_command::predicate::{ClusterStateSource, PredicateResult};
+use kafkarium_command::predicate::{PredicateResult, PredicateValueSource};
 use kafkarium_command::{
     BrokerSelector, ClockCommand, ClusterPredicate, Command, DisplayRecord, DropMessageCommand, LinkCommand,
     PartitionArg, Reply, TopicCommand, UserCommand,
@@ -24,7 +24,7 @@ use kafkarium_command::{
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::cluster_api::{NameFilter, ReportScope};
-use kafkarium_observer::view::{BrokerState, PipelineGraph, TopicReadRequest};
+use kafkarium_observer::view::{BrokerState, PipelineGraph, TailRequest};
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
 use kafkarium_workload::commands::{self, WorkloadClients};
 use serde_json::{Value, json};
@@ -81,14 +81,14 @@ pub trait ClusterHost {
     fn resolve_brokers(&mut self, selector: &BrokerSelector) -> Result<Vec<BrokerId>, String>;
     /// Queries the present state of the cluster. Offsets and groups outside the scope cost nothing, and may be out of
     /// date.
-    fn query_state<T>(&mut self, scope: &ReportScope, query: impl FnOnce(&dyn ClusterStateSource) -> T) -> T;
+    fn query_state<T>(&mut self, scope: &ReportScope, query: impl FnOnce(&dyn PredicateValueSource) -> T) -> T;
     /// What clients do with topics.
     fn pipelines(&mut self) -> PipelineGraph;
     /// Reads existing records, `max` at most, and waits for none.
     ///
     /// # Errors
     /// Why they cannot be read.
-    fn read_records(&mut self, request: &TopicReadRequest, max: usize) -> Result<Vec<DisplayRecord>, String>;
+    fn read_records(&mut self, request: &TailRequest, max: usize) -> Result<Vec<DisplayRecord>, String>;
     /// Lets time pass until a predicate is true, for `within` at most.
     fn wait_until(&mut self, predicate: &ClusterPredicate, within: Duration) -> PredicateResult;
 
@@ -276,7 +276,7 @@ fn try_execute(host: &mut impl ClusterHost, command: &Command) -> CommandResult 
         Command::Status => Ok(status::execute_status(host)),
         Command::Pipelines { name, tapping } => {
             let observed = host.pipelines();
-            let read = &mut |request: &TopicReadRequest, max| host.read_records(request, max);
+            let read = &mut |request: &TailRequest, max| host.read_records(request, max);
             pipelines::execute_pipelines(&observed, name.as_deref(), tapping, read)
         }
         other => {
@@ -307,7 +307,9 @@ fn try_execute(host: &mut impl ClusterHost, command: &Command) -> CommandResult 
 fn label_undo_reply(undo: &Command, reply: Reply) -> Reply {
     match reply {
         Reply::Done { text, data } => Reply::Done { text: format!("`{undo}`: {text}"), data },
-        Reply::Failed { reason, exit_code, .. } => Reply::failed_with_code(exit_code, format!("`{undo}`: {reason}")),
+        Reply::Failed { reason, exit_code, .. } => {
+            Reply::failed_with_exit_code(exit_code, format!("`{undo}`: {reason}"))
+        }
     }
 }
 

@@ -15,7 +15,7 @@ use kafkarium_command::{DisplayRecord, PipelineRecordsArgs, Reply};
 use kafkarium_observer::pipelines::record_pairs::{
     InputOutputPair, InputOutputSample, RecordPairing, SampledRecord, newest_pairs, pair_records,
 };
-use kafkarium_observer::view::{PipelineApplication, PipelineEdge, PipelineGraph, TailStart, TopicReadRequest};
+use kafkarium_observer::view::{PipelineApplication, PipelineEdge, PipelineGraph, TailRequest, TailStart};
 use serde_json::json;
 use std::cmp::Reverse;
 
@@ -32,7 +32,7 @@ const LOOKBACK_MS: [i64; 3] = [1_000, 8_000, 64_000];
 const VALUE_CHARS_MAX: usize = 50;
 
 /// Reads the existing records of a topic, up to a number; or why not, in words.
-pub type ReadRecordsFn<'a> = &'a mut dyn FnMut(&TopicReadRequest, usize) -> Result<Vec<DisplayRecord>, String>;
+pub type ReadRecordsFn<'a> = &'a mut dyn FnMut(&TailRequest, usize) -> Result<Vec<DisplayRecord>, String>;
 
 /// Shows the last records before and after an application.
 ///
@@ -122,7 +122,7 @@ impl PipelineRecordSampler<'_> {
     fn read_records(&mut self, topics: &[String], from: TailStart, max: usize) -> (Vec<SampledRecord>, bool) {
         let (mut all, mut is_truncated) = (Vec::new(), false);
         for topic in topics {
-            match (self.read)(&TopicReadRequest { topic: topic.clone(), from, ..TopicReadRequest::default() }, max) {
+            match (self.read)(&TailRequest { topic: topic.clone(), from, ..TailRequest::default() }, max) {
                 Ok(records) => {
                     is_truncated |= records.len() >= max;
                     all.extend(records.into_iter().map(|record| SampledRecord::from_record(topic, record)));
@@ -264,7 +264,7 @@ mod tests {
     }
 
     /// A record of a key every 10 ms in `orders`; `slow` has them 20 s later, `other` by other keys.
-    fn records(request: &TopicReadRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
+    fn records(request: &TailRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
         let (late_ms, prefix) = match request.topic.as_str() {
             "orders" => (0, "eu"),
             "slow" => (20_000, "eu"),

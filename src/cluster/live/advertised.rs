@@ -70,7 +70,7 @@ pub fn rewrite_addresses(via: &ExtraListener, response: &Response) -> Option<Res
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::options::AdvertisedListener;
+    use crate::options::ExtraAdvertisedListener;
     use kafka_protocol::messages::describe_cluster_response::DescribeClusterBroker;
     use kafka_protocol::messages::describe_quorum_response::{Listener, Node};
     use kafka_protocol::messages::find_coordinator_response::Coordinator;
@@ -98,7 +98,7 @@ mod tests {
         let listener = Listener::default().with_host(internal.clone()).with_port(9093);
         let produced = ProducedEndpoint::default().with_node_id(broker).with_host(internal).with_port(9093);
         let name =
-            ExtraListener::from_advertised(&AdvertisedListener { host: "outside".to_owned(), first_port: 19_092 });
+            ExtraListener::from_advertised(&ExtraAdvertisedListener { host: "outside".to_owned(), first_port: 19_092 });
         for response in [
             MetadataResponse::default().with_brokers(vec![metadata]).into(),
             DescribeClusterResponse::default().with_brokers(vec![described]).into(),

@@ -10,13 +10,13 @@ use crate::live::execute::PAUSED_ERROR;
 use crate::live::lesson::LiveLesson;
 use crate::requests::{ConsoleTasks, SIM_ONLY_COMMANDS};
 use kafkarium_command::{
-    CommandDoc, CommandOutcome, LineCompletion, ProduceFormInput, Reply, command_docs, complete, parse_line,
+    CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceFormInput, Reply, command_docs, complete, parse_line,
     resolve_selector,
 };
 use kafkarium_observer::command_history::CommandHistory;
 use kafkarium_observer::view::{
-    ClockMode, ClusterView, CommandId, CommandReply, ConsoleBackend, LessonAction, NewPassword, PredictedEffect,
-    SqlQueryState, TailBatch, TailId, TopicReadRequest, TopicSummary, ViewChange, ViewRequest,
+    ClockMode, ClusterView, CommandId, CommandReply, ConsoleBackend, LessonAction, NewScramCredential, PredictedEffect,
+    SqlQueryState, TailId, TailRequest, TailUpdate, TopicSummary, ViewRequest, ViewUpdateKind,
 };
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, PoisonError};
@@ -147,9 +147,9 @@ impl ConsoleBackend for LiveBackend {
         Arc::new(view)
     }
 
-    fn poll_change(&mut self) -> ViewChange {
+    fn poll_change(&mut self) -> ViewUpdateKind {
         if self.lesson.as_ref().is_some_and(|lesson| lesson.has_changed()) {
-            return ViewChange::State;
+            return ViewUpdateKind::State;
         }
         self.cluster.inner.host.lock_observer().observer.change_since_last_view()
     }
@@ -158,9 +158,9 @@ impl ConsoleBackend for LiveBackend {
         let cluster = self.cluster.clone();
         match parse_line(line) {
             Ok(command) => self.requests.spawn_command(line, move || cluster.execute(command).into_outcome()),
-            Err(error) => {
-                self.requests.reply_now(line, CommandOutcome::Failed { reason: error.to_string(), hint: String::new() })
-            }
+            Err(error) => self
+                .requests
+                .reply_now(line, ConsoleCommandOutcome::Failed { reason: error.to_string(), hint: String::new() }),
         }
     }
 
@@ -220,11 +220,11 @@ impl ConsoleBackend for LiveBackend {
         self.requests.produce(&inner.workload, draft, rejection)
     }
 
-    fn open_reader(&mut self, request: &TopicReadRequest) -> TailId {
+    fn open_reader(&mut self, request: &TailRequest) -> TailId {
         self.requests.open_tail(&self.cluster.inner.workload, request)
     }
 
-    fn poll_tail(&mut self, tail: TailId, limit: usize) -> TailBatch {
+    fn poll_tail(&mut self, tail: TailId, limit: usize) -> TailUpdate {
         self.cluster.inner.workload.poll_tail(tail, limit)
     }
 
@@ -241,7 +241,7 @@ impl ConsoleBackend for LiveBackend {
         self.requests.take_background_reply()
     }
 
-    fn set_password(&mut self, new: &NewPassword) -> Option<CommandId> {
+    fn set_password(&mut self, new: &NewScramCredential) -> Option<CommandId> {
         let (cluster, new) = (self.cluster.clone(), new.clone());
         Some(
             self.requests

@@ -12,7 +12,7 @@ use crate::live::connection::ClientConnection;
 use crate::live::faults::DiskFaults;
 use crate::live::history::{BrokerExitReason, HostEvent};
 use crate::live::host::LiveHostState;
-use crate::live::mailbox::{BrokerControl, BrokerExitMode, BrokerMailbox, MailboxItem};
+use crate::live::mailbox::{BrokerControlMessage, BrokerExitMode, BrokerMailbox, MailboxItem};
 use crate::live::socket_server::SocketServer;
 use crate::live::status::{BrokerThreadPhase, SharedBrokerStatus};
 use crate::live::wire_capture::{CapturedRequest, CapturedResponse};
@@ -25,7 +25,7 @@ use kafkarium_engine::quota::image::QuotaImage;
 use kafkarium_observer::client_counters::ClientTrafficCounters;
 use kafkarium_protocol::codec::{Request, RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
-use kafkarium_protocol::peer::EventId;
+use kafkarium_protocol::peer::CausalEventId;
 use kafkarium_storage::{
     BrokerStore, CrashKind, MemoryStore, StoreError, StoreEvent, StoreEventCallback, StoreOptions, panic_message,
 };
@@ -69,7 +69,7 @@ pub struct BrokerThreadSetup {
     /// What is wrong with its disk.
     pub disk: DiskFaults,
     /// The event that started it.
-    pub cause: Option<EventId>,
+    pub cause: Option<CausalEventId>,
 }
 
 /// What the thread of a broker returns when it ends.
@@ -141,14 +141,14 @@ pub fn run_broker(setup: BrokerThreadSetup, ready: impl FnOnce()) -> BrokerThrea
         thread.host.emit_with_cause(HostEvent::BrokerRunning { broker: thread.id }, cause);
         ready();
         let exit = thread.run();
-        if matches!(exit, LoopExit::Requested(BrokerExitMode::Close)) {
+        if matches!(exit, BrokerLoopExit::Requested(BrokerExitMode::Close)) {
             thread.close_broker();
         }
         exit
     }));
     let exit = match outcome {
         Ok(exit) => exit,
-        Err(panic) => LoopExit::Crash(panic_message(panic.as_ref())),
+        Err(panic) => BrokerLoopExit::Crash(panic_message(panic.as_ref())),
     };
     thread.exit(exit)
 }
@@ -168,7 +168,7 @@ fn open_store(
 }
 
 /// Why the loop ended.
-enum LoopExit {
+enum BrokerLoopExit {
     Requested(BrokerExitMode),
     ShutdownComplete,
     Crash(String),
@@ -212,17 +212,17 @@ struct BrokerThread {
 }
 
 impl BrokerThread {
-    fn recover(&mut self, config: BrokerConfig, cause: Option<EventId>) -> Result<(), LoopExit> {
+    fn recover(&mut self, config: BrokerConfig, cause: Option<CausalEventId>) -> Result<(), BrokerLoopExit> {
         self.host.add_broker(self.id, Arc::clone(&self.mailbox));
         let recovered = Broker::recover(config, self.broker_and_ctx(cause).1);
-        self.broker = Some(recovered.map_err(|error| LoopExit::Crash(error.to_string()))?);
+        self.broker = Some(recovered.map_err(|error| BrokerLoopExit::Crash(error.to_string()))?);
         self.execute_effects();
         self.step_persisted();
         self.publish_status();
         Ok(())
     }
 
-    fn run(&mut self) -> LoopExit {
+    fn run(&mut self) -> BrokerLoopExit {
         let mut items = Vec::new();
         let mut inputs_first = false;
         loop {
@@ -231,7 +231,7 @@ impl BrokerThread {
             let mut checked_at = Instant::now();
             for item in items.drain(..) {
                 if let Some(end) = self.handle_controls() {
-                    return LoopExit::Requested(end);
+                    return BrokerLoopExit::Requested(end);
                 }
                 self.handle_mailbox_item(item);
                 self.handle_urgent();
@@ -240,14 +240,14 @@ impl BrokerThread {
                     checked_at = Instant::now();
                 }
                 if let Some(reason) = self.failure.take() {
-                    return LoopExit::Crash(reason);
+                    return BrokerLoopExit::Crash(reason);
                 }
                 if self.is_done {
-                    return LoopExit::ShutdownComplete;
+                    return BrokerLoopExit::ShutdownComplete;
                 }
             }
             if let Some(end) = self.handle_controls() {
-                return LoopExit::Requested(end);
+                return BrokerLoopExit::Requested(end);
             }
             if !self.host.clock.is_paused() && !self.status.is_suspended() && self.is_timer_due() {
                 // Only once: there may always be new inputs.
@@ -257,7 +257,7 @@ impl BrokerThread {
                 }
             }
             if self.is_done {
-                return LoopExit::ShutdownComplete;
+                return BrokerLoopExit::ShutdownComplete;
             }
             self.publish_status();
         }
@@ -285,13 +285,13 @@ impl BrokerThread {
     fn handle_controls(&mut self) -> Option<BrokerExitMode> {
         for control in self.mailbox.take_controls() {
             match control {
-                BrokerControl::Exit(end) => return Some(end),
-                BrokerControl::Inspect(inspect) => {
+                BrokerControlMessage::Exit(end) => return Some(end),
+                BrokerControlMessage::Inspect(inspect) => {
                     if let (Some(broker), Some(store)) = (&self.broker, &self.store) {
                         inspect(broker, store);
                     }
                 }
-                BrokerControl::Snapshot { scope, reply } => {
+                BrokerControlMessage::Snapshot { scope, reply } => {
                     self.service.add_client_reports(self.client_counters.take_reports(self.host.clock.now()));
                     if let (Some(broker), Some(store)) = (&self.broker, &self.store) {
                         // The caller may have given up.
@@ -389,7 +389,7 @@ impl BrokerThread {
 
     fn on_storage_failed(&mut self, reason: String) {
         self.seqs.event += 1;
-        let id = EventId { broker: self.id, seq: self.seqs.event };
+        let id = CausalEventId { broker: self.id, seq: self.seqs.event };
         let kind = EventKind::StorageFailed { reason: reason.clone() };
         if self.host.history.add_event(BrokerEvent { id, cause: None, at: self.host.clock.now(), kind }) {
             self.host.history.notify_waiters();
@@ -408,7 +408,7 @@ impl BrokerThread {
         }
     }
 
-    fn step(&mut self, cause: Option<EventId>, input: Input) {
+    fn step(&mut self, cause: Option<CausalEventId>, input: Input) {
         let (broker, cx) = self.broker_and_ctx(cause);
         broker.as_mut().expect("recovered before anything else").step(cx, input);
         self.execute_effects();
@@ -425,7 +425,7 @@ impl BrokerThread {
     }
 
     /// The broker, and the context of a step.
-    fn broker_and_ctx(&mut self, cause: Option<EventId>) -> (&mut Option<Broker>, Ctx<'_>) {
+    fn broker_and_ctx(&mut self, cause: Option<CausalEventId>) -> (&mut Option<Broker>, Ctx<'_>) {
         let clock = &self.host.clock;
         let (now, wall) = (clock.now(), clock.wall_time(self.skew_ms.load(Ordering::Relaxed)));
         let store = self.store.as_mut().expect("open until the end");
@@ -530,39 +530,39 @@ impl BrokerThread {
     }
 
     /// Closes the connections. If the end was requested, the caller has reported it.
-    fn close_connections(&self, exit: &LoopExit) {
+    fn close_connections(&self, exit: &BrokerLoopExit) {
         let report =
             |reason: BrokerExitReason| Some(self.host.emit(HostEvent::BrokerEnded { broker: self.id, reason }));
         match exit {
-            LoopExit::Requested(BrokerExitMode::PowerLoss) => self.service.stop_io(),
-            LoopExit::Requested(BrokerExitMode::Kill) => self.service.shut_down(true),
-            LoopExit::Requested(BrokerExitMode::Close) => self.service.shut_down(false),
-            LoopExit::ShutdownComplete => self.service.shut_down(false),
-            LoopExit::Crash(_) => self.service.shut_down(true),
+            BrokerLoopExit::Requested(BrokerExitMode::PowerLoss) => self.service.stop_io(),
+            BrokerLoopExit::Requested(BrokerExitMode::Kill) => self.service.shut_down(true),
+            BrokerLoopExit::Requested(BrokerExitMode::Close) => self.service.shut_down(false),
+            BrokerLoopExit::ShutdownComplete => self.service.shut_down(false),
+            BrokerLoopExit::Crash(_) => self.service.shut_down(true),
         }
         let cause = match exit {
-            LoopExit::Requested(_) => None,
-            LoopExit::ShutdownComplete => report(BrokerExitReason::Stopped),
-            LoopExit::Crash(message) => report(BrokerExitReason::Crashed { message: message.clone() }),
+            BrokerLoopExit::Requested(_) => None,
+            BrokerLoopExit::ShutdownComplete => report(BrokerExitReason::Stopped),
+            BrokerLoopExit::Crash(message) => report(BrokerExitReason::Crashed { message: message.clone() }),
         };
-        self.host.remove_broker(self.id, !matches!(exit, LoopExit::Requested(BrokerExitMode::PowerLoss)), cause);
+        self.host.remove_broker(self.id, !matches!(exit, BrokerLoopExit::Requested(BrokerExitMode::PowerLoss)), cause);
     }
 
     /// Ends the broker, as requested or after a failure.
-    fn exit(mut self, loop_exit: LoopExit) -> BrokerThreadResult {
+    fn exit(mut self, loop_exit: BrokerLoopExit) -> BrokerThreadResult {
         self.close_connections(&loop_exit);
         self.mailbox.close();
         let store = self.store.take().expect("open until the end");
         let store_logs = store.logs();
         let (reason, ended) = match loop_exit {
-            LoopExit::ShutdownComplete | LoopExit::Requested(BrokerExitMode::Close) => {
+            BrokerLoopExit::ShutdownComplete | BrokerLoopExit::Requested(BrokerExitMode::Close) => {
                 (BrokerExitReason::Stopped, store.close().map(|memory| (store_logs, memory)))
             }
-            LoopExit::Requested(BrokerExitMode::Kill) => (BrokerExitReason::Killed, store.crash(CrashKind::Kill)),
-            LoopExit::Requested(BrokerExitMode::PowerLoss) => {
+            BrokerLoopExit::Requested(BrokerExitMode::Kill) => (BrokerExitReason::Killed, store.crash(CrashKind::Kill)),
+            BrokerLoopExit::Requested(BrokerExitMode::PowerLoss) => {
                 (BrokerExitReason::PowerLost, store.crash(CrashKind::PowerLoss))
             }
-            LoopExit::Crash(message) => (BrokerExitReason::Crashed { message }, store.crash(CrashKind::Kill)),
+            BrokerLoopExit::Crash(message) => (BrokerExitReason::Crashed { message }, store.crash(CrashKind::Kill)),
         };
         let (reason, logs, memory) = match ended {
             Ok((logs, memory)) => (reason, logs, memory),

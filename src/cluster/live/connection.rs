@@ -9,10 +9,10 @@
 //! Not here: the meaning of requests.
 
 use crate::live::advertised;
-use crate::live::client_link::ClientLinkFaults;
+use crate::live::client_link::BrokerClientLink;
 use crate::live::extra_listener::BrokerListener;
 use crate::live::login::{self, SaslLoginState};
-use crate::live::quotas::ChannelMute;
+use crate::live::quotas::ConnectionMuteDeadline;
 use crate::live::request_metrics::RequestMetrics;
 use crate::live::tls::TlsSession;
 use crate::procfs::canonical_address;
@@ -92,14 +92,14 @@ pub struct ClientConnection {
     pub id: ConnectionId,
     pub(super) peer: SocketAddr,
     pub(super) stream: TcpStream,
-    pub(super) link: Arc<ClientLinkFaults>,
+    pub(super) link: Arc<BrokerClientLink>,
     /// The listener that the client uses, if that is not the plain one.
     pub(super) endpoint: Option<BrokerListener>,
     /// TLS, if the listener speaks it.
     pub(super) tls: Option<Box<TlsSession>>,
     pub login: SaslLoginState,
     pub(super) requests: Arc<RequestMetrics>,
-    pub(super) mute: ChannelMute,
+    pub(super) mute: ConnectionMuteDeadline,
     state: Mutex<ResponseQueue>,
     pub(super) opened_at: std::time::Instant,
     /// When something was read or written last, in milliseconds since then.
@@ -120,7 +120,7 @@ impl ClientConnection {
         id: ConnectionId,
         peer: SocketAddr,
         stream: TcpStream,
-        link: Arc<ClientLinkFaults>,
+        link: Arc<BrokerClientLink>,
         requests: Arc<RequestMetrics>,
         endpoint: Option<BrokerListener>,
     ) -> ClientConnection {
@@ -133,7 +133,7 @@ impl ClientConnection {
             login: SaslLoginState::new(endpoint.as_ref().is_some_and(BrokerListener::uses_sasl)),
             endpoint,
             requests,
-            mute: ChannelMute::default(),
+            mute: ConnectionMuteDeadline::default(),
             state: Mutex::default(),
             opened_at: std::time::Instant::now(),
             active_ms: AtomicU64::new(0),

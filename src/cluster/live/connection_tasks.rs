@@ -310,7 +310,7 @@ impl ClientConnection {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::live::client_link::ClientLinkFaults;
+    use crate::live::client_link::BrokerClientLink;
     use crate::live::flow_control::PERMIT_BYTES;
     use crate::live::host::LiveHostState;
     use kafka_protocol::messages::ElectLeadersResponse;
@@ -321,8 +321,8 @@ mod tests {
     use std::net::TcpListener;
     use tokio::net::TcpStream;
 
-    fn healthy_link() -> Arc<ClientLinkFaults> {
-        Arc::new(ClientLinkFaults::new(Arc::new(LiveHostState::for_tests()), BrokerId(1)))
+    fn healthy_link() -> Arc<BrokerClientLink> {
+        Arc::new(BrokerClientLink::new(Arc::new(LiveHostState::for_tests()), BrokerId(1)))
     }
 
     fn test_service(idle_max: Option<Duration>) -> SocketServer {

@@ -14,7 +14,7 @@ use crate::live::{BrokerExitReason, ClusterEvent, ClusterEventKind, FaultCategor
 use kafkarium_engine::observe::EventKind;
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::{BrokerId, TopicId};
-use kafkarium_protocol::peer::EventId;
+use kafkarium_protocol::peer::CausalEventId;
 use serde_json::{Value, json};
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
@@ -70,7 +70,7 @@ impl JsonEventEncoder {
 
 /// The line of an event that has this id and cause, and when it was; `None` if it is only progress. `topic_name` knows the topics.
 fn broker_event_json<'n>(
-    (id, cause, at): (EventId, Option<EventId>, Instant),
+    (id, cause, at): (CausalEventId, Option<CausalEventId>, Instant),
     kind: &EventKind,
     topic_name: &dyn Fn(TopicId) -> Option<&'n str>,
 ) -> Option<Value> {
@@ -91,7 +91,7 @@ fn broker_event_json<'n>(
 
 /// The line of an event of the host itself. `event` is always `host`, and `fact` is the name. `what` has all in one string, for programs from before there were
 /// fields.
-pub fn host_event_json(id: EventId, cause: Option<EventId>, at: Instant, event: &HostEvent) -> Value {
+pub fn host_event_json(id: CausalEventId, cause: Option<CausalEventId>, at: Instant, event: &HostEvent) -> Value {
     let (name, fields) = host_event_parts(event);
     let mut line = json!({
         "at_ms": at.as_millis(), "event": "host", "fact": name, "id": event_id_json(id), "what": legacy_what_field(event),
@@ -190,11 +190,11 @@ fn fault_name(category: FaultCategory) -> &'static str {
 
 /// The host's own events have no broker.
 fn broker_id_json(broker: BrokerId) -> Value {
-    if broker == EventId::HOST { Value::Null } else { json!(broker) }
+    if broker == CausalEventId::HOST { Value::Null } else { json!(broker) }
 }
 
 /// `2:17`, the seventeenth event of broker 2; the host's begin with 0.
-fn event_id_json(id: EventId) -> Value {
+fn event_id_json(id: CausalEventId) -> Value {
     json!(format!("{}:{}", id.broker, id.seq))
 }
 
@@ -224,13 +224,13 @@ pub fn format_data_loss(event: &Value) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kafkarium_engine::observe::{ElectionReason, GroupEvent};
+    use kafkarium_engine::observe::{GroupEvent, PartitionElectionReason};
     use kafkarium_protocol::ids::PartitionId;
     use uuid::Uuid;
 
-    const HEAD: (EventId, Option<EventId>, Instant) = (
-        EventId { broker: BrokerId(1), seq: 17 },
-        Some(EventId { broker: EventId::HOST, seq: 3 }),
+    const HEAD: (CausalEventId, Option<CausalEventId>, Instant) = (
+        CausalEventId { broker: BrokerId(1), seq: 17 },
+        Some(CausalEventId { broker: CausalEventId::HOST, seq: 3 }),
         Instant::from_millis(412),
     );
 
@@ -242,7 +242,7 @@ mod tests {
             partition: PartitionId::new(orders, 0),
             leader: Some(BrokerId(3)),
             leader_epoch: 4,
-            reason: ElectionReason::InSync,
+            reason: PartitionElectionReason::InSync,
         };
         let expected = json!({
             "at_ms": 412, "broker": 1, "event": "leader_elected", "id": "1:17", "cause": "0:3",
@@ -258,7 +258,7 @@ mod tests {
     fn a_topic_has_its_name_before_any_broker_knows_it() {
         let orders = TopicId(Uuid::from_u128(7));
         let partition = PartitionId::new(orders, 0);
-        let (leader, reason) = (Some(BrokerId(3)), ElectionReason::Created);
+        let (leader, reason) = (Some(BrokerId(3)), PartitionElectionReason::Created);
         let kinds = [
             EventKind::TopicCreated { topic: "orders".to_owned(), id: orders, partitions: 1 },
             EventKind::LeaderElected { partition, leader, leader_epoch: 0, reason },
@@ -293,7 +293,7 @@ mod tests {
 
     #[test]
     fn a_host_event_has_fields_beside_its_legacy_string() {
-        let (id, at) = (EventId { broker: EventId::HOST, seq: 3 }, Instant::from_millis(7));
+        let (id, at) = (CausalEventId { broker: CausalEventId::HOST, seq: 3 }, Instant::from_millis(7));
         let line = host_event_json(id, None, at, &HostEvent::BrokerStarting { broker: BrokerId(1) });
         let expected = json!({
             "at_ms": 7, "event": "host", "fact": "broker_starting", "id": "0:3", "subject": 1,

@@ -15,17 +15,17 @@ use crate::live::status::BrokerThreadPhase;
 use crate::live::supervisor::is_alive;
 use crate::options::Durability;
 use kafkarium_admin::Transport;
-use kafkarium_command::predicate::{ClusterStateSource, PredicateResult};
+use kafkarium_command::predicate::{PredicateResult, PredicateValueSource};
 use kafkarium_command::{
-    BrokerSelector, ClusterPredicate, Command, DisplayRecord, DropMessageCommand, LinkCommand, Reply, RunLimit,
+    BrokerSelector, ClockRunLimit, ClusterPredicate, Command, DisplayRecord, DropMessageCommand, LinkCommand, Reply,
     UserCommand, resolve_selector,
 };
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_net::scram_users::DEFAULT_ITERATIONS;
 use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_observer::cluster_api::ReportScope;
-use kafkarium_observer::command_history::HistoryEntry;
-use kafkarium_observer::view::{BrokerCard, NewPassword, PipelineGraph, TopicReadRequest};
+use kafkarium_observer::command_history::CommandHistoryEntry;
+use kafkarium_observer::view::{BrokerCard, NewScramCredential, PipelineGraph, TailRequest};
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
 use kafkarium_workload::commands::WorkloadClients;
 use serde_json::Value;
@@ -72,7 +72,7 @@ impl LiveCluster {
         if !command.is_query() {
             let so_far = |moment: kafkarium_engine::time::Instant| Duration::from_millis(moment.as_millis());
             let ended_at = so_far(supervisor.host.clock.now());
-            supervisor.lock_faults().record_command(HistoryEntry {
+            supervisor.lock_faults().record_command(CommandHistoryEntry {
                 started_at: so_far(started_at),
                 ended_at,
                 command: command.redacted(),
@@ -93,7 +93,7 @@ impl LiveCluster {
     }
 
     /// Sets a user's SCRAM password.
-    pub(super) fn set_scram_password(&self, new: &NewPassword) -> Reply {
+    pub(super) fn set_scram_password(&self, new: &NewScramCredential) -> Reply {
         if self.inner.host.clock.is_paused() {
             return Reply::failed(PAUSED_ERROR);
         }
@@ -146,7 +146,7 @@ impl ClusterHost for LiveCluster {
     fn execute_host_command(&mut self, command: &Command) -> Option<Reply> {
         Some(match command {
             Command::Pause => self.execute_pause(true),
-            Command::Run { far: RunLimit::Unlimited } => self.execute_pause(false),
+            Command::Run { far: ClockRunLimit::Unlimited } => self.execute_pause(false),
             Command::Speed { speed } => self.execute_speed(speed.permille),
             Command::Run { .. } | Command::Step { .. } | Command::Rewind { .. } | Command::Branch => {
                 Reply::unavailable("only a simulated world can be stepped and rewound: `kafkarium up --sim` has one")
@@ -180,7 +180,7 @@ impl ClusterHost for LiveCluster {
         if ids.is_empty() { Err("there is no such broker now".to_owned()) } else { Ok(ids) }
     }
 
-    fn query_state<T>(&mut self, scope: &ReportScope, check: impl FnOnce(&dyn ClusterStateSource) -> T) -> T {
+    fn query_state<T>(&mut self, scope: &ReportScope, check: impl FnOnce(&dyn PredicateValueSource) -> T) -> T {
         self.inner.refresh_scope(scope);
         check(&self.inner.host.lock_observer().observer)
     }
@@ -193,7 +193,7 @@ impl ClusterHost for LiveCluster {
         })
     }
 
-    fn read_records(&mut self, request: &TopicReadRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
+    fn read_records(&mut self, request: &TailRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
         if self.inner.host.clock.is_paused() {
             return Err(PAUSED_ERROR.to_owned());
         }

@@ -8,10 +8,10 @@
 use crate::live::ports;
 use crate::live::start_error::ClusterStartError;
 use crate::live::tls::TlsSession;
-use crate::options::{AdvertisedListener, ClusterOptions, ListenerOptions};
+use crate::options::{ClusterOptions, ExtraAdvertisedListener, ExtraListenerOptions};
 use crate::security::authority::CertAuthority;
 use crate::security::cert_resolver::CertResolver;
-use kafkarium_engine::access::{ListenerAuth, SecuredConnection};
+use kafkarium_engine::access::{ListenerAuth, SecuredConnectionInfo};
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
@@ -36,7 +36,7 @@ struct ListenerSecurity {
     login: ListenerAuth,
     /// The CA of the brokers' certificates; `None`: it speaks plain text.
     tls: Option<Arc<CertAuthority>>,
-    options: ListenerOptions,
+    options: ExtraListenerOptions,
     /// The host names of the brokers.
     names: Vec<String>,
     /// The address to listen on; `None`: that of the plain listener.
@@ -86,7 +86,7 @@ fn is_host_name(host: &str) -> bool {
 
 impl ExtraListener {
     /// Second ports, whose clients know the cluster by another name.
-    pub fn from_advertised(name: &AdvertisedListener) -> ExtraListener {
+    pub fn from_advertised(name: &ExtraAdvertisedListener) -> ExtraListener {
         ExtraListener { host: name.host.clone(), first_port: name.first_port, security: None, ports: Mutex::default() }
     }
 
@@ -118,19 +118,19 @@ impl ExtraListener {
     }
 
     /// Its options; `None`: it is a second port of the plain listener.
-    pub fn options(&self) -> Option<&ListenerOptions> {
+    pub fn options(&self) -> Option<&ExtraListenerOptions> {
         self.security.as_ref().map(|security| &security.options)
     }
 
     /// Whether it has TLS or a login.
     pub fn is_secured(&self) -> bool {
-        self.options().is_some_and(ListenerOptions::is_secured)
+        self.options().is_some_and(ExtraListenerOptions::is_secured)
     }
 
     /// A broker's port; 0 if it has none.
     pub fn port_of(&self, broker: BrokerId) -> u16 {
         if self.first_port > 0 {
-            return AdvertisedListener { host: String::new(), first_port: self.first_port }.port_of(broker);
+            return ExtraAdvertisedListener { host: String::new(), first_port: self.first_port }.port_of(broker);
         }
         self.lock_ports().get(&broker).map_or(0, |entry| entry.port)
     }
@@ -191,8 +191,13 @@ impl BrokerListener {
     }
 
     /// The announcement of a client to the broker; `None`: there is none.
-    pub fn connection_info(&self, host: IpAddr, certificate: Option<String>) -> Option<Arc<SecuredConnection>> {
+    pub fn connection_info(&self, host: IpAddr, certificate: Option<String>) -> Option<Arc<SecuredConnectionInfo>> {
         let ListenerSecurity { listener_name, login, .. } = self.listener.security.as_ref()?;
-        Some(Arc::new(SecuredConnection { listener: listener_name.clone(), host, auth: login.clone(), certificate }))
+        Some(Arc::new(SecuredConnectionInfo {
+            listener: listener_name.clone(),
+            host,
+            auth: login.clone(),
+            certificate,
+        }))
     }
 }

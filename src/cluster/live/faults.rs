@@ -7,7 +7,7 @@
 
 use kafkarium_command::Command;
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::command_history::HistoryEntry;
+use kafkarium_observer::command_history::CommandHistoryEntry;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -38,7 +38,7 @@ pub struct LiveFaultState {
     since: BTreeMap<String, Instant>,
     undo: Vec<Command>,
     /// What was done, the oldest first.
-    history: Vec<HistoryEntry>,
+    history: Vec<CommandHistoryEntry>,
     /// How often everything was healed.
     pub heal_count: u64,
 }
@@ -94,14 +94,14 @@ impl LiveFaultState {
     }
 
     /// Adds a command to the history.
-    pub fn record_command(&mut self, entry: HistoryEntry) {
+    pub fn record_command(&mut self, entry: CommandHistoryEntry) {
         if self.history.len() < HISTORY_MAX {
             self.history.push(entry);
         }
     }
 
     /// What was done, the oldest first.
-    pub fn history(&self) -> &[HistoryEntry] {
+    pub fn history(&self) -> &[CommandHistoryEntry] {
         &self.history
     }
 

@@ -15,7 +15,7 @@ use crate::options::ClusterOptions;
 use kafkarium_command::Command;
 use kafkarium_engine::observe::{BrokerSnapshotScope, EventKind};
 use kafkarium_net::config::SchemaRegistryConfig;
-use kafkarium_observer::command_history::HistoryEntry;
+use kafkarium_observer::command_history::CommandHistoryEntry;
 use kafkarium_protocol::ids::{BrokerId, TopicId};
 use kafkarium_schemas::registry::SchemaRegistry;
 use std::collections::BTreeMap;
@@ -181,7 +181,7 @@ impl LiveCluster {
         let is_new = self.inner.workload.start_demo();
         if is_new {
             let started_at = Duration::from_millis(self.now_ms());
-            self.inner.lock_faults().record_command(HistoryEntry {
+            self.inner.lock_faults().record_command(CommandHistoryEntry {
                 started_at,
                 ended_at: started_at,
                 command: Command::Demo,

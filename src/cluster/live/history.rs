@@ -9,7 +9,7 @@ use kafkarium_engine::observe::{BrokerEvent, EventKind};
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::event_buffer::{EventBuffer, NumberedEvent};
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_protocol::peer::EventId;
+use kafkarium_protocol::peer::CausalEventId;
 use std::net::SocketAddr;
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -93,10 +93,10 @@ pub enum ClusterEventKind {
 pub struct ClusterEvent {
     /// Its place in the order, from 1.
     pub number: u64,
-    /// Its id; the host's own have [`EventId::HOST`] as their broker.
-    pub id: EventId,
+    /// Its id; the host's own have [`CausalEventId::HOST`] as their broker.
+    pub id: CausalEventId,
     /// What caused it, if known.
-    pub cause: Option<EventId>,
+    pub cause: Option<CausalEventId>,
     /// When, in cluster time.
     pub at: Instant,
     pub kind: ClusterEventKind,
@@ -109,7 +109,7 @@ impl NumberedEvent for ClusterEvent {
 }
 
 #[derive(Debug, Default)]
-struct HistoryState {
+struct EventHistoryState {
     events: EventBuffer<ClusterEvent, EVENTS_MAX>,
     /// Rises with every event and every change that a caller may wait for.
     version: u64,
@@ -118,12 +118,12 @@ struct HistoryState {
 /// The recent events of all brokers and of the host, in one order.
 #[derive(Debug, Default)]
 pub struct EventHistory {
-    buffer: Mutex<HistoryState>,
+    buffer: Mutex<EventHistoryState>,
     changed: Condvar,
 }
 
 impl EventHistory {
-    fn lock(&self) -> MutexGuard<'_, HistoryState> {
+    fn lock(&self) -> MutexGuard<'_, EventHistoryState> {
         self.buffer.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -143,12 +143,12 @@ impl EventHistory {
     }
 
     /// Adds an event of the host, with an id that the observer gave.
-    pub fn add_host_event(&self, id: EventId, at: Instant, cause: Option<EventId>, event: HostEvent) {
+    pub fn add_host_event(&self, id: CausalEventId, at: Instant, cause: Option<CausalEventId>, event: HostEvent) {
         self.add(id, cause, at, ClusterEventKind::Host(event));
         self.notify_waiters();
     }
 
-    fn add(&self, id: EventId, cause: Option<EventId>, at: Instant, kind: ClusterEventKind) {
+    fn add(&self, id: CausalEventId, cause: Option<CausalEventId>, at: Instant, kind: ClusterEventKind) {
         let mut buffer = self.lock();
         let number = buffer.events.last_number() + 1;
         buffer.events.push(ClusterEvent { number, id, cause, at, kind });
@@ -188,13 +188,13 @@ mod tests {
     fn dropped_events_are_reported_as_a_gap() {
         let history = EventHistory::default();
         for seq in 1..=3 {
-            let id = EventId { broker: EventId::HOST, seq };
+            let id = CausalEventId { broker: CausalEventId::HOST, seq };
             history.add_host_event(id, Instant::ZERO, None, HostEvent::Paused { is_paused: true });
         }
         let (events, has_gap) = history.events_after(1);
         assert_eq!((events.iter().map(|event| event.number).collect::<Vec<_>>(), has_gap), (vec![2, 3], false));
         for seq in 4..=3 + EVENTS_MAX as u64 {
-            let id = EventId { broker: EventId::HOST, seq };
+            let id = CausalEventId { broker: CausalEventId::HOST, seq };
             history.add_host_event(id, Instant::ZERO, None, HostEvent::Paused { is_paused: false });
         }
         let (events, has_gap) = history.events_after(1);

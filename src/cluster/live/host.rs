@@ -13,14 +13,14 @@ use crate::live::jwks::JwksCache;
 use crate::live::mailbox::{BrokerMailbox, MailboxItem};
 use crate::live::observer_feed::LiveObserver;
 use crate::live::wire_capture::{WireRecorder, peer_message_key};
-use kafkarium_command::link_faults::{Link, LinkDelivery, LinkFaultTable, LinkFaults, MessageDropRule};
+use kafkarium_command::link_faults::{Link, LinkDeliveryDecision, LinkFaultTable, LinkFaults, MessageDropRule};
 use kafkarium_engine::io::RequestToken;
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::messages::InFlightMessageKey;
 use kafkarium_observer::observation::Observer;
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_protocol::peer::{EventId, PeerMessage};
+use kafkarium_protocol::peer::{CausalEventId, PeerMessage};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
@@ -94,12 +94,12 @@ impl LiveHostState {
     }
 
     /// Reports an event of the host. Returns its id, to be the cause of others.
-    pub fn emit(&self, event: HostEvent) -> EventId {
+    pub fn emit(&self, event: HostEvent) -> CausalEventId {
         self.emit_with_cause(event, None)
     }
 
     /// Reports an event of the host, with its cause.
-    pub fn emit_with_cause(&self, event: HostEvent, cause: Option<EventId>) -> EventId {
+    pub fn emit_with_cause(&self, event: HostEvent, cause: Option<CausalEventId>) -> CausalEventId {
         let mut observer = self.lock_observer();
         observer.catch_up(&self.clock, &self.history, None);
         let id = observer.on_host_event(&event, cause);
@@ -120,7 +120,7 @@ impl LiveHostState {
     }
 
     /// Removes a broker that has ended. With a reset the others notice at once, and its messages in flight are lost.
-    pub fn remove_broker(&self, broker: BrokerId, with_reset: bool, cause: Option<EventId>) {
+    pub fn remove_broker(&self, broker: BrokerId, with_reset: bool, cause: Option<CausalEventId>) {
         let mut peers = self.peers.write().unwrap_or_else(PoisonError::into_inner);
         if peers.running.remove(&broker).is_none() {
             return;
@@ -172,12 +172,12 @@ impl LiveHostState {
         }
         // Under the lock, so that two messages of a link keep their order.
         match links.decide_delivery((from, to), message, now, rng) {
-            LinkDelivery::Now(message) => mailbox.push_peer(from, message, &self.clock),
-            LinkDelivery::At(at, message) | LinkDelivery::Overtaken(at, message) => {
+            LinkDeliveryDecision::Now(message) => mailbox.push_peer(from, message, &self.clock),
+            LinkDeliveryDecision::At(at, message) | LinkDeliveryDecision::Overtaken(at, message) => {
                 mailbox.push_at(at, MailboxItem::Peer { from, message })
             }
-            LinkDelivery::Held => key.into_iter().for_each(|key| self.wire.record_peer_held(now, from, key)),
-            LinkDelivery::Lost => self.record_lost_message(key, from, "lost on the link"),
+            LinkDeliveryDecision::Held => key.into_iter().for_each(|key| self.wire.record_peer_held(now, from, key)),
+            LinkDeliveryDecision::Lost => self.record_lost_message(key, from, "lost on the link"),
         }
     }
 

@@ -8,7 +8,7 @@
 use crate::execute::ClusterHost;
 use crate::live::handle::LiveCluster;
 use crate::live::history::{ClusterEventKind, HostEvent};
-use crate::live::mailbox::BrokerControl;
+use crate::live::mailbox::BrokerControlMessage;
 use kafkarium_command::values::PartitionArg;
 use kafkarium_command::{Command, ElectCommand};
 use kafkarium_engine::broker::Broker;
@@ -59,7 +59,7 @@ impl LiveCluster {
             Arc::clone(&slots.values().find(|slot| slot.status.is_serving())?.mailbox)
         };
         mailbox
-            .send_control(BrokerControl::Inspect(Box::new(respond)))
+            .send_control(BrokerControlMessage::Inspect(Box::new(respond)))
             .then(|| response.recv_timeout(RESPONSE_TIMEOUT).ok())?
     }
 

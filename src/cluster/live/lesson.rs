@@ -5,7 +5,7 @@
 //! Not here: going back, which is impossible with real sockets, and simulated clusters (`sim_lesson`).
 
 use super::LiveCluster;
-use crate::player::{LessonHost, LessonProgress};
+use crate::player::{LessonHost, LessonSession};
 use kafkarium_command::predicate::PredicateResult;
 use kafkarium_command::{ClusterPredicate, Command, Reply};
 use kafkarium_observer::lesson_model::Lesson;
@@ -71,7 +71,7 @@ impl LiveLesson {
     /// # Errors
     /// If the operating system gives no thread.
     pub fn open(lesson: Arc<Lesson>, cluster: LiveCluster) -> std::io::Result<LiveLesson> {
-        let progress = LessonProgress::new(lesson);
+        let progress = LessonSession::new(lesson);
         let shared_view = Arc::new(Mutex::new(SharedLessonView { view: progress.view(), is_new: true }));
         let (actions, receiver) = channel();
         let thread_view = Arc::clone(&shared_view);
@@ -101,12 +101,12 @@ impl LiveLesson {
 
 /// Plays a lesson until its handle is dropped.
 fn run_lesson(
-    mut progress: LessonProgress,
+    mut progress: LessonSession,
     host: &mut LiveLessonHost,
     actions: &Receiver<LessonAction>,
     shared_view: &Mutex<SharedLessonView>,
 ) {
-    let show = |progress: &LessonProgress| {
+    let show = |progress: &LessonSession| {
         *shared_view.lock().unwrap_or_else(PoisonError::into_inner) =
             SharedLessonView { view: progress.view(), is_new: true };
     };
@@ -131,7 +131,7 @@ fn run_lesson(
 }
 
 /// Executes the next lines and shows the text after them, up to the next stop.
-fn advance(progress: &mut LessonProgress, host: &mut LiveLessonHost, show: &impl Fn(&LessonProgress)) {
+fn advance(progress: &mut LessonSession, host: &mut LiveLessonHost, show: &impl Fn(&LessonSession)) {
     loop {
         while progress.begin_line().is_some() {
             show(progress);

@@ -10,14 +10,14 @@
 use crate::live::clock::LiveClock;
 use crate::live::connection::ClientConnection;
 use kafkarium_command::link_faults::estimated_size;
-use kafkarium_engine::access::SecuredConnection;
+use kafkarium_engine::access::SecuredConnectionInfo;
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::io::RequestToken;
 use kafkarium_engine::observe::{BrokerSnapshot, BrokerSnapshotScope};
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::codec::{Request, RequestHeader};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
-use kafkarium_protocol::peer::{EventId, PeerMessage, PeerMessageBody, PeerRequest, PeerResponse};
+use kafkarium_protocol::peer::{CausalEventId, PeerMessage, PeerMessageBody, PeerRequest, PeerResponse};
 use kafkarium_storage::{BrokerStore, StoreEvent};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
@@ -36,7 +36,7 @@ pub enum MailboxItem {
         request: Request,
     },
     /// A client has connected to a listener that announces its clients.
-    ConnectionOpened { connection: ConnectionId, arrival: Arc<SecuredConnection> },
+    ConnectionOpened { connection: ConnectionId, arrival: Arc<SecuredConnectionInfo> },
     /// A client is gone.
     ConnectionClosed(Arc<ClientConnection>),
     /// A message of another broker.
@@ -45,19 +45,19 @@ pub enum MailboxItem {
     LinkDown {
         peer: BrokerId,
         /// The event that reported it.
-        cause: Option<EventId>,
+        cause: Option<CausalEventId>,
     },
     /// A message of the store.
     Store(StoreEvent),
     /// Stop in an orderly way.
     ControlledShutdown {
         /// The event that asked for it.
-        cause: Option<EventId>,
+        cause: Option<CausalEventId>,
     },
 }
 
 /// Inputs that bypass the queue.
-pub enum BrokerControl {
+pub enum BrokerControlMessage {
     /// Send the broker's state.
     Snapshot {
         scope: BrokerSnapshotScope,
@@ -147,7 +147,7 @@ struct MailboxState {
     last_number: u64,
     /// Messages and bytes that came from each peer.
     received: BTreeMap<BrokerId, (u64, u64)>,
-    controls: Vec<BrokerControl>,
+    controls: Vec<BrokerControlMessage>,
     is_asleep: bool,
     is_suspended: bool,
     /// Its broker has ended: nothing is kept any more.
@@ -256,7 +256,7 @@ impl BrokerMailbox {
     }
 
     /// Sends a control to the thread at once. False if the thread has ended.
-    pub fn send_control(&self, control: BrokerControl) -> bool {
+    pub fn send_control(&self, control: BrokerControlMessage) -> bool {
         let mut inner = self.lock();
         if inner.is_closed {
             return false;
@@ -288,7 +288,7 @@ impl BrokerMailbox {
     }
 
     /// Returns new controls without waiting, between two steps.
-    pub fn take_controls(&self) -> Vec<BrokerControl> {
+    pub fn take_controls(&self) -> Vec<BrokerControlMessage> {
         if !self.has_control.load(Ordering::Acquire) {
             return Vec::new();
         }
@@ -427,7 +427,7 @@ mod tests {
         let (mailbox, clock) = (BrokerMailbox::default(), LiveClock::default());
         mailbox.set_suspended(true);
         mailbox.push_peer(BrokerId(2), message(1), &clock);
-        assert!(mailbox.send_control(BrokerControl::Exit(BrokerExitMode::Kill)));
+        assert!(mailbox.send_control(BrokerControlMessage::Exit(BrokerExitMode::Kill)));
         let mut items = Vec::new();
         mailbox.receive(&mut items, Some(Instant::ZERO), &clock);
         assert!(items.is_empty());
@@ -435,6 +435,6 @@ mod tests {
         mailbox.set_suspended(false);
         assert_eq!(taken(&mailbox, &clock), [1]);
         mailbox.close();
-        assert!(!mailbox.send_control(BrokerControl::Exit(BrokerExitMode::Kill)));
+        assert!(!mailbox.send_control(BrokerControlMessage::Exit(BrokerExitMode::Kill)));
     }
 }

@@ -21,7 +21,7 @@ use kafkarium_observer::observation::recorder::StateRecorder;
 use kafkarium_observer::observation::{ClusterTime, DiskUsage, HostEventDescription, Observer, active_faults};
 use kafkarium_observer::view::{BrokerState, ClockMode, ClusterView, TimelineEventKind, ViewRequest};
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_protocol::peer::EventId;
+use kafkarium_protocol::peer::CausalEventId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -34,7 +34,7 @@ pub struct LiveObserver {
     recorder: Option<StateRecorder>,
     last_event: u64,
     /// Active faults, by their text.
-    active_faults: BTreeMap<String, EventId>,
+    active_faults: BTreeMap<String, CausalEventId>,
     /// The logs of dead brokers that were reported, and the end of the metadata then.
     reported_dead_logs: Vec<(Arc<[StoreLogSummary]>, i64)>,
 }
@@ -117,7 +117,7 @@ impl LiveObserver {
     }
 
     /// Records an event of the host, and returns its id.
-    pub fn on_host_event(&mut self, event: &HostEvent, cause: Option<EventId>) -> EventId {
+    pub fn on_host_event(&mut self, event: &HostEvent, cause: Option<CausalEventId>) -> CausalEventId {
         let mut state = |broker: BrokerId, state: BrokerState| self.observer.set_broker_state(broker, state, cause);
         match event {
             HostEvent::BrokerStarting { broker } => state(*broker, BrokerState::Starting),
@@ -182,9 +182,9 @@ impl LiveObserver {
         kind: TimelineEventKind,
         text: String,
         broker: Option<BrokerId>,
-        cause: Option<EventId>,
+        cause: Option<CausalEventId>,
         is_ongoing: bool,
-    ) -> EventId {
+    ) -> CausalEventId {
         self.observer.record_host_event(HostEventDescription { kind, text, broker, cause, is_ongoing })
     }
 

@@ -5,7 +5,7 @@
 //!
 //! Not here: which client has to wait, and for how long (`engine/quota`).
 
-use crate::live::client_link::ClientLinkFaults;
+use crate::live::client_link::BrokerClientLink;
 use kafkarium_engine::quota::connections::ConnectionQuotas;
 use kafkarium_engine::quota::image::QuotaImage;
 use kafkarium_engine::quota::limit::QuotaType;
@@ -21,9 +21,9 @@ const PAUSED_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Until when a connection is not read, in cluster time; 0: it is.
 #[derive(Debug, Default)]
-pub struct ChannelMute(AtomicU64);
+pub struct ConnectionMuteDeadline(AtomicU64);
 
-impl ChannelMute {
+impl ConnectionMuteDeadline {
     /// Stops reading for some milliseconds.
     pub fn mute_for(&self, now: Instant, milliseconds: u64) {
         self.0.fetch_max(now.plus_millis(milliseconds).0, Ordering::Relaxed);
@@ -35,7 +35,7 @@ impl ChannelMute {
     }
 
     /// Waits until it is read again.
-    pub async fn wait_unmuted(&self, link: &ClientLinkFaults) {
+    pub async fn wait_unmuted(&self, link: &BrokerClientLink) {
         loop {
             let until = self.0.load(Ordering::Relaxed);
             if until == 0 {

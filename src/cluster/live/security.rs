@@ -7,7 +7,7 @@ use crate::live::extra_listener::ExtraListener;
 use crate::live::handle::LiveCluster;
 use crate::live::history::{FaultCategory, HostEvent};
 use crate::live::supervisor::Supervisor;
-use crate::security::cert_resolver::{CertResolver, CertState, SslClientAuth};
+use crate::security::cert_resolver::{CertExpiryStatus, CertResolver, SslClientAuth};
 use crate::security::{client_files, users};
 use kafkarium_command::{ClientLibrary, Command, UserCommand};
 use kafkarium_net::address::format_host_port;
@@ -123,7 +123,7 @@ impl Supervisor {
     pub(super) fn reissue_certificates(&self, ids: Option<&[BrokerId]>, is_expired: bool) -> Result<(), String> {
         let all: Vec<BrokerId> = self.lock_brokers().keys().copied().collect();
         let ids = ids.unwrap_or(&all);
-        let shown = if is_expired { CertState::Expired } else { CertState::Valid };
+        let shown = if is_expired { CertExpiryStatus::Expired } else { CertExpiryStatus::Valid };
         let mut is_done = false;
         for (listener, id) in self.extra_listeners.iter().flat_map(|listener| ids.iter().map(move |id| (listener, *id)))
         {
@@ -152,7 +152,7 @@ impl Supervisor {
         let ids: Vec<BrokerId> = self.lock_brokers().keys().copied().collect();
         let shows = |id: &BrokerId| {
             let mut resolvers = self.extra_listeners.iter().filter_map(|listener| listener.ensure_cert_resolver(*id));
-            resolvers.any(|resolver| resolver.cert_state() == CertState::Expired)
+            resolvers.any(|resolver| resolver.cert_state() == CertExpiryStatus::Expired)
         };
         ids.into_iter().filter(shows).collect()
     }

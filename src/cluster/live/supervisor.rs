@@ -10,14 +10,14 @@ use crate::data_dir::DataDir;
 use crate::live::acceptor::{self, BrokerSockets};
 use crate::live::backend::ObserverThread;
 use crate::live::broker_thread::{BrokerThreadResult, BrokerThreadSetup, StoreLocation, run_broker};
-use crate::live::client_link::ClientLinkFaults;
+use crate::live::client_link::BrokerClientLink;
 use crate::live::client_processes::ClientProcessResolver;
 use crate::live::clock::TICK_INTERVAL;
 use crate::live::extra_listener::{BrokerListener, ExtraListener};
 use crate::live::faults::LiveFaultState;
 use crate::live::history::{BrokerExitReason, HostEvent};
 use crate::live::host::LiveHostState;
-use crate::live::mailbox::{BrokerControl, BrokerExitMode, BrokerMailbox, MailboxItem};
+use crate::live::mailbox::{BrokerControlMessage, BrokerExitMode, BrokerMailbox, MailboxItem};
 use crate::live::roster::{self, ClusterManifest, ManifestBroker};
 use crate::live::socket_server::{SocketServer, login_splitter};
 use crate::live::start_error::ClusterStartError;
@@ -37,7 +37,7 @@ use kafkarium_net::address::format_host_port;
 use kafkarium_observer::observation::{Observer, ObserverConfig};
 use kafkarium_observer::view::HostCapabilities;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId};
-use kafkarium_protocol::peer::EventId;
+use kafkarium_protocol::peer::CausalEventId;
 use kafkarium_storage::{MemoryStore, StoreOptions};
 use kafkarium_workload::Workload;
 use std::collections::BTreeMap;
@@ -242,7 +242,7 @@ impl Supervisor {
         let cause = self.host.emit(HostEvent::BrokerStarting { broker: id });
         (slot.status, slot.mailbox, slot.logs) = (Arc::default(), Arc::default(), Arc::default());
         let splitter = login_splitter(&self.config);
-        let link = Arc::new(ClientLinkFaults::new(Arc::clone(&self.host), id));
+        let link = Arc::new(BrokerClientLink::new(Arc::clone(&self.host), id));
         let (host, mailbox) = (Arc::clone(&self.host), Arc::clone(&slot.mailbox));
         let idle_limit = idle_timeout(&self.config);
         let service = Arc::new(SocketServer::new(host, mailbox, link, REQUEST_MEMORY_BYTES, splitter, idle_limit));
@@ -378,7 +378,7 @@ impl Supervisor {
             }
         }
         self.host.remove_broker(id, mode != BrokerExitMode::PowerLoss, Some(cause));
-        slot.mailbox.send_control(BrokerControl::Exit(mode));
+        slot.mailbox.send_control(BrokerControlMessage::Exit(mode));
         self.join_thread(slot);
         slot.status.set_suspended(false);
         true
@@ -585,7 +585,7 @@ impl Supervisor {
             .filter_map(|(id, slot)| {
                 let (reply, receiver) = channel();
                 let scope = scopes.get(id).cloned().unwrap_or_default();
-                slot.mailbox.send_control(BrokerControl::Snapshot { scope, reply }).then_some(receiver)
+                slot.mailbox.send_control(BrokerControlMessage::Snapshot { scope, reply }).then_some(receiver)
             })
             .collect();
         let until = std::time::Instant::now() + SNAPSHOT_TIMEOUT;
@@ -621,11 +621,11 @@ impl Supervisor {
         self.workload.shut_down();
         // This works while time is paused, too. All are ended at once, then each is waited for.
         for slot in self.lock_brokers().values() {
-            slot.mailbox.send_control(BrokerControl::Exit(BrokerExitMode::Close));
+            slot.mailbox.send_control(BrokerControlMessage::Exit(BrokerExitMode::Close));
         }
         for slot in self.lock_brokers().values_mut() {
             // It may have started since.
-            slot.mailbox.send_control(BrokerControl::Exit(BrokerExitMode::Close));
+            slot.mailbox.send_control(BrokerControlMessage::Exit(BrokerExitMode::Close));
             self.join_thread(slot);
             if let Some(service) = slot.service.take() {
                 service.shut_down(false);
@@ -641,7 +641,7 @@ impl Supervisor {
     }
 
     /// Reports an event of the host.
-    pub(super) fn emit(&self, event: HostEvent) -> EventId {
+    pub(super) fn emit(&self, event: HostEvent) -> CausalEventId {
         self.host.emit(event)
     }
 }

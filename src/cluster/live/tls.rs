@@ -28,9 +28,9 @@ pub struct TlsSession {
 }
 
 /// A socket that takes what it can at once.
-struct NonBlockingWriter<'a>(&'a TcpStream);
+struct NonBlockingSocketWriter<'a>(&'a TcpStream);
 
-impl Write for NonBlockingWriter<'_> {
+impl Write for NonBlockingSocketWriter<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.0.try_write(bytes)
     }
@@ -146,7 +146,7 @@ fn decrypt(session: &mut ServerConnection, mut input: &[u8], buffer: &mut BytesM
 
 fn flush_tls(session: &mut ServerConnection, stream: &TcpStream) -> io::Result<bool> {
     while session.wants_write() {
-        match session.write_tls(&mut NonBlockingWriter(stream)) {
+        match session.write_tls(&mut NonBlockingSocketWriter(stream)) {
             Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
             Ok(_) => {}
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Ok(false),

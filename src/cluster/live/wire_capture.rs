@@ -12,7 +12,7 @@
 use kafkarium_command::link_faults::estimated_size;
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::messages::{
-    CapturedBody, InFlightMessageKey, MessageCaptureRing, MessageMetadata, RpcDirection,
+    CapturedBody, CapturedMessageHeader, InFlightMessageKey, MessageCaptureRing, RpcDirection,
 };
 use kafkarium_observer::view::{NetworkEndpoint, NetworkMessagesRequest, NetworkMessagesView};
 use kafkarium_protocol::batch::Batch;
@@ -120,7 +120,7 @@ impl WireRecorder {
     pub fn record_peer_sent(&self, at: Instant, from: BrokerId, to: BrokerId, message: &PeerMessage) {
         let body = match estimated_size(message) {
             0..=BODY_BYTES_MAX_U64 => CapturedBody::Peer(message.clone()),
-            size => CapturedBody::Outline(MessageMetadata::from_peer(message, size)),
+            size => CapturedBody::Outline(CapturedMessageHeader::from_peer(message, size)),
         };
         let kind = CaptureEventKind::Sent(NetworkEndpoint::Broker(from), NetworkEndpoint::Broker(to), Box::new(body));
         self.push(from, WireCaptureEvent { at, key: peer_message_key(from, to, message), kind });
@@ -158,7 +158,7 @@ impl WireRecorder {
         let bytes = request_record_bytes(request);
         let body = match bytes {
             0..=BODY_BYTES_MAX => CapturedBody::Request(header.clone(), request.clone()),
-            _ => CapturedBody::Outline(MessageMetadata::from_client(header, false, bytes)),
+            _ => CapturedBody::Outline(CapturedMessageHeader::from_client(header, false, bytes)),
         };
         let kind = CaptureEventKind::Sent(
             client_endpoint(connection, header),
@@ -183,7 +183,7 @@ impl WireRecorder {
         let bytes = response_record_bytes(response);
         let body = match bytes {
             0..=BODY_BYTES_MAX => CapturedBody::Response(header.clone(), response.clone()),
-            _ => CapturedBody::Outline(MessageMetadata::from_client(header, true, bytes)),
+            _ => CapturedBody::Outline(CapturedMessageHeader::from_client(header, true, bytes)),
         };
         let kind = CaptureEventKind::Sent(
             NetworkEndpoint::Broker(broker),

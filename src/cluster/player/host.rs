@@ -6,10 +6,10 @@
 use crate::sim::run::SimRun;
 use crate::sim::run::plan_file::FaultPlanFile;
 use crate::sim::run::timeline::SimTimeline;
-use kafkarium_command::predicate::{ClusterStateSource, PredicateResult};
+use kafkarium_command::predicate::{PredicateResult, PredicateValueSource};
 use kafkarium_command::{ClusterPredicate, Command, Reply};
 use kafkarium_engine::controller::static_config::set_static;
-use kafkarium_observer::lesson_model::{Lesson, LessonLine};
+use kafkarium_observer::lesson_model::{Lesson, LessonCommand};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -35,7 +35,7 @@ pub trait LessonHost {
         MATCH_TIMEOUT
     }
     /// Whether its output for a line agrees with that of the lesson.
-    fn output_matches(&self, _line: &LessonLine, output: &str, expected: &str) -> bool {
+    fn output_matches(&self, _line: &LessonCommand, output: &str, expected: &str) -> bool {
         is_same_output(output, expected)
     }
     /// The invariant that the cluster violated, if any.
@@ -84,7 +84,7 @@ impl LessonHost for SimTimeline {
     }
 
     fn check_predicate(&mut self, predicate: &ClusterPredicate) -> PredicateResult {
-        predicate.evaluate_on(self.world() as &dyn ClusterStateSource)
+        predicate.evaluate_on(self.world() as &dyn PredicateValueSource)
     }
 
     fn is_deterministic(&self) -> bool {

@@ -6,14 +6,14 @@
 
 use crate::player::build_interactive_sim;
 use crate::sim::backend::SimBackend;
-use kafkarium_command::{Command, CommandDoc, CommandOutcome, LineCompletion, ProduceFormInput, Reply};
+use kafkarium_command::{Command, CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceFormInput, Reply};
 use kafkarium_lessons::lessons;
 use kafkarium_observer::cluster_api::{ClusterApi, ClusterReport, EventPage, ReportScope};
 use kafkarium_observer::command_history::CommandHistory;
 use kafkarium_observer::lesson_model::Lesson;
 use kafkarium_observer::view::{
-    ClusterView, CommandId, CommandReply, ConsoleBackend, DeletionPreview, LessonAction, NewPassword, PredictedEffect,
-    SqlQueryState, TailBatch, TailId, TopicReadRequest, TopicSummary, ViewChange, ViewRequest,
+    ClusterView, CommandId, CommandReply, ConsoleBackend, DeletionPreview, LessonAction, NewScramCredential,
+    PredictedEffect, SqlQueryState, TailId, TailRequest, TailUpdate, TopicSummary, ViewRequest, ViewUpdateKind,
 };
 use serde_json::Value;
 use std::sync::{Arc, PoisonError, RwLock};
@@ -123,7 +123,7 @@ impl<P: ConsoleBackend> LessonBackend<P> {
     }
 
     fn push_error_reply(&mut self, line: String, reason: String) {
-        let outcome = CommandOutcome::Failed { reason, hint: String::new() };
+        let outcome = ConsoleCommandOutcome::Failed { reason, hint: String::new() };
         self.replies.push(CommandReply { id: CommandId(0), line, outcome });
     }
 }
@@ -134,8 +134,8 @@ impl<P: ConsoleBackend> ConsoleBackend for LessonBackend<P> {
         self.current_mut().view(request)
     }
 
-    fn poll_change(&mut self) -> ViewChange {
-        if self.has_switched { ViewChange::State } else { self.current_mut().poll_change() }
+    fn poll_change(&mut self) -> ViewUpdateKind {
+        if self.has_switched { ViewUpdateKind::State } else { self.current_mut().poll_change() }
     }
 
     fn submit(&mut self, line: &str) -> CommandId {
@@ -194,11 +194,11 @@ impl<P: ConsoleBackend> ConsoleBackend for LessonBackend<P> {
         self.current_mut().produce(draft)
     }
 
-    fn open_reader(&mut self, request: &TopicReadRequest) -> TailId {
+    fn open_reader(&mut self, request: &TailRequest) -> TailId {
         self.current_mut().open_reader(request)
     }
 
-    fn poll_tail(&mut self, tail: TailId, limit: usize) -> TailBatch {
+    fn poll_tail(&mut self, tail: TailId, limit: usize) -> TailUpdate {
         self.current_mut().poll_tail(tail, limit)
     }
 
@@ -214,7 +214,7 @@ impl<P: ConsoleBackend> ConsoleBackend for LessonBackend<P> {
         self.current_mut().poll_read_only_reply()
     }
 
-    fn set_password(&mut self, new: &NewPassword) -> Option<CommandId> {
+    fn set_password(&mut self, new: &NewScramCredential) -> Option<CommandId> {
         self.current_mut().set_password(new)
     }
 
@@ -261,12 +261,15 @@ mod tests {
         let before = backend.view(&request);
         assert!((before.brokers.len(), before.lesson.is_none()) == (5, true));
         backend.apply_lesson_action(LessonAction::Open("leader-failover".into()));
-        assert_eq!(backend.poll_change(), ViewChange::State);
+        assert_eq!(backend.poll_change(), ViewUpdateKind::State);
         let lesson = backend.view(&request);
         assert_eq!((lesson.brokers.len(), lesson.lesson.as_ref().map(|lesson| lesson.scene)), (3, Some(0)));
         backend.apply_lesson_action(LessonAction::Leave);
         assert_eq!(backend.view(&request), before);
         backend.apply_lesson_action(LessonAction::Open("nothing".into()));
-        assert!(matches!(&backend.take_replies()[..], [CommandReply { outcome: CommandOutcome::Failed { .. }, .. }]));
+        assert!(matches!(
+            &backend.take_replies()[..],
+            [CommandReply { outcome: ConsoleCommandOutcome::Failed { .. }, .. }]
+        ));
     }
 }

@@ -24,7 +24,7 @@ pub use host::{LessonHost, initial_timeline, is_same_output};
 pub use lesson_backend::LessonBackend;
 pub use outputs::fill_in_outputs;
 pub use play::{LessonMismatch, LessonPlayer, LessonStepKind};
-pub use progress::LessonProgress;
+pub use progress::LessonSession;
 pub use sim_lesson::{SimLesson, build_interactive_sim};
 
 /// Parses a lesson, also one that is played in the run of a seed.

@@ -9,7 +9,7 @@
 use super::host::LessonHost;
 use kafkarium_command::{Command, Reply};
 use kafkarium_observer::lesson_model::{
-    CommandBlock, Lesson, LessonLine, LessonLineAction, LessonPart, Paragraph, ShownLessonPart, TextSpan,
+    CommandBlock, Lesson, LessonCommand, LessonCommandAction, LessonPart, Paragraph, ShownLessonPart, TextSpan,
 };
 use std::fmt;
 use std::ops::Range;
@@ -27,7 +27,7 @@ pub enum LessonStepKind<'a> {
     /// A paragraph.
     Text,
     /// A command, or time that passes.
-    Line(&'a LessonLine),
+    Line(&'a LessonCommand),
     /// Something is asked.
     Question,
     /// Nothing.
@@ -272,8 +272,8 @@ impl LessonPlayer {
     ) -> Result<ShownLessonPart, LessonMismatch> {
         let line = &block.lines[at];
         let expected = block.expected.as_ref().filter(|_| at + 1 == block.lines.len());
-        let LessonLineAction::Command(command) = &line.action else {
-            if let LessonLineAction::Advance(time) = &line.action {
+        let LessonCommandAction::Command(command) = &line.action else {
+            if let LessonCommandAction::Advance(time) = &line.action {
                 host.advance_time(*time);
             }
             return Ok(ShownLessonPart::Command { line: line.clone(), output: String::new() });
@@ -315,8 +315,8 @@ impl LessonPlayer {
 }
 
 /// Whether a line changes nothing.
-fn is_read_only(line: &LessonLine) -> bool {
-    matches!(&line.action, LessonLineAction::Command(command) if command.is_query() || matches!(**command, Command::Wait { .. }))
+fn is_read_only(line: &LessonCommand) -> bool {
+    matches!(&line.action, LessonCommandAction::Command(command) if command.is_query() || matches!(**command, Command::Wait { .. }))
 }
 
 /// A reply's text without trailing spaces, or its reason.

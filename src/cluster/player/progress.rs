@@ -8,13 +8,13 @@
 use super::host::LessonHost;
 use super::play::{LessonMismatch, LessonPlayer, LessonStepKind};
 use kafkarium_command::{BrokerSelector, Command};
-use kafkarium_observer::lesson_model::{Lesson, LessonFocus, LessonLine, LessonLineAction, ShownLessonPart};
+use kafkarium_observer::lesson_model::{Lesson, LessonCommand, LessonCommandAction, LessonFocus, ShownLessonPart};
 use kafkarium_observer::view::{LessonPage, LessonState, LessonView, PartitionName};
 use std::sync::Arc;
 
 /// A reader's progress in a lesson: the pages so far, the state and the score.
 #[derive(Debug, Clone)]
-pub struct LessonProgress {
+pub struct LessonSession {
     player: LessonPlayer,
     /// The text so far, with its scene.
     pages: Vec<(usize, LessonPage)>,
@@ -26,10 +26,10 @@ pub struct LessonProgress {
     has_unread: bool,
 }
 
-impl LessonProgress {
+impl LessonSession {
     /// A lesson at its beginning.
-    pub fn new(lesson: Arc<Lesson>) -> LessonProgress {
-        LessonProgress {
+    pub fn new(lesson: Arc<Lesson>) -> LessonSession {
+        LessonSession {
             focus: initial_focus(&lesson),
             player: LessonPlayer::without_asides(lesson),
             pages: Vec::new(),
@@ -79,13 +79,13 @@ impl LessonProgress {
     }
 
     /// Begins the next line, and returns it; `None` if text comes next.
-    pub fn begin_line(&mut self) -> Option<LessonLine> {
+    pub fn begin_line(&mut self) -> Option<LessonCommand> {
         let LessonStepKind::Line(line) = self.player.peek_step() else { return None };
         let line = line.clone();
         match &line.action {
-            LessonLineAction::LessonFocus(focus) => self.focus = focus.clone(),
-            LessonLineAction::Pace(permille) => self.pace_permille = *permille,
-            LessonLineAction::Command(_) | LessonLineAction::Advance(_) | LessonLineAction::Mark(_) => {}
+            LessonCommandAction::LessonFocus(focus) => self.focus = focus.clone(),
+            LessonCommandAction::Pace(permille) => self.pace_permille = *permille,
+            LessonCommandAction::Command(_) | LessonCommandAction::Advance(_) | LessonCommandAction::Mark(_) => {}
         }
         self.state = LessonState::Running(line.text.clone());
         Some(line)
@@ -175,11 +175,11 @@ impl LessonProgress {
 /// The focus at the beginning: the first that the lesson sets, else the first partition that it names.
 fn initial_focus(lesson: &Lesson) -> LessonFocus {
     let explicit = lesson.command_lines().find_map(|line| match &line.action {
-        LessonLineAction::LessonFocus(focus) => Some(focus.clone()),
+        LessonCommandAction::LessonFocus(focus) => Some(focus.clone()),
         _ => None,
     });
     let partition = lesson.command_lines().find_map(|line| {
-        let LessonLineAction::Command(command) = &line.action else { return None };
+        let LessonCommandAction::Command(command) = &line.action else { return None };
         let partition = match &**command {
             Command::Wait { predicate, .. } | Command::Expect { predicate } => predicate.partition()?,
             Command::Kill { who: BrokerSelector::LeaderOf(partition) } => partition,

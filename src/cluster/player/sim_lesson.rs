@@ -6,13 +6,13 @@
 //! Not here: live clusters, which cannot go back (`live_lesson`).
 
 use super::host::initial_sim_run;
-use super::progress::LessonProgress;
+use super::progress::LessonSession;
 use crate::sim::interactive::{InteractiveSim, SimLessonDriver};
 use crate::sim::run::SimPhase;
 use crate::sim::run::timeline::SimTimeline;
 use kafkarium_command::{ClusterPredicate, Command};
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::lesson_model::{Lesson, LessonLineAction};
+use kafkarium_observer::lesson_model::{Lesson, LessonCommandAction};
 use kafkarium_observer::view::{LessonAction, LessonState, LessonView};
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ const SPEED_MAX_PERMILLE: u64 = 64_000;
 #[derive(Debug, Clone)]
 struct LessonCheckpoint {
     timeline: SimTimeline,
-    progress: LessonProgress,
+    progress: LessonSession,
 }
 
 /// What a running line waits for.
@@ -38,7 +38,7 @@ enum LessonWait {
 
 /// An interactive lesson on a simulated cluster, with checkpoints that the reader can go back to.
 pub struct SimLesson {
-    progress: LessonProgress,
+    progress: LessonSession,
     pending: Option<LessonWait>,
     /// When the running line began.
     line_started_at: Instant,
@@ -59,7 +59,7 @@ impl SimLesson {
     /// A lesson at its beginning; it runs up to its first stop at once.
     pub fn open(definition: Arc<Lesson>, timeline: &mut SimTimeline) -> SimLesson {
         let mut lesson = SimLesson {
-            progress: LessonProgress::new(definition),
+            progress: LessonSession::new(definition),
             pending: None,
             line_started_at: timeline.now(),
             checkpoints: Vec::new(),
@@ -116,17 +116,17 @@ impl SimLesson {
     fn run_lines(&mut self, timeline: &mut SimTimeline) -> bool {
         while let Some(line) = self.progress.begin_line() {
             self.pending = match &line.action {
-                LessonLineAction::Advance(time) => Some(LessonWait::Time(timeline.now() + *time)),
-                LessonLineAction::Command(command) if !line.must_fail => match &**command {
+                LessonCommandAction::Advance(time) => Some(LessonWait::Time(timeline.now() + *time)),
+                LessonCommandAction::Command(command) if !line.must_fail => match &**command {
                     Command::Wait { predicate, within } => {
                         Some(LessonWait::Predicate(Box::new(predicate.clone()), timeline.now() + *within))
                     }
                     _ => None,
                 },
-                LessonLineAction::Command(_)
-                | LessonLineAction::LessonFocus(_)
-                | LessonLineAction::Pace(_)
-                | LessonLineAction::Mark(_) => None,
+                LessonCommandAction::Command(_)
+                | LessonCommandAction::LessonFocus(_)
+                | LessonCommandAction::Pace(_)
+                | LessonCommandAction::Mark(_) => None,
             };
             if self.pending.is_some() {
                 self.line_started_at = timeline.now();

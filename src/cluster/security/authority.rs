@@ -143,7 +143,7 @@ impl CertAuthority {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::security::cert_resolver::{CertResolver, CertState, SslClientAuth};
+    use crate::security::cert_resolver::{CertExpiryStatus, CertResolver, SslClientAuth};
     use crate::security::{keystore, subject};
     use kafkarium_client::secret::Secret;
     use kafkarium_net::client_config::keystores;
@@ -225,9 +225,9 @@ mod tests {
         };
         assert!(matches!(error_of(&authority, "elsewhere"), CertificateError::NotValidForNameContext { .. }));
         assert_eq!(error_of(&CertAuthority::new(), "localhost"), CertificateError::UnknownIssuer);
-        resolver.reissue(CertState::Expired);
+        resolver.reissue(CertExpiryStatus::Expired);
         assert!(matches!(error_of(&authority, "localhost"), CertificateError::ExpiredContext { .. }));
-        resolver.reissue(CertState::Valid);
+        resolver.reissue(CertExpiryStatus::Valid);
         assert_eq!(handshake(&authority, &resolver, "localhost", None), Ok(None));
     }
 

@@ -38,7 +38,7 @@ impl SslClientAuth {
 
 /// The state of a broker's certificate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum CertState {
+pub enum CertExpiryStatus {
     Valid,
     /// Its time is over.
     Expired,
@@ -53,7 +53,7 @@ pub struct CertResolver {
     /// Its host names and addresses.
     hosts: Vec<String>,
     client_auth: SslClientAuth,
-    cert_state: Mutex<(CertState, Arc<ServerConfig>)>,
+    cert_state: Mutex<(CertExpiryStatus, Arc<ServerConfig>)>,
 }
 
 impl CertResolver {
@@ -66,10 +66,10 @@ impl CertResolver {
     ) -> CertResolver {
         let certified = authority.issue(&name, &hosts, CertPurpose::Broker, None);
         let config = build_server_config(&authority, &certified, client_auth);
-        CertResolver { authority, name, hosts, client_auth, cert_state: Mutex::new((CertState::Valid, config)) }
+        CertResolver { authority, name, hosts, client_auth, cert_state: Mutex::new((CertExpiryStatus::Valid, config)) }
     }
 
-    fn lock(&self) -> MutexGuard<'_, (CertState, Arc<ServerConfig>)> {
+    fn lock(&self) -> MutexGuard<'_, (CertExpiryStatus, Arc<ServerConfig>)> {
         self.cert_state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -79,15 +79,15 @@ impl CertResolver {
     }
 
     /// The state of its certificate.
-    pub fn cert_state(&self) -> CertState {
+    pub fn cert_state(&self) -> CertExpiryStatus {
         self.lock().0
     }
 
     /// Replaces its certificate and key by new ones.
-    pub fn reissue(&self, cert_state: CertState) {
+    pub fn reissue(&self, cert_state: CertExpiryStatus) {
         let certified = match cert_state {
-            CertState::Valid => self.authority.issue(&self.name, &self.hosts, CertPurpose::Broker, None),
-            CertState::Expired => self.authority.issue_expired(&self.name, &self.hosts, CertPurpose::Broker),
+            CertExpiryStatus::Valid => self.authority.issue(&self.name, &self.hosts, CertPurpose::Broker, None),
+            CertExpiryStatus::Expired => self.authority.issue_expired(&self.name, &self.hosts, CertPurpose::Broker),
         };
         *self.lock() = (cert_state, build_server_config(&self.authority, &certified, self.client_auth));
     }

@@ -1,6 +1,6 @@
 //! What a cluster with `--secure` or TLS stores in its folder `secure/`, and the settings that it implies.
 
-use crate::options::{ClusterOptions, ListenerOptions};
+use crate::options::{ClusterOptions, ExtraListenerOptions};
 use crate::security::authority::CertAuthority;
 use crate::security::cert_resolver::SslClientAuth;
 use crate::security::{files, users};
@@ -82,9 +82,10 @@ pub fn add_anonymous_super_user(options: &ClusterOptions, super_users: &mut BTre
     if !options.is_secure || super_users.contains(ANONYMOUS) {
         return Ok(());
     }
-    let is_anonymous =
-        |listener: &&ListenerOptions| !listener.protocol.uses_sasl() && listener.client_auth != SslClientAuth::Required;
-    if let Some(ListenerOptions { name, .. }) = options.listeners.iter().find(is_anonymous) {
+    let is_anonymous = |listener: &&ExtraListenerOptions| {
+        !listener.protocol.uses_sasl() && listener.client_auth != SslClientAuth::Required
+    };
+    if let Some(ExtraListenerOptions { name, .. }) = options.listeners.iter().find(is_anonymous) {
         return Err(format!(
             "--secure needs {ANONYMOUS} in super.users, which gives all rights to clients of {name} without a certificate: \
              add it, or use SSL with ssl.client.auth=required"

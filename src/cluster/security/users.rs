@@ -9,7 +9,7 @@ use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use kafka_protocol::messages::CreateAclsRequest;
 use kafkarium_admin::acls;
 use kafkarium_client::secret::Secret;
-use kafkarium_command::access::AclFilter;
+use kafkarium_command::access::AclResourceFilter;
 use kafkarium_engine::access::acl::{Acl, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD};
 use kafkarium_engine::access::delegation::DelegationSecretKey;
 use kafkarium_net::blocking::BlockingConnection;
@@ -119,7 +119,7 @@ pub fn provision_users(
 ) -> Result<(), String> {
     let known = scram_users::describe_credentials(connection)?;
     // A locked user cannot log in, and is known by its rights.
-    let described = connection.send(&acls::build_describe_request(&AclFilter::default(), None))?;
+    let described = connection.send(&acls::build_describe_request(&AclResourceFilter::default(), None))?;
     let acls = || described.resources.iter().flat_map(|resource| &resource.acls);
     let is_new = |user: &str| {
         !known.iter().any(|credential| credential.user == user)

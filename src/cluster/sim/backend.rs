@@ -11,8 +11,8 @@ use kafkarium_engine::panics::catch_expected;
 use kafkarium_observer::cluster_api::{ClusterApi, ClusterReport, EventPage, ReportScope};
 use kafkarium_observer::command_history::CommandHistory;
 use kafkarium_observer::view::{
-    ClusterView, CommandId, CommandReply, ConsoleBackend, LessonAction, PredictedEffect, TailBatch, TailId,
-    TopicReadRequest, TopicSummary, ViewChange, ViewRequest,
+    ClusterView, CommandId, CommandReply, ConsoleBackend, LessonAction, PredictedEffect, TailId, TailRequest,
+    TailUpdate, TopicSummary, ViewRequest, ViewUpdateKind,
 };
 use std::any::Any;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -183,7 +183,7 @@ impl ConsoleBackend for SimBackend {
         self.shared.lock_sim().view(request)
     }
 
-    fn poll_change(&mut self) -> ViewChange {
+    fn poll_change(&mut self) -> ViewUpdateKind {
         self.shared.lock_sim().poll_change()
     }
 
@@ -230,11 +230,11 @@ impl ConsoleBackend for SimBackend {
         id.unwrap_or_else(|| self.shared.lock_sim().reject("produce", PANICKED_ERROR))
     }
 
-    fn open_reader(&mut self, request: &TopicReadRequest) -> TailId {
+    fn open_reader(&mut self, request: &TailRequest) -> TailId {
         self.shared.lock_sim().open_reader(request)
     }
 
-    fn poll_tail(&mut self, tail: TailId, limit: usize) -> TailBatch {
+    fn poll_tail(&mut self, tail: TailId, limit: usize) -> TailUpdate {
         self.shared.lock_sim().poll_tail(tail, limit)
     }
 

@@ -1,6 +1,6 @@
 //! The commands for ACLs, users and quotas, and their arguments. The comments are the help texts.
 
-use super::{AclFilter, AclOperations, AclResource, parse_principal, resource_type_name};
+use super::{AclOperations, AclResource, AclResourceFilter, parse_principal, resource_type_name};
 use crate::display::{CommandLine, shell_quote};
 use crate::values::KeyValueArg;
 use clap::{Args, Subcommand};
@@ -15,7 +15,7 @@ pub enum AclCommand {
     List {
         /// About what.
         #[command(flatten)]
-        resource: AclFilter,
+        resource: AclResourceFilter,
         /// List the ACLs of this user
         #[arg(long, value_name = "PRINCIPAL", value_parser = parse_principal)]
         principal: Option<String>,
@@ -39,16 +39,16 @@ pub enum AclCommand {
         host: Option<String>,
     },
     /// Add ACLs, which allow or deny something
-    Add(AclChange),
+    Add(AclChangeArgs),
     /// Remove ACLs
     #[command(visible_alias = "rm")]
-    Remove(AclChange),
+    Remove(AclChangeArgs),
 }
 
 /// ACLs of one user on one resource.
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 #[group(skip)]
-pub struct AclChange {
+pub struct AclChangeArgs {
     /// The user: app, User:app, or User:* for every user
     #[arg(value_name = "PRINCIPAL", value_parser = parse_principal)]
     pub principal: String,
@@ -71,7 +71,7 @@ pub struct AclChange {
 
 /// Commands about SCRAM users.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
-pub enum CredentialCommand {
+pub enum ScramUserCommand {
     /// List the users with a SCRAM password
     #[command(visible_alias = "ls")]
     List,
@@ -196,7 +196,7 @@ impl AclCommand {
 
     pub(crate) fn to_line(&self) -> CommandLine {
         match self {
-            AclCommand::List { resource: AclFilter { kind, name }, principal, operation } => {
+            AclCommand::List { resource: AclResourceFilter { kind, name }, principal, operation } => {
                 let line =
                     kind.iter().fold(CommandLine::new("acl list"), |line, kind| line.arg(resource_type_name(*kind)));
                 let line = name.iter().fold(line, |line, name| line.arg(name));
@@ -212,20 +212,20 @@ impl AclCommand {
     }
 }
 
-impl AclChange {
+impl AclChangeArgs {
     fn append_args(&self, line: CommandLine) -> CommandLine {
-        let AclChange { principal, operations, resource, prefixed, host, deny } = self;
+        let AclChangeArgs { principal, operations, resource, prefixed, host, deny } = self;
         let line = append_resource(line.arg(principal).arg(&operations.to_string()), resource);
         let host = Some(host).filter(|host| *host != WILDCARD);
         line.flag_if("--prefixed", *prefixed).optional_flag("--host", host).flag_if("--deny", *deny)
     }
 }
 
-impl CredentialCommand {
+impl ScramUserCommand {
     pub(crate) fn to_line(&self) -> CommandLine {
         match self {
-            CredentialCommand::List => CommandLine::new("user list"),
-            CredentialCommand::Remove { name } => CommandLine::new("user remove").arg(name),
+            ScramUserCommand::List => CommandLine::new("user list"),
+            ScramUserCommand::Remove { name } => CommandLine::new("user remove").arg(name),
         }
     }
 }

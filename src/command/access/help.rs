@@ -1,9 +1,9 @@
 //! The texts for `?`, `--help` and the manual about the commands for ACLs, users and quotas.
 
-use crate::documentation::{CommandHelp, define_help};
+use crate::documentation::{ExtendedCommandHelp, define_help};
 
 /// One row a verb, in the order of the manual.
-pub(crate) const COMMAND_HELP: &[CommandHelp] = &[
+pub(crate) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
     define_help(
         "acl list",
         "Changes nothing. With a name it lists every ACL that applies to it, those with a prefix or * included.",

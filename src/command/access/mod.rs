@@ -6,7 +6,7 @@ mod commands;
 mod help;
 mod json;
 
-pub use commands::{AclChange, AclCommand, CredentialCommand, QuotaCommand, QuotaTarget};
+pub use commands::{AclChangeArgs, AclCommand, QuotaCommand, QuotaTarget, ScramUserCommand};
 pub(super) use help::COMMAND_HELP;
 pub use json::{AclJson, CredentialJson, QuotaJson};
 
@@ -45,14 +45,16 @@ impl AclResource {
 impl FromStr for AclResource {
     type Err = String;
     fn from_str(text: &str) -> Result<AclResource, String> {
-        match text.parse::<AclFilter>()? {
-            AclFilter { kind: Some(ResourceType::Cluster), .. } => Ok(AclResource::cluster()),
-            AclFilter { kind: Some(kind), name: Some(name) } => Ok(AclResource { kind, name }),
-            AclFilter { kind: Some(kind), name: None } => {
+        match text.parse::<AclResourceFilter>()? {
+            AclResourceFilter { kind: Some(ResourceType::Cluster), .. } => Ok(AclResource::cluster()),
+            AclResourceFilter { kind: Some(kind), name: Some(name) } => Ok(AclResource { kind, name }),
+            AclResourceFilter { kind: Some(kind), name: None } => {
                 let kind = resource_type_name(kind);
                 Err(format!("which {kind}? `{kind} NAME`, or '*' for every one"))
             }
-            AclFilter { kind: None, .. } => Err("on which resource? topic orders, group billing or cluster".to_owned()),
+            AclResourceFilter { kind: None, .. } => {
+                Err("on which resource? topic orders, group billing or cluster".to_owned())
+            }
         }
     }
 }
@@ -68,16 +70,16 @@ impl fmt::Display for AclResource {
 
 /// Which resources a list of ACLs is about. Without a kind all of them, without a name all of a kind.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct AclFilter {
+pub struct AclResourceFilter {
     pub kind: Option<ResourceType>,
     pub name: Option<String>,
 }
 
-impl FromStr for AclFilter {
+impl FromStr for AclResourceFilter {
     type Err = String;
-    fn from_str(text: &str) -> Result<AclFilter, String> {
+    fn from_str(text: &str) -> Result<AclResourceFilter, String> {
         if text.is_empty() {
-            return Ok(AclFilter::default());
+            return Ok(AclResourceFilter::default());
         }
         // Names of groups and transactional ids may have blanks.
         let (kind, name) = text.split_once(' ').map_or((text, None), |(kind, name)| (kind, Some(name)));
@@ -86,9 +88,9 @@ impl FromStr for AclFilter {
             (ResourceType::Cluster, Some(name)) if name != CLUSTER_NAME => {
                 Err(format!("`cluster {name}`: the cluster has no other name here"))
             }
-            (ResourceType::Cluster, _) => Ok(AclFilter { kind: Some(kind), name: None }),
+            (ResourceType::Cluster, _) => Ok(AclResourceFilter { kind: Some(kind), name: None }),
             (_, Some("")) => Err(format!("which {}?", resource_type_name(kind))),
-            (_, name) => Ok(AclFilter { kind: Some(kind), name: name.map(str::to_owned) }),
+            (_, name) => Ok(AclResourceFilter { kind: Some(kind), name: name.map(str::to_owned) }),
         }
     }
 }
@@ -126,7 +128,7 @@ pub fn parse_principal(text: &str) -> Result<String, String> {
     }
 }
 
-impl AclChange {
+impl AclChangeArgs {
     /// The ACLs that it adds or removes, one for each operation.
     pub fn acls(&self) -> Vec<Acl> {
         let acl = |operation: &Operation| Acl {
@@ -141,8 +143,8 @@ impl AclChange {
         self.operations.0.iter().map(acl).collect()
     }
 
-    pub fn from_acl(acl: &Acl) -> AclChange {
-        AclChange {
+    pub fn from_acl(acl: &Acl) -> AclChangeArgs {
+        AclChangeArgs {
             principal: acl.principal.clone(),
             operations: AclOperations(vec![acl.operation]),
             resource: AclResource { kind: acl.resource, name: acl.name.clone() },

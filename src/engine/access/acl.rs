@@ -171,7 +171,7 @@ impl Acl {
 
     /// Whether it applies to a client and an operation. Some operations imply others, but only in `Allow`: a client
     /// that is denied Read may still have Describe.
-    fn matches(&self, subject: AclClient, operation: Operation) -> bool {
+    fn matches(&self, subject: AclSubject, operation: Operation) -> bool {
         let matches_principal = self.principal == subject.principal || self.principal == "User:*";
         matches_principal
             && (self.operation == Operation::All || self.operation == operation || self.implies(operation))
@@ -198,7 +198,7 @@ fn is_same_host(host: &str, other: &str) -> bool {
 
 /// A client, as ACLs identify it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct AclClient<'a> {
+pub struct AclSubject<'a> {
     /// Its principal, such as `User:app`.
     pub principal: &'a str,
     /// Its address, as text.
@@ -325,7 +325,7 @@ impl AclIndex {
     pub fn authorize(
         &self,
         config: &AccessConfig,
-        subject: AclClient,
+        subject: AclSubject,
         operation: Operation,
         resource: (ResourceType, &str),
     ) -> AclDecision<'_> {
@@ -355,7 +355,7 @@ impl AclIndex {
     pub fn authorize_by_resource_type(
         &self,
         config: &AccessConfig,
-        subject: AclClient,
+        subject: AclSubject,
         operation: Operation,
         resource: ResourceType,
     ) -> bool {
@@ -445,7 +445,7 @@ mod tests {
         AccessConfig { super_users, allow_everyone_if_no_acl_found: allow_everyone, ..AccessConfig::default() }
     }
 
-    const APP: AclClient<'_> = AclClient { principal: "User:app", host: "10.0.0.7" };
+    const APP: AclSubject<'_> = AclSubject { principal: "User:app", host: "10.0.0.7" };
 
     fn is_allowed(acls: &AclIndex, operation: Operation, name: &str) -> bool {
         acls.authorize(&config(false), APP, operation, (TOPIC, name)).is_allowed()
@@ -516,7 +516,7 @@ mod tests {
         ] {
             let acls = acls(&format!("allow User:app Read topic:*; deny User:app Read topic:*@{host}"));
             let decision =
-                acls.authorize(&config(false), AclClient { host: client, ..APP }, Operation::Read, (TOPIC, "orders"));
+                acls.authorize(&config(false), AclSubject { host: client, ..APP }, Operation::Read, (TOPIC, "orders"));
             assert_eq!(!decision.is_allowed(), is_denied, "{host} {client}");
         }
     }
@@ -524,7 +524,7 @@ mod tests {
     #[test]
     fn super_users_are_always_allowed_and_a_setting_decides_without_acls() {
         let acls = acls("deny User:* All topic:*; allow User:app Read group:billing");
-        let admin = AclClient { principal: "User:admin", host: "10.0.0.7" };
+        let admin = AclSubject { principal: "User:admin", host: "10.0.0.7" };
         let decide = |subject, allow_everyone, resource| {
             acls.authorize(&config(allow_everyone), subject, Operation::Write, resource)
         };

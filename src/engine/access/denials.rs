@@ -24,11 +24,11 @@ pub(crate) struct AccessDenial {
 
 /// Limits the events about denied operations: it remembers those that were reported recently.
 #[derive(Debug, Clone, Default)]
-pub(super) struct DenialReporter {
+pub(super) struct DenialEventLimiter {
     reported: BTreeMap<(String, AccessDenial), Instant>,
 }
 
-impl DenialReporter {
+impl DenialEventLimiter {
     /// The event for a denial; `None` if it was reported recently.
     pub fn event_unless_recent(
         &mut self,
@@ -58,7 +58,7 @@ mod tests {
 
     #[test]
     fn a_denial_is_reported_once_a_minute_and_reports_are_bounded() {
-        let mut reporter = DenialReporter::default();
+        let mut reporter = DenialEventLimiter::default();
         let client = ClientIdentity::anonymous(None);
         let denial = |name: usize| AccessDenial {
             operation: Operation::Write,

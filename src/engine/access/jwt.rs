@@ -103,11 +103,11 @@ struct JwtVerificationKey {
     algorithm: Option<String>,
     /// Whether `use` and `key_ops` allow to verify signatures.
     may_verify: bool,
-    public: PublicKey,
+    public: JwtPublicKey,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum PublicKey {
+enum JwtPublicKey {
     Rsa { modulus: Vec<u8>, exponent: Vec<u8> },
     P256(Vec<u8>),
     P384(Vec<u8>),
@@ -156,10 +156,10 @@ impl JwtVerificationKey {
             |name| Some(decode_base64url(name)?.into_iter().skip_while(|byte| *byte == 0).collect::<Vec<u8>>());
         let point = || Some([vec![UNCOMPRESSED_POINT], decode_base64url("x")?, decode_base64url("y")?].concat());
         let public = match (text("kty")?, text("crv")) {
-            ("RSA", _) => PublicKey::Rsa { modulus: number("n")?, exponent: number("e")? },
-            ("EC", Some("P-256")) => PublicKey::P256(point()?),
-            ("EC", Some("P-384")) => PublicKey::P384(point()?),
-            ("OKP", Some("Ed25519")) => PublicKey::Ed25519(decode_base64url("x")?),
+            ("RSA", _) => JwtPublicKey::Rsa { modulus: number("n")?, exponent: number("e")? },
+            ("EC", Some("P-256")) => JwtPublicKey::P256(point()?),
+            ("EC", Some("P-384")) => JwtPublicKey::P384(point()?),
+            ("OKP", Some("Ed25519")) => JwtPublicKey::Ed25519(decode_base64url("x")?),
             _ => return None,
         };
         let may_verify = text("use").is_none_or(|usage| usage == "sig")
@@ -176,13 +176,13 @@ impl JwtVerificationKey {
     fn verify(&self, algorithm: JwtAlgorithm, jwt: &Jwt) -> Option<bool> {
         let text = jwt.signed_text.as_bytes();
         let (verifier, key): (&'static dyn VerificationAlgorithm, _) = match (algorithm, &self.public) {
-            (JwtAlgorithm::Rsa(parameters), PublicKey::Rsa { modulus, exponent }) => {
+            (JwtAlgorithm::Rsa(parameters), JwtPublicKey::Rsa { modulus, exponent }) => {
                 let key = RsaPublicKeyComponents { n: modulus, e: exponent };
                 return Some(key.verify(parameters, text, &jwt.signature).is_ok());
             }
-            (JwtAlgorithm::Es256, PublicKey::P256(key)) => (&signature::ECDSA_P256_SHA256_FIXED, key),
-            (JwtAlgorithm::Es384, PublicKey::P384(key)) => (&signature::ECDSA_P384_SHA384_FIXED, key),
-            (JwtAlgorithm::EdDsa, PublicKey::Ed25519(key)) => (&signature::ED25519, key),
+            (JwtAlgorithm::Es256, JwtPublicKey::P256(key)) => (&signature::ECDSA_P256_SHA256_FIXED, key),
+            (JwtAlgorithm::Es384, JwtPublicKey::P384(key)) => (&signature::ECDSA_P384_SHA384_FIXED, key),
+            (JwtAlgorithm::EdDsa, JwtPublicKey::Ed25519(key)) => (&signature::ED25519, key),
             _ => return None,
         };
         Some(UnparsedPublicKey::new(verifier, key).verify(text, &jwt.signature).is_ok())
@@ -421,6 +421,6 @@ mod tests {
         assert!(read("").is_err() && read("{}").is_err());
         assert!(read(r#"{"keys":[{"kty":"RSA"},7]}"#).expect("a key set").is_empty());
         let padded = read(r#"{"keys":[{"kty":"RSA","n":"AIA","e":"AQAB"}]}"#).expect("a key set");
-        assert_eq!(padded.keys[0].public, PublicKey::Rsa { modulus: vec![0x80], exponent: vec![1, 0, 1] });
+        assert_eq!(padded.keys[0].public, JwtPublicKey::Rsa { modulus: vec![0x80], exponent: vec![1, 0, 1] });
     }
 }

@@ -13,10 +13,10 @@
 //!
 //! Not here: the frames without headers that follow SaslHandshake version 0. The host passes them as SaslAuthenticate.
 
-use crate::access::acl::AclClient;
+use crate::access::acl::AclSubject;
 use crate::access::failure::{LoginError, LoginFailure};
-use crate::access::sasl_exchange::{self, CredentialStore, SaslServerState, SaslStepResult};
-use crate::access::{CredentialKind, ListenerAuth, SecuredConnection, oauthbearer, principal_mapping};
+use crate::access::sasl_exchange::{self, CredentialSources, SaslServerState, SaslStepResult};
+use crate::access::{CredentialKind, ListenerAuth, SecuredConnectionInfo, oauthbearer, principal_mapping};
 use crate::observe::EventKind;
 use crate::time::Instant;
 use bytes::Bytes;
@@ -55,8 +55,8 @@ impl ClientIdentity {
     }
 
     /// The client, as ACLs identify it.
-    pub fn as_acl_client(&self) -> AclClient<'_> {
-        AclClient { principal: &self.principal, host: &self.host }
+    pub fn as_acl_client(&self) -> AclSubject<'_> {
+        AclSubject { principal: &self.principal, host: &self.host }
     }
 }
 
@@ -83,7 +83,7 @@ enum AuthState {
 
 /// The result for a request.
 #[derive(Debug)]
-pub(super) enum LoginDecision {
+pub(super) enum RequestAuthDecision {
     /// The request is handled for this client.
     Serve(Arc<ClientIdentity>),
     /// The request is part of the login, with this response.
@@ -100,7 +100,7 @@ pub(super) struct AuthContext<'a> {
     pub now: Instant,
     /// Wall time, in milliseconds.
     pub wall_ms: i64,
-    pub credentials: CredentialStore<'a>,
+    pub credentials: CredentialSources<'a>,
     /// `connections.max.reauth.ms`; 0: a login is valid for as long as the connection.
     pub max_reauth_ms: u64,
     /// Creates an unpredictable nonce.
@@ -110,7 +110,7 @@ pub(super) struct AuthContext<'a> {
 /// A connection to a secured listener.
 #[derive(Debug, Clone)]
 pub(super) struct AuthSession {
-    info: Arc<SecuredConnection>,
+    info: Arc<SecuredConnectionInfo>,
     client: Arc<ClientIdentity>,
     state: AuthState,
     /// The mechanism of its login.
@@ -125,7 +125,7 @@ pub(super) struct AuthSession {
 
 impl AuthSession {
     /// A new connection. `mapping_rules` determine the principal of its certificate.
-    pub fn new(info: Arc<SecuredConnection>, mapping_rules: &str) -> AuthSession {
+    pub fn new(info: Arc<SecuredConnectionInfo>, mapping_rules: &str) -> AuthSession {
         let mut client = ClientIdentity::anonymous(Some(info.host));
         let (mut state, mut failure) = (AuthState::Authenticated, None);
         match (&info.auth, &info.certificate) {
@@ -174,14 +174,14 @@ impl AuthSession {
     }
 
     /// Checks a request before any other part of the broker.
-    pub fn on_request(&mut self, context: &mut AuthContext, version: i16, request: &Request) -> LoginDecision {
+    pub fn on_request(&mut self, context: &mut AuthContext, version: i16, request: &Request) -> RequestAuthDecision {
         match (request, std::mem::replace(&mut self.state, AuthState::Closing)) {
-            (_, AuthState::Closing) => LoginDecision::Close,
+            (_, AuthState::Closing) => RequestAuthDecision::Close,
             (Request::SaslHandshake(handshake), state) => self.on_handshake(context, &handshake.mechanism, state),
             (_, AuthState::Authenticated) => self.serve_unless_expired(context.now),
             (Request::ApiVersions(_), AuthState::New { has_versions: false }) => {
                 self.state = AuthState::New { has_versions: true };
-                LoginDecision::Serve(Arc::clone(&self.client))
+                RequestAuthDecision::Serve(Arc::clone(&self.client))
             }
             (Request::SaslAuthenticate(message), AuthState::Exchange(mechanism, exchange)) => {
                 self.on_authenticate(context, version, &message.auth_bytes, mechanism, exchange)
@@ -196,25 +196,25 @@ impl AuthSession {
             (Request::SaslAuthenticate(_), AuthState::Rejected) => {
                 reject_login(oauthbearer::INVALID_TOKEN_RESPONSE.to_owned())
             }
-            (_, AuthState::Rejected) => LoginDecision::Close,
+            (_, AuthState::Rejected) => RequestAuthDecision::Close,
             _ => {
                 self.record_failure(None, LoginError::UnexpectedRequest);
-                LoginDecision::Close
+                RequestAuthDecision::Close
             }
         }
     }
 
-    fn serve_unless_expired(&mut self, now: Instant) -> LoginDecision {
+    fn serve_unless_expired(&mut self, now: Instant) -> RequestAuthDecision {
         if self.expires_at.is_some_and(|end| end < now) {
             self.record_failure(self.mechanism, LoginError::SessionExpired);
-            return LoginDecision::Close;
+            return RequestAuthDecision::Close;
         }
         self.state = AuthState::Authenticated;
-        LoginDecision::Serve(Arc::clone(&self.client))
+        RequestAuthDecision::Serve(Arc::clone(&self.client))
     }
 
     /// Handles SaslHandshake, which selects a mechanism.
-    fn on_handshake(&mut self, context: &AuthContext, requested: &str, state: AuthState) -> LoginDecision {
+    fn on_handshake(&mut self, context: &AuthContext, requested: &str, state: AuthState) -> RequestAuthDecision {
         let is_reauth = matches!(state, AuthState::Authenticated);
         let ListenerAuth::Sasl { mechanisms } = &self.info.auth else { return self.serve_unless_expired(context.now) };
         let response = |error: ErrorCode, mechanisms: &[SaslMechanism]| {
@@ -234,7 +234,7 @@ impl AuthSession {
             AuthState::New { .. } => {}
             _ => {
                 self.record_failure(None, LoginError::UnexpectedRequest);
-                return LoginDecision::RespondAndClose(response(ErrorCode::IllegalSaslState, &[]));
+                return RequestAuthDecision::RespondAndClose(response(ErrorCode::IllegalSaslState, &[]));
             }
         }
         let supported: Vec<SaslMechanism> =
@@ -242,13 +242,13 @@ impl AuthSession {
         let found = supported.iter().copied().find(|mechanism| mechanism.name() == requested);
         let Some((mechanism, exchange)) = found.and_then(|found| Some((found, SaslServerState::new(found)?))) else {
             self.record_failure(requested.parse().ok(), LoginError::UnsupportedMechanism);
-            return LoginDecision::RespondAndClose(response(ErrorCode::UnsupportedSaslMechanism, &supported));
+            return RequestAuthDecision::RespondAndClose(response(ErrorCode::UnsupportedSaslMechanism, &supported));
         };
         self.state = match is_reauth && self.mechanism != Some(mechanism) {
             true => AuthState::MechanismMismatch(mechanism),
             false => AuthState::Exchange(mechanism, exchange),
         };
-        LoginDecision::Respond(response(ErrorCode::None, &supported))
+        RequestAuthDecision::Respond(response(ErrorCode::None, &supported))
     }
 
     /// Handles SaslAuthenticate, which continues the exchange.
@@ -259,13 +259,13 @@ impl AuthSession {
         auth_bytes: &[u8],
         mechanism: SaslMechanism,
         exchange: SaslServerState,
-    ) -> LoginDecision {
+    ) -> RequestAuthDecision {
         let response = |bytes: Vec<u8>| SaslAuthenticateResponse::default().with_auth_bytes(Bytes::from(bytes));
         let (user, final_message, until_ms, credential_kind) =
             match exchange.handle_message(auth_bytes, &context.credentials, &(context.nonce)(), context.wall_ms) {
                 Ok(SaslStepResult::Challenge(challenge, exchange)) => {
                     self.state = AuthState::Exchange(mechanism, exchange);
-                    return LoginDecision::Respond(response(challenge).into());
+                    return RequestAuthDecision::Respond(response(challenge).into());
                 }
                 Ok(SaslStepResult::Authenticated { user, final_message, until_ms, credential_kind }) => {
                     (user, final_message, until_ms, credential_kind)
@@ -274,7 +274,7 @@ impl AuthSession {
                 Err(failure) if mechanism == SaslMechanism::OauthBearer => {
                     self.record_failure(Some(mechanism), failure);
                     self.state = AuthState::Rejected;
-                    return LoginDecision::Respond(response(oauthbearer::INVALID_TOKEN_RESPONSE.into()).into());
+                    return RequestAuthDecision::Respond(response(oauthbearer::INVALID_TOKEN_RESPONSE.into()).into());
                 }
                 Err(failure) => {
                     let message = sasl_exchange::error_message(mechanism, failure.error, self.mechanism.is_some());
@@ -300,11 +300,11 @@ impl AuthSession {
         if version >= 1 {
             response.session_lifetime_ms = i64::try_from(lifetime_ms.unwrap_or(0)).unwrap_or(i64::MAX);
         }
-        LoginDecision::Respond(response.into())
+        RequestAuthDecision::Respond(response.into())
     }
 }
 
-fn reject_login(reason: String) -> LoginDecision {
+fn reject_login(reason: String) -> RequestAuthDecision {
     let response = SaslAuthenticateResponse::default().with_error_code(ErrorCode::SaslAuthenticationFailed.code());
-    LoginDecision::RespondAndClose(response.with_error_message(Some(StrBytes::from_string(reason))).into())
+    RequestAuthDecision::RespondAndClose(response.with_error_message(Some(StrBytes::from_string(reason))).into())
 }

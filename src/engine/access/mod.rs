@@ -35,15 +35,15 @@ mod sasl_exchange;
 pub mod scram;
 
 use crate::access::acl::{Operation, ResourceType};
-use crate::access::denials::{AccessDenial, DenialReporter};
-use crate::access::login::{AuthContext, AuthSession, ClientIdentity, LoginDecision};
+use crate::access::denials::{AccessDenial, DenialEventLimiter};
+use crate::access::login::{AuthContext, AuthSession, ClientIdentity, RequestAuthDecision};
 use crate::access::rules::{Authorizer, AuthzResult};
-use crate::access::sasl_exchange::CredentialStore;
+use crate::access::sasl_exchange::CredentialSources;
 use crate::api::RequestContext;
 use crate::config::ClusterConfig;
 use crate::controller::image::MetadataImage;
 use crate::io::{Ctx, Effect, RequestToken};
-pub use crate::io::{ListenerAuth, SecuredConnection};
+pub use crate::io::{ListenerAuth, SecuredConnectionInfo};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::ConnectionId;
@@ -70,13 +70,13 @@ pub(crate) struct AccessControl {
     /// Connections to secured listeners.
     sessions: BTreeMap<ConnectionId, AuthSession>,
     /// Admitted requests whose responses are checked before they are sent.
-    response_filters: BTreeMap<RequestToken, ResponseFilter>,
-    denials: DenialReporter,
+    response_filters: BTreeMap<RequestToken, ResponseAuthzContext>,
+    denials: DenialEventLimiter,
 }
 
 /// What is needed to filter the response of an authorized request, and to add the errors of its denied parts.
 #[derive(Debug, Clone)]
-struct ResponseFilter {
+struct ResponseAuthzContext {
     connection: ConnectionId,
     client: Arc<ClientIdentity>,
     /// The version of request and response.
@@ -90,7 +90,7 @@ impl AccessControl {
     pub fn on_connection_opened(
         &mut self,
         connection: ConnectionId,
-        info: Arc<SecuredConnection>,
+        info: Arc<SecuredConnectionInfo>,
         config: &ClusterConfig,
     ) {
         self.sessions.insert(connection, AuthSession::new(info, &config.ssl_principal_mapping_rules));
@@ -132,7 +132,7 @@ impl AccessControl {
                 let (now, wall_ms) = (cx.now, cx.wall.0);
                 let tokens = config.clients.tokens.key.as_ref().map(|key| (&image.access.tokens, key));
                 let jwt_validator = config.clients.jwt_validator.as_deref();
-                let credentials = CredentialStore { users: &image.access.users, tokens, jwt_validator };
+                let credentials = CredentialSources { users: &image.access.users, tokens, jwt_validator };
                 let max_reauth_ms = config.access.connections_max_reauth_ms;
                 let random_nonce = &mut || config.clients.random_key.generate_nonce(cx.rng);
                 let auth_context = session.on_request(
@@ -142,17 +142,17 @@ impl AccessControl {
                 );
                 session.take_failure().into_iter().for_each(|event| cx.emit(event));
                 match auth_context {
-                    LoginDecision::Serve(client) => client,
-                    LoginDecision::Respond(response) => {
+                    RequestAuthDecision::Serve(client) => client,
+                    RequestAuthDecision::Respond(response) => {
                         cx.respond(token, response);
                         return None;
                     }
-                    LoginDecision::RespondAndClose(response) => {
+                    RequestAuthDecision::RespondAndClose(response) => {
                         cx.respond(token, response);
                         cx.push_effect(Effect::CloseConnection(connection));
                         return None;
                     }
-                    LoginDecision::Close => {
+                    RequestAuthDecision::Close => {
                         cx.push_effect(Effect::CloseConnection(connection));
                         return None;
                     }
@@ -178,7 +178,7 @@ impl AccessControl {
             }
         };
         self.response_filters
-            .insert(token, ResponseFilter { connection, client: Arc::clone(&client), version, denied_parts });
+            .insert(token, ResponseAuthzContext { connection, client: Arc::clone(&client), version, denied_parts });
         caller.client = Some(client);
         Some((caller, request))
     }
@@ -189,7 +189,7 @@ impl AccessControl {
         for effect in cx.effects_mut().iter_mut() {
             match effect {
                 Effect::Respond { token, response } => {
-                    if let Some(ResponseFilter { client, version, denied_parts, .. }) =
+                    if let Some(ResponseAuthzContext { client, version, denied_parts, .. }) =
                         self.response_filters.remove(token)
                     {
                         let rights = Authorizer { image, config, client: &client, last_denial: None };

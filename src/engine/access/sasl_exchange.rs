@@ -20,7 +20,7 @@ use kafkarium_protocol::sasl::{SaslMechanism, ScramHash, scram_field};
 
 /// The credentials that a login is checked with.
 #[derive(Clone, Copy)]
-pub(super) struct CredentialStore<'a> {
+pub(super) struct CredentialSources<'a> {
     /// Users with passwords.
     pub users: &'a ScramUsers,
     /// Delegation tokens; `None` if they are disabled.
@@ -37,14 +37,14 @@ pub(super) enum SaslServerState {
     /// The client has to send its name and a nonce.
     Scram(SaslMechanism, ScramHash),
     /// The client got a challenge, and has to prove that it knows the password.
-    ScramFinal(Box<ScramChallenge>),
+    ScramFinal(Box<ScramProofVerifier>),
     /// The client has to send a token.
     OauthBearer,
 }
 
 /// The data to check the client's proof.
 #[derive(Debug, Clone)]
-pub(super) struct ScramChallenge {
+pub(super) struct ScramProofVerifier {
     hash: ScramHash,
     user: String,
     credential: ScramCredential,
@@ -113,7 +113,7 @@ impl SaslServerState {
     pub fn handle_message(
         self,
         message: &[u8],
-        store: &CredentialStore,
+        store: &CredentialSources,
         nonce: &str,
         now_ms: i64,
     ) -> Result<SaslStepResult, LoginFailure> {
@@ -134,7 +134,7 @@ impl SaslServerState {
                 let salt = BASE64_STANDARD.encode(&credential.salt.0);
                 let challenge = format!("r={nonce},s={salt},i={}", credential.iterations);
                 let message = format!("{},{challenge}", first.bare);
-                let state = ScramChallenge { hash, user, credential, nonce, auth_message: message, until_ms };
+                let state = ScramProofVerifier { hash, user, credential, nonce, auth_message: message, until_ms };
                 Ok(SaslStepResult::Challenge(challenge.into_bytes(), SaslServerState::ScramFinal(Box::new(state))))
             }
             SaslServerState::ScramFinal(state) => state.verify_proof(message),
@@ -151,7 +151,7 @@ impl SaslServerState {
     }
 }
 
-impl CredentialStore<'_> {
+impl CredentialSources<'_> {
     /// The owner of a delegation token, the credential for its HMAC, and its expiry.
     fn token_credential(
         &self,
@@ -231,7 +231,7 @@ fn unescape_name(name: &str) -> Option<String> {
     (!has_other_escapes && !unescaped.is_empty()).then_some(unescaped)
 }
 
-impl ScramChallenge {
+impl ScramProofVerifier {
     fn verify_proof(self, message: &[u8]) -> Result<SaslStepResult, LoginFailure> {
         let invalid = || LoginError::MalformedMessage.into_user_failure(&self.user);
         let text = std::str::from_utf8(message).map_err(|_| invalid())?;
@@ -302,7 +302,7 @@ pub(super) mod tests {
     fn send_client_first(first: &str) -> Result<(Vec<u8>, SaslServerState), LoginFailure> {
         match begin(SaslMechanism::ScramSha256).handle_message(
             first.as_bytes(),
-            &CredentialStore { users: &users(), tokens: None, jwt_validator: None },
+            &CredentialSources { users: &users(), tokens: None, jwt_validator: None },
             NONCE,
             0,
         )? {
@@ -321,7 +321,7 @@ pub(super) mod tests {
         let next = exchange
             .handle_message(
                 PROOF.as_bytes(),
-                &CredentialStore { users: &users(), tokens: None, jwt_validator: None },
+                &CredentialSources { users: &users(), tokens: None, jwt_validator: None },
                 "",
                 0,
             )
@@ -343,7 +343,7 @@ pub(super) mod tests {
         assert!(message.starts_with("c=biws,r=abcabc%"), "{message}");
         let next = exchange.handle_message(
             message.as_bytes(),
-            &CredentialStore { users: &users(), tokens: None, jwt_validator: None },
+            &CredentialSources { users: &users(), tokens: None, jwt_validator: None },
             "",
             0,
         );
@@ -358,7 +358,7 @@ pub(super) mod tests {
                 .clone()
                 .handle_message(
                     proof.as_bytes(),
-                    &CredentialStore { users: &users(), tokens: None, jwt_validator: None },
+                    &CredentialSources { users: &users(), tokens: None, jwt_validator: None },
                     "",
                     0,
                 )
@@ -401,7 +401,7 @@ pub(super) mod tests {
             max_ms: 2_000,
         };
         let (users, tokens) = (users(), BTreeMap::from([(token.id.clone(), token)]));
-        let store = CredentialStore { users: &users, tokens: Some((&tokens, &key)), jwt_validator: None };
+        let store = CredentialSources { users: &users, tokens: Some((&tokens, &key)), jwt_validator: None };
         let first = |name, now_ms| {
             let message = format!("n,,n={name},r=abc,tokenauth=true");
             begin(SaslMechanism::ScramSha512).handle_message(message.as_bytes(), &store, NONCE, now_ms)
@@ -422,7 +422,7 @@ pub(super) mod tests {
         let evaluate = |said: &str| {
             begin(SaslMechanism::Plain).handle_message(
                 said.as_bytes(),
-                &CredentialStore { users: &users(), tokens: None, jwt_validator: None },
+                &CredentialSources { users: &users(), tokens: None, jwt_validator: None },
                 "",
                 0,
             )

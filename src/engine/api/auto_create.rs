@@ -3,7 +3,7 @@
 //! the present metadata, and the client repeats the request. `__consumer_offsets`, `__transaction_state` and
 //! `__share_group_state` are created in the same way when a client looks for a coordinator, whatever the setting is.
 
-use crate::active_controller::RequestOrigin;
+use crate::active_controller::ControllerRequestOrigin;
 use crate::broker::Broker;
 use crate::config::ClusterConfig;
 use crate::group::OFFSETS_TOPIC;
@@ -79,7 +79,7 @@ impl Broker {
         let header = RequestHeader { api: ApiKey::CreateTopics, version: 7, ..header.clone() };
         let forward = ForwardRequest { header, request: create, principal: None };
         if controller == self.config.broker {
-            self.handle_admin_locally(cx, RequestOrigin::AutoCreate, &forward);
+            self.handle_admin_locally(cx, ControllerRequestOrigin::AutoCreate, &forward);
         } else {
             let request = PeerRequest::Forward(Box::new(forward));
             let timeout_ms = self.config.cluster.peer_request_timeout_ms;

@@ -7,7 +7,7 @@ use crate::coordinator::CoordinatorContext;
 use crate::group::consumer::image::ConsumerGroupImage;
 use crate::group::consumer::record::{ConsumerGroupMember, PartitionSet};
 use crate::group::consumer::update::select_assignor;
-use crate::group::{GroupCoordinators, GroupKind};
+use crate::group::{GroupCoordinators, ModernGroupKind};
 use crate::io::Ctx;
 use kafka_protocol::messages::consumer_group_describe_response::{Assignment, DescribedGroup, Member, TopicPartitions};
 use kafka_protocol::messages::{ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, TopicName};
@@ -32,7 +32,7 @@ impl GroupHandler for ConsumerGroupDescribeRequest {
         // Returns each group once, because a response may be thousands of times as large as the request.
         let mut unique = BTreeSet::new();
         let described = request.group_ids.iter().filter(|id| unique.insert(id.as_str())).map(|id| {
-            let mut described = match groups.group_for_read(context, GroupKind::Consumer, id) {
+            let mut described = match groups.group_for_read(context, ModernGroupKind::Consumer, id) {
                 Ok(group) => describe_group(context, &group.consumer, header.version),
                 Err((error, message)) => group_error_entry(error, message),
             };

@@ -5,7 +5,7 @@
 
 use crate::api::{ReplicaHandler, RequestContext};
 use crate::io::Ctx;
-use crate::replica::purgatory::{ParkedResponse, PartitionWait, WaitCondition};
+use crate::replica::purgatory::{ParkedPartition, ParkedResponse, PurgatoryCondition};
 use crate::replica::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, resolve_topic_id};
 use kafka_protocol::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
 use kafka_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
@@ -44,11 +44,11 @@ impl ReplicaHandler for DeleteRecordsRequest {
                     .with_partition_index(requested.partition_index)
                     .with_low_watermark(-1);
                 match outcome {
-                    Ok((partition, offset)) => parked.push(PartitionWait {
+                    Ok((partition, offset)) => parked.push(ParkedPartition {
                         at: (topic_at, partition_at),
                         partition,
                         offset,
-                        wait_for: WaitCondition::Deleted,
+                        wait_for: PurgatoryCondition::Deleted,
                         is_done: false,
                     }),
                     Err(error) => result.error_code = error.code(),

@@ -2,7 +2,7 @@
 //! while if there is none (Kafka's `ForwardingManager`). After the timeout the response is REQUEST_TIMED_OUT, which
 //! clients retry.
 
-use crate::active_controller::RequestOrigin;
+use crate::active_controller::ControllerRequestOrigin;
 use crate::api::forward_queue::ForwardedRequest;
 use crate::api::{RequestContext, ToErrorResponse};
 use crate::broker::Broker;
@@ -39,7 +39,7 @@ impl Broker {
                 continue;
             };
             if controller == self.config.broker {
-                self.handle_admin_locally(cx, RequestOrigin::Client(token), &forward);
+                self.handle_admin_locally(cx, ControllerRequestOrigin::Client(token), &forward);
             } else {
                 let request = PeerRequest::Forward(Box::new(forward));
                 let timeout_ms = self.config.cluster.peer_request_timeout_ms;
@@ -49,23 +49,28 @@ impl Broker {
     }
 
     /// Handles a request as the controller, if this broker still is it.
-    pub(crate) fn handle_admin_locally(&mut self, cx: &mut Ctx, origin: RequestOrigin, forward: &ForwardRequest) {
+    pub(crate) fn handle_admin_locally(
+        &mut self,
+        cx: &mut Ctx,
+        origin: ControllerRequestOrigin,
+        forward: &ForwardRequest,
+    ) {
         if self.controller.is_some() {
             self.answer_as_controller(cx, origin, AdminRequester::from_forward(forward), &forward.request);
-        } else if let RequestOrigin::PeerForward { broker, correlation_id } = origin {
+        } else if let ControllerRequestOrigin::PeerForward { broker, correlation_id } = origin {
             let response = ForwardResponse { error: ErrorCode::NotController, response: None };
             RpcTracker::send_response(cx, broker, correlation_id, PeerResponse::Forward(response));
         }
     }
 
     /// Sends a response to the client, or to the broker that forwarded the request.
-    pub(super) fn send_admin_response(&mut self, cx: &mut Ctx, origin: RequestOrigin, response: Response) {
+    pub(super) fn send_admin_response(&mut self, cx: &mut Ctx, origin: ControllerRequestOrigin, response: Response) {
         match origin {
-            RequestOrigin::Client(token) => {
+            ControllerRequestOrigin::Client(token) => {
                 self.forwards.complete(token);
                 cx.respond(token, response);
             }
-            RequestOrigin::PeerForward { broker, correlation_id } => {
+            ControllerRequestOrigin::PeerForward { broker, correlation_id } => {
                 let forwarded = ForwardResponse { error: ErrorCode::None, response: Some(response) };
                 RpcTracker::send_response(cx, broker, correlation_id, PeerResponse::Forward(forwarded));
             }
@@ -103,7 +108,7 @@ impl Broker {
 
 /// A function for each part in the API table that is on the controller's broker.
 mod dispatch {
-    use crate::active_controller::RequestOrigin;
+    use crate::active_controller::ControllerRequestOrigin;
     use crate::api::raft_voters::VoterChangeHandler;
     use crate::api::{ControllerHandler, QuorumHandler};
     use crate::broker::Broker;
@@ -113,7 +118,7 @@ mod dispatch {
     pub fn controller(
         broker: &mut Broker,
         cx: &mut Ctx,
-        origin: RequestOrigin,
+        origin: ControllerRequestOrigin,
         requester: AdminRequester,
         request: &dyn ControllerHandler,
     ) {
@@ -125,7 +130,7 @@ mod dispatch {
     pub fn quorum<R: QuorumHandler>(
         broker: &mut Broker,
         cx: &mut Ctx,
-        origin: RequestOrigin,
+        origin: ControllerRequestOrigin,
         requester: AdminRequester,
         request: &R,
     ) {
@@ -136,7 +141,7 @@ mod dispatch {
     pub fn voters<R: VoterChangeHandler>(
         broker: &mut Broker,
         cx: &mut Ctx,
-        origin: RequestOrigin,
+        origin: ControllerRequestOrigin,
         _requester: AdminRequester,
         request: &R,
     ) {
@@ -147,7 +152,7 @@ mod dispatch {
 macro_rules! define_admin_routes {
     ($($name:ident, $by:ident, $request:ident;)*) => {
         impl Broker {
-            fn answer_as_controller(&mut self, cx: &mut Ctx, origin: RequestOrigin, dispatch: AdminRequester, request: &AdminRequest) {
+            fn answer_as_controller(&mut self, cx: &mut Ctx, origin: ControllerRequestOrigin, dispatch: AdminRequester, request: &AdminRequest) {
                 match request { $(AdminRequest::$name(request) => dispatch::$by(self, cx, origin, dispatch, request),)* }
             }
         }

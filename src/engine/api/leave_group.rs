@@ -2,7 +2,7 @@
 
 use crate::api::{GroupHandler, RequestContext};
 use crate::coordinator::CoordinatorContext;
-use crate::group::{GroupCoordinators, GroupPostCommit};
+use crate::group::{GroupCoordinators, GroupWriteFollowUp};
 use crate::io::Ctx;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
 use kafka_protocol::messages::leave_group_response::MemberResponse;
@@ -65,7 +65,7 @@ impl GroupHandler for LeaveGroupRequest {
                 if !departed.is_empty() {
                     group.on_members_left(at, format!("{} left", departed.join(", ")), out);
                 }
-                out.follow_ups.push(GroupPostCommit::Respond { token, response: response.into() });
+                out.follow_ups.push(GroupWriteFollowUp::Respond { token, response: response.into() });
             })
         });
         match found {

@@ -141,7 +141,7 @@ pub(crate) trait TransactionHandler {
 }
 
 /// A request that the leaders of share partitions handle, at once or later.
-pub(crate) trait ShareHandler {
+pub(crate) trait SharePartitionHandler {
     fn handle(
         shares: &mut SharePartitionManager,
         cx: &mut Ctx,
@@ -182,7 +182,7 @@ pub(crate) trait QuorumHandler: ToErrorResponse {
 mod dispatch {
     use super::{
         BrokerHandler, ControllerHandler, GroupHandler, MetadataHandler, QuorumHandler, ReplicaHandler, RequestContext,
-        ShareHandler, TransactionHandler,
+        SharePartitionHandler, TransactionHandler,
     };
     use crate::api::raft_voters::VoterChangeHandler;
     use crate::broker::Broker;
@@ -208,7 +208,7 @@ mod dispatch {
         broker.with_txns(cx, |txns, cx, context| R::handle(txns, cx, context, &caller, &request));
     }
 
-    pub fn shares<R: ShareHandler>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {
+    pub fn shares<R: SharePartitionHandler>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {
         broker.with_share_partitions(cx, |shares, cx, context| R::handle(shares, cx, context, &caller, &request));
     }
 

@@ -9,7 +9,7 @@ use crate::group::classic::ClassicGroupState;
 use crate::group::offsets::CommittingMember;
 use crate::group::record::{CommittedOffset, GroupRecord};
 use crate::group::shard::{GroupShard, validate_commit};
-use crate::group::{GroupCoordinators, GroupOutcome, GroupPostCommit};
+use crate::group::{GroupCoordinators, GroupOperationResult, GroupWriteFollowUp};
 use crate::io::{Ctx, RequestToken};
 use crate::mutant::Mutant;
 use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
@@ -98,8 +98,8 @@ fn commit_offsets(
         }
         response.topics.push(result);
     }
-    let follow_ups = vec![GroupPostCommit::Respond { token, response: response.into() }];
-    shard.apply_outcome(cx, context, GroupOutcome { records, follow_ups, ..GroupOutcome::default() });
+    let follow_ups = vec![GroupWriteFollowUp::Respond { token, response: response.into() }];
+    shard.apply_outcome(cx, context, GroupOperationResult { records, follow_ups, ..GroupOperationResult::default() });
     Ok(())
 }
 

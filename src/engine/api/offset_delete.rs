@@ -5,7 +5,7 @@ use crate::api::{GroupHandler, RequestContext};
 use crate::coordinator::CoordinatorContext;
 use crate::group::offsets::{offset_tombstone, validate_offset_delete};
 use crate::group::shard::GroupShard;
-use crate::group::{GroupCoordinators, GroupOutcome, GroupPostCommit};
+use crate::group::{GroupCoordinators, GroupOperationResult, GroupWriteFollowUp};
 use crate::io::Ctx;
 use kafka_protocol::messages::offset_delete_response::{OffsetDeleteResponsePartition, OffsetDeleteResponseTopic};
 use kafka_protocol::messages::{OffsetDeleteRequest, OffsetDeleteResponse};
@@ -26,7 +26,7 @@ impl GroupHandler for OffsetDeleteRequest {
         } else {
             let decided = groups.with_shard(cx, context, &request.group_id, |shard, cx, context, group| {
                 let (mut outcome, response) = delete_offsets(shard, context, group, request)?;
-                outcome.follow_ups.push(GroupPostCommit::Respond { token, response: response.into() });
+                outcome.follow_ups.push(GroupWriteFollowUp::Respond { token, response: response.into() });
                 shard.apply_outcome(cx, context, outcome);
                 Ok(())
             });
@@ -43,13 +43,13 @@ fn delete_offsets(
     context: &CoordinatorContext,
     group: &Arc<str>,
     request: &OffsetDeleteRequest,
-) -> Result<(GroupOutcome, OffsetDeleteResponse), ErrorCode> {
+) -> Result<(GroupOperationResult, OffsetDeleteResponse), ErrorCode> {
     let streams = shard.streams_group(group);
     if shard.classic_group(group).is_none() && shard.consumer_group(group).is_none() && streams.is_none() {
         return Err(ErrorCode::GroupIdNotFound);
     }
     let image = shard.appended_image().group(group);
-    let mut outcome = GroupOutcome::default();
+    let mut outcome = GroupOperationResult::default();
     let mut response = OffsetDeleteResponse::default();
     for topic in &request.topics {
         let name: Arc<str> = Arc::from(topic.name.as_str());

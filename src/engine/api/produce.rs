@@ -14,11 +14,11 @@ use crate::broker::Broker;
 use crate::io::{Ctx, Effect};
 use crate::log::InvalidRecordError;
 use crate::mutant::Mutant;
-use crate::replica::append::{ClientAppendInfo, ProduceError, ProduceParams};
-use crate::replica::purgatory::{ParkedResponse, PartitionWait, WaitCondition, set_partition_error};
+use crate::replica::append::{ProduceError, ProduceParams, ProducedBatchInfo};
+use crate::replica::purgatory::{ParkedPartition, ParkedResponse, PurgatoryCondition, set_partition_error};
 use crate::replica::verification::TxnVerificationResults;
 use crate::replica::{ReplicaEnv, ReplicaManager, resolve_topic_id};
-use crate::txn::verification::{DeferredTxnRequest, TransactionalRequest};
+use crate::txn::verification::{DeferredTxnRequest, TxnWriteRequest};
 use kafka_protocol::messages::produce_response::{
     BatchIndexAndErrorMessage, PartitionProduceResponse, TopicProduceResponse,
 };
@@ -32,7 +32,7 @@ const IDS_FROM: i16 = 13;
 
 impl BrokerHandler for ProduceRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
-        broker.verify_and_execute(cx, DeferredTxnRequest { caller, request: TransactionalRequest::Produce(request) });
+        broker.verify_and_execute(cx, DeferredTxnRequest { caller, request: TxnWriteRequest::Produce(request) });
     }
 }
 
@@ -91,7 +91,7 @@ pub(crate) fn append_records(
         return;
     }
     let deadline = (acks != 1).then(|| cx.now.plus_millis(u64::try_from(request.timeout_ms).unwrap_or(0)));
-    let waits: Vec<PartitionId> = parked.iter().map(|waiting: &PartitionWait| waiting.partition).collect();
+    let waits: Vec<PartitionId> = parked.iter().map(|waiting: &ParkedPartition| waiting.partition).collect();
     if replicas.park_client_request(cx, token, connection, deadline, pending, parked).is_some() {
         for id in waits {
             // The records may already be persisted, if they are duplicates.
@@ -120,8 +120,8 @@ fn add_partition_result(
     env: &ReplicaEnv,
     id: PartitionId,
     acks: i16,
-    outcome: Result<ClientAppendInfo, ProduceError>,
-) -> Result<Option<PartitionWait>, ()> {
+    outcome: Result<ProducedBatchInfo, ProduceError>,
+) -> Result<Option<ParkedPartition>, ()> {
     let mut result = PartitionProduceResponse::default()
         .with_index(id.partition)
         .with_base_offset(-1)
@@ -135,9 +135,10 @@ fn add_partition_result(
             result.log_append_time_ms = written.log_append_time_ms;
             result.log_start_offset = written.log_start;
             let is_leader_enough = acks == 1 || env.config.has_mutant(Mutant::AckBeforeIsr);
-            let wait_for = if is_leader_enough { WaitCondition::Persisted } else { WaitCondition::Replicated };
+            let wait_for =
+                if is_leader_enough { PurgatoryCondition::Persisted } else { PurgatoryCondition::Replicated };
             let waits = !(written.is_duplicate && env.config.has_mutant(Mutant::DuplicateAckedAtOnce));
-            waiting = (acks != 0 && waits).then_some(PartitionWait {
+            waiting = (acks != 0 && waits).then_some(ParkedPartition {
                 at,
                 partition: id,
                 offset: written.next_offset,

@@ -7,7 +7,7 @@
 //! A leader that is to be removed first hands over the leadership, and the next leader handles the request. In Kafka it
 //! leads until the change is committed.
 
-use crate::active_controller::{ReadyControllerReply, RequestOrigin};
+use crate::active_controller::{ControllerRequestOrigin, ReadyControllerReply};
 use crate::api::ToErrorResponse;
 use crate::broker::Broker;
 use crate::io::Ctx;
@@ -78,7 +78,12 @@ fn error_code(error: VoterChangeError) -> ErrorCode {
 
 impl Broker {
     /// Changes the voters, as the leader of the quorum.
-    pub(super) fn change_voters<R: VoterChangeHandler>(&mut self, cx: &mut Ctx, origin: RequestOrigin, request: &R) {
+    pub(super) fn change_voters<R: VoterChangeHandler>(
+        &mut self,
+        cx: &mut Ctx,
+        origin: ControllerRequestOrigin,
+        request: &R,
+    ) {
         if request.cluster_id().is_some_and(|requested| requested != self.config.cluster.cluster_id) {
             let message = StrBytes::from_static_str("The request is for another cluster.");
             return self.send_admin_response(

@@ -2,7 +2,7 @@
 //! response is sent when this is stored.
 
 use crate::api::share_fetch::member_key;
-use crate::api::{RequestContext, ShareHandler};
+use crate::api::{RequestContext, SharePartitionHandler};
 use crate::coordinator::CoordinatorContext;
 use crate::io::Ctx;
 use crate::share::in_flight::AcknowledgementBatch;
@@ -15,7 +15,7 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{PartitionId, TopicId};
 
 /// Responds when the acknowledgements are stored.
-impl ShareHandler for ShareAcknowledgeRequest {
+impl SharePartitionHandler for ShareAcknowledgeRequest {
     fn handle(
         shares: &mut SharePartitionManager,
         cx: &mut Ctx,

@@ -7,7 +7,7 @@ use crate::coordinator::CoordinatorContext;
 use crate::group::share::assignor;
 use crate::group::share::image::ShareGroupImage;
 use crate::group::share::record::ShareMember;
-use crate::group::{GroupCoordinators, GroupKind};
+use crate::group::{GroupCoordinators, ModernGroupKind};
 use crate::io::Ctx;
 use kafka_protocol::messages::share_group_describe_response::{Assignment, DescribedGroup, Member, TopicPartitions};
 use kafka_protocol::messages::{ShareGroupDescribeRequest, ShareGroupDescribeResponse, TopicName};
@@ -28,7 +28,7 @@ impl GroupHandler for ShareGroupDescribeRequest {
         // Each group once: a response may be thousands of times as large as the request.
         let mut unique = BTreeSet::new();
         let described = request.group_ids.iter().filter(|id| unique.insert(id.as_str())).map(|id| {
-            let mut described = match groups.group_for_read(context, GroupKind::Share, id) {
+            let mut described = match groups.group_for_read(context, ModernGroupKind::Share, id) {
                 Ok(group) => describe_group(context.env.image, &group.share),
                 Err((error, message)) => group_error_entry(error, message),
             };

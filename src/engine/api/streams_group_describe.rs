@@ -7,7 +7,7 @@ use crate::group::streams::handlers::tasks_to_wire;
 use crate::group::streams::image::StreamsGroupImage;
 use crate::group::streams::record::{StreamsMember, TasksByRole};
 use crate::group::streams::topics::configure_topics;
-use crate::group::{GroupCoordinators, GroupKind};
+use crate::group::{GroupCoordinators, ModernGroupKind};
 use crate::io::Ctx;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::messages::streams::{
@@ -28,7 +28,7 @@ impl GroupHandler for StreamsGroupDescribeRequest {
         // Each group once: a response may be thousands of times as large as the request.
         let mut unique = BTreeSet::new();
         let described = request.group_ids.iter().filter(|id| unique.insert(id.as_str())).map(|id| {
-            let described = match groups.group_for_read(context, GroupKind::Streams, id) {
+            let described = match groups.group_for_read(context, ModernGroupKind::Streams, id) {
                 Ok(group) => describe_group(context, &group.streams),
                 Err((error, message)) => group_error_entry(error, message),
             };

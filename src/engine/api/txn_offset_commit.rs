@@ -7,11 +7,11 @@ use crate::coordinator::CoordinatorContext;
 use crate::group::offsets::CommittingMember;
 use crate::group::record::{CommittedOffset, GroupRecord};
 use crate::group::shard::{GroupShard, validate_commit};
-use crate::group::{self, GroupOutcome, GroupPostCommit};
+use crate::group::{self, GroupOperationResult, GroupWriteFollowUp};
 use crate::io::Ctx;
 use crate::mutant::Mutant;
 use crate::replica::verification::{TxnVerificationRequest, TxnVerificationResults, VerificationGuard, is_enabled};
-use crate::txn::verification::{DeferredTxnRequest, TransactionalRequest};
+use crate::txn::verification::{DeferredTxnRequest, TxnWriteRequest};
 use kafka_protocol::messages::txn_offset_commit_request::TxnOffsetCommitRequestPartition;
 use kafka_protocol::messages::txn_offset_commit_response::{
     TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
@@ -37,10 +37,8 @@ fn to_legacy_error(error: ErrorCode) -> ErrorCode {
 
 impl BrokerHandler for TxnOffsetCommitRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
-        broker.verify_and_execute(
-            cx,
-            DeferredTxnRequest { caller, request: TransactionalRequest::TxnOffsetCommit(request) },
-        );
+        broker
+            .verify_and_execute(cx, DeferredTxnRequest { caller, request: TxnWriteRequest::TxnOffsetCommit(request) });
     }
 }
 
@@ -157,11 +155,11 @@ fn commit_offsets(
         }
         response.topics.push(result);
     }
-    let follow_ups = vec![GroupPostCommit::Respond { token: caller.token, response: response.into() }];
+    let follow_ups = vec![GroupWriteFollowUp::Respond { token: caller.token, response: response.into() }];
     shard.apply_outcome(
         cx,
         context,
-        GroupOutcome { records, producer: Some(producer), follow_ups, ..GroupOutcome::default() },
+        GroupOperationResult { records, producer: Some(producer), follow_ups, ..GroupOperationResult::default() },
     );
     Ok(())
 }

@@ -1,20 +1,20 @@
 //! What the controller gives to the handler of an admin request.
 
 use crate::controller::brokers::BrokerSessions;
-use crate::controller::decision_builder::DecisionBuilder;
+use crate::controller::decision_builder::ControllerDecisionBuilder;
 use crate::prng::Prng;
-use crate::quota::mutations::MutationPermits;
+use crate::quota::mutations::PartitionMutationBudget;
 
 /// What the controller uses to decide a client's request.
 pub(crate) struct AdminContext<'a, 'i> {
     /// The decision in progress.
-    pub(super) draft: &'a mut DecisionBuilder<'i>,
+    pub(super) draft: &'a mut ControllerDecisionBuilder<'i>,
     /// Which brokers are alive.
     pub(super) sessions: &'a mut BrokerSessions,
     /// Randomness: topic ids, placement.
     pub(super) rng: &'a mut Prng,
     /// How many partitions may be created and deleted for the client.
-    pub(super) permits: MutationPermits<'a>,
+    pub(super) permits: PartitionMutationBudget<'a>,
     /// The version of request and response.
     pub(super) version: i16,
     pub(super) principal: &'a str,

@@ -204,7 +204,7 @@ pub fn consumer_group_timeouts(image: &MetadataImage, cluster: &ClusterConfig, g
 
 /// The settings of a Streams group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct StreamsGroupSettings {
+pub struct ResolvedStreamsConfig {
     /// The timeouts of its members.
     pub timeouts: GroupTimeouts,
     /// How many standby replicas each stateful task has.
@@ -214,7 +214,7 @@ pub struct StreamsGroupSettings {
 }
 
 /// The settings of a Streams group: its own configuration, else the brokers'.
-pub fn streams_group_settings(image: &MetadataImage, cluster: &ClusterConfig, group: &str) -> StreamsGroupSettings {
+pub fn streams_group_settings(image: &MetadataImage, cluster: &ClusterConfig, group: &str) -> ResolvedStreamsConfig {
     let own = if image.configs.is_empty() { None } else { image.configs.get(&ConfigResource::Group(group.to_owned())) };
     let value = |name: &str| own.and_then(|own| own.get(name)).and_then(|value| value.trim().parse::<u64>().ok());
     let timeouts = GroupTimeouts {
@@ -222,7 +222,7 @@ pub fn streams_group_settings(image: &MetadataImage, cluster: &ClusterConfig, gr
         session_timeout_ms: value(STREAMS_SESSION).unwrap_or(cluster.streams.session_timeout_ms),
     };
     let standbys = value(STREAMS_STANDBYS).and_then(|count| usize::try_from(count).ok());
-    StreamsGroupSettings {
+    ResolvedStreamsConfig {
         timeouts,
         standbys: standbys.unwrap_or(cluster.streams.num_standby_replicas),
         initial_delay_ms: value("streams.initial.rebalance.delay.ms")

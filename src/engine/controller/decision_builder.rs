@@ -6,10 +6,10 @@
 
 use crate::config::ClusterConfig;
 use crate::controller::image::{ELIGIBLE_LEADER_REPLICAS, MetadataImage};
-use crate::controller::partition_change::{ElectionRules, PartitionChangeBuilder, PartitionChangeResult};
+use crate::controller::partition_change::{PartitionChangeBuilder, PartitionChangeResult, PartitionElectionRules};
 use crate::controller::record::{MetadataRecord, PartitionState};
 use crate::controller::{ControllerDecision, ControllerReply, configs};
-use crate::observe::{ElectionReason, EventKind};
+use crate::observe::{EventKind, PartitionElectionReason};
 use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
 use std::collections::{BTreeMap, VecDeque};
 
@@ -52,7 +52,7 @@ pub(super) struct LeaderAndIsrSweep {
 
 /// Collects the records and events of one decision of the controller, and tracks the resulting partitions and active
 /// brokers.
-pub(super) struct DecisionBuilder<'a> {
+pub(super) struct ControllerDecisionBuilder<'a> {
     /// The image at the end of the log, before this decision.
     pub image: &'a MetadataImage,
     /// The static configuration.
@@ -67,15 +67,15 @@ pub(super) struct DecisionBuilder<'a> {
     deferred_sweeps: Vec<LeaderAndIsrSweep>,
 }
 
-impl<'a> DecisionBuilder<'a> {
+impl<'a> ControllerDecisionBuilder<'a> {
     /// An empty decision. Brokers that are about to leave count as absent.
     pub fn new(
         image: &'a MetadataImage,
         pending_sweeps: &'a VecDeque<LeaderAndIsrSweep>,
         config: &'a ClusterConfig,
         next_offset: i64,
-    ) -> DecisionBuilder<'a> {
-        DecisionBuilder {
+    ) -> ControllerDecisionBuilder<'a> {
+        ControllerDecisionBuilder {
             image,
             config,
             next_offset,
@@ -143,8 +143,8 @@ impl<'a> DecisionBuilder<'a> {
     }
 
     /// The rules for the partitions of a topic.
-    pub fn election_rules(&self, topic: &str) -> ElectionRules {
-        ElectionRules {
+    pub fn election_rules(&self, topic: &str) -> PartitionElectionRules {
+        PartitionElectionRules {
             min_insync_replicas: configs::min_insync_replicas(self.image, self.config, topic),
             unclean_election: configs::allows_unclean_election(self.image, self.config, topic),
             has_elr: self.image.feature_level(ELIGIBLE_LEADER_REPLICAS) >= 1,
@@ -156,7 +156,7 @@ impl<'a> DecisionBuilder<'a> {
     pub fn change_partition(
         &mut self,
         id: PartitionId,
-        rules: ElectionRules,
+        rules: PartitionElectionRules,
         edit: impl FnOnce(&mut PartitionChangeBuilder),
     ) -> Option<&PartitionState> {
         let before = self.partition(id)?;
@@ -172,7 +172,7 @@ impl<'a> DecisionBuilder<'a> {
     fn emit_change_events(&mut self, id: PartitionId, before: &PartitionState, changed: &PartitionChangeResult) {
         let after = &changed.state;
         if let Some(reason) = changed.election {
-            let reason = if after.leader.is_none() { ElectionReason::NoneEligible } else { reason };
+            let reason = if after.leader.is_none() { PartitionElectionReason::NoneEligible } else { reason };
             let (leader, leader_epoch) = (after.leader, after.leader_epoch);
             self.events.push(EventKind::LeaderElected { partition: id, leader, leader_epoch, reason });
         }
@@ -187,7 +187,7 @@ impl<'a> DecisionBuilder<'a> {
     }
 
     /// Combines several changes of a partition into one.
-    pub fn merge_changes(&mut self, id: PartitionId, apply: impl FnOnce(&mut DecisionBuilder)) {
+    pub fn merge_changes(&mut self, id: PartitionId, apply: impl FnOnce(&mut ControllerDecisionBuilder)) {
         let Some(before) = self.partition(id).cloned() else { return };
         let (records, events) = (self.records.len(), self.events.len());
         apply(self);
@@ -222,7 +222,7 @@ impl<'a> DecisionBuilder<'a> {
         &mut self,
         from: Option<PartitionId>,
         affected: impl Fn(&PartitionState) -> bool,
-        apply: impl Fn(&mut DecisionBuilder, PartitionId, ElectionRules),
+        apply: impl Fn(&mut ControllerDecisionBuilder, PartitionId, PartitionElectionRules),
     ) -> Option<PartitionId> {
         self.change_partitions_up_to(self.config.partitions_per_step, from, affected, apply)
     }
@@ -232,7 +232,7 @@ impl<'a> DecisionBuilder<'a> {
         limit: usize,
         from: Option<PartitionId>,
         affected: impl Fn(&PartitionState) -> bool,
-        apply: impl Fn(&mut DecisionBuilder, PartitionId, ElectionRules),
+        apply: impl Fn(&mut ControllerDecisionBuilder, PartitionId, PartitionElectionRules),
     ) -> Option<PartitionId> {
         let image = self.image;
         let mut left = limit;

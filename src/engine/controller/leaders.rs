@@ -11,8 +11,8 @@
 //!
 //! Not here: elections on request ([`super::elections`]).
 
-use crate::controller::decision_builder::{DecisionBuilder, IsrSweepCause, LeaderAndIsrSweep};
-use crate::controller::partition_change::{ElectionRules, LeaderElectionType};
+use crate::controller::decision_builder::{ControllerDecisionBuilder, IsrSweepCause, LeaderAndIsrSweep};
+use crate::controller::partition_change::{LeaderElectionType, PartitionElectionRules};
 use crate::controller::record::{MetadataRecord, PartitionState};
 use crate::mutant::Mutant;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
@@ -49,7 +49,7 @@ impl LeaderAndIsrSweep {
     }
 
     /// Changes the next batch of partitions. Returns whether that was the last one; if not, a later step continues.
-    pub fn run_batch(mut self, draft: &mut DecisionBuilder) -> bool {
+    pub fn run_batch(mut self, draft: &mut ControllerDecisionBuilder) -> bool {
         let is_done = self.advance(draft);
         if self.fences_brokers && (is_done || draft.config.has_mutant(Mutant::FencedBeforeItHasLeft)) {
             self.brokers().iter().for_each(|broker| record_fencing(draft, *broker));
@@ -61,7 +61,7 @@ impl LeaderAndIsrSweep {
     }
 
     /// The same for a broker that registers. If that was all, the same decision registers it as fenced. If not, its old registration is fenced at the end.
-    pub fn run_before_registration(mut self, draft: &mut DecisionBuilder, is_unfenced: bool) -> bool {
+    pub fn run_before_registration(mut self, draft: &mut ControllerDecisionBuilder, is_unfenced: bool) -> bool {
         let is_done = self.advance(draft);
         if !is_done {
             self.fences_brokers = is_unfenced;
@@ -70,7 +70,7 @@ impl LeaderAndIsrSweep {
         is_done
     }
 
-    fn advance(&mut self, draft: &mut DecisionBuilder) -> bool {
+    fn advance(&mut self, draft: &mut ControllerDecisionBuilder) -> bool {
         let is_unfenced = matches!(self.cause, IsrSweepCause::BrokerUnfenced(_));
         // A broker that was back when the sweep began may have left since.
         for broker in self.brokers().iter().filter(|_| !is_unfenced || self.resume_at.is_none()) {
@@ -80,7 +80,7 @@ impl LeaderAndIsrSweep {
         self.resume_at.is_none()
     }
 
-    fn change_partitions(&self, draft: &mut DecisionBuilder) -> Option<PartitionId> {
+    fn change_partitions(&self, draft: &mut ControllerDecisionBuilder) -> Option<PartitionId> {
         match &self.cause {
             IsrSweepCause::BrokerLeft(broker) => draft.change_partition_batch(
                 self.resume_at,
@@ -121,9 +121,9 @@ impl LeaderAndIsrSweep {
 
 /// Removes silent brokers from an ISR. The states in between are never visible.
 fn remove_expired_from_isr(
-    draft: &mut DecisionBuilder,
+    draft: &mut ControllerDecisionBuilder,
     id: PartitionId,
-    rules: ElectionRules,
+    rules: PartitionElectionRules,
     expired: &[BrokerId],
     unclean: &[BrokerId],
 ) {
@@ -158,7 +158,7 @@ fn isr_removal_order(partition: &PartitionState, expired: &[BrokerId]) -> Vec<Br
 }
 
 fn remove_unclean_replica(
-    draft: &mut DecisionBuilder,
+    draft: &mut ControllerDecisionBuilder,
     from: Option<PartitionId>,
     broker: BrokerId,
     is_wiped: bool,
@@ -183,7 +183,7 @@ fn remove_unclean_replica(
 }
 
 /// Fences a broker that has left the ISRs.
-fn record_fencing(draft: &mut DecisionBuilder, broker: BrokerId) {
+fn record_fencing(draft: &mut ControllerDecisionBuilder, broker: BrokerId) {
     let Some(registration) = draft.image.brokers.get(&broker).filter(|registration| !registration.fenced) else {
         return;
     };
@@ -196,7 +196,7 @@ fn record_fencing(draft: &mut DecisionBuilder, broker: BrokerId) {
 }
 
 /// The broker is no longer part of the cluster.
-pub(super) fn on_broker_unregistered(draft: &mut DecisionBuilder, broker: BrokerId) {
+pub(super) fn on_broker_unregistered(draft: &mut ControllerDecisionBuilder, broker: BrokerId) {
     draft.set_broker_active(broker, false);
     draft.change_all_partitions(
         |partition| [&partition.isr, &partition.elr, &partition.last_in_sync].iter().any(|list| list.contains(&broker)),

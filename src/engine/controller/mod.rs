@@ -49,7 +49,7 @@ use crate::controller::admin::AdminRequester;
 use crate::controller::admin_context::AdminContext;
 pub(crate) use crate::controller::broker_request::ControllerRequest;
 use crate::controller::brokers::BrokerSessions;
-use crate::controller::decision_builder::{DecisionBuilder, IsrSweepCause, LeaderAndIsrSweep};
+use crate::controller::decision_builder::{ControllerDecisionBuilder, IsrSweepCause, LeaderAndIsrSweep};
 use crate::controller::image::{MetadataDelta, MetadataImage};
 use crate::controller::record::{ConfigResource, MetadataRecord};
 use crate::io::Wake;
@@ -134,7 +134,7 @@ impl Controller {
     /// and initial configuration.
     pub fn activate(image: MetadataImage, env: &mut ControllerEnv) -> (Controller, ControllerDecision) {
         let no_sweeps = VecDeque::new();
-        let mut draft = DecisionBuilder::new(&image, &no_sweeps, env.config, env.next_offset);
+        let mut draft = ControllerDecisionBuilder::new(&image, &no_sweeps, env.config, env.next_offset);
         if image.features.is_empty() {
             features::bootstrap_cluster(&mut draft);
         }
@@ -176,7 +176,7 @@ impl Controller {
         env: &mut ControllerEnv,
         request: &ControllerRequest,
     ) -> ControllerDecision {
-        let mut draft = DecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
+        let mut draft = ControllerDecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
         let is_heartbeat = matches!(request, ControllerRequest::Heartbeat(_));
         let response = match request {
             ControllerRequest::Register(request) => {
@@ -208,7 +208,7 @@ impl Controller {
         broker: BrokerId,
         orphans: &[damaged::OrphanLog],
     ) -> ControllerDecision {
-        let mut draft = DecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
+        let mut draft = ControllerDecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
         damaged::recreate_orphan_topics(&mut draft, broker, orphans);
         let finished = draft.finish(None);
         self.queue_sweeps(env.now, finished)
@@ -221,7 +221,7 @@ impl Controller {
         requester: AdminRequester,
         request: &dyn ControllerHandler,
     ) -> ControllerDecision {
-        let mut draft = DecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
+        let mut draft = ControllerDecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
         let sessions = &mut self.broker_sessions;
         let (windows, wall_ms) = (env.config.clients.controller_quota, env.wall_ms);
         let permits = self.mutation_quotas.permits_for_client(
@@ -264,7 +264,7 @@ impl Controller {
     pub fn tick(&mut self, env: &mut ControllerEnv) -> ControllerDecision {
         let is_sweep_due = self.next_sweep_at <= env.now;
         let sweep = if is_sweep_due { self.sweeps.pop_front() } else { None };
-        let mut draft = DecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
+        let mut draft = ControllerDecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
         if let Some(sweep) = sweep {
             sweep.run_batch(&mut draft);
         }

@@ -11,7 +11,7 @@
 use crate::controller::damaged::{leader_after_total_loss, leader_of_last_resort};
 use crate::controller::record::{DamagedReplica, PartitionState};
 use crate::mutant::Mutant;
-use crate::observe::ElectionReason;
+use crate::observe::PartitionElectionReason;
 use kafkarium_protocol::ids::BrokerId;
 
 /// How a leader may be chosen.
@@ -27,7 +27,7 @@ pub(super) enum LeaderElectionType {
 
 /// The rules for a partition, from the topic's configuration and the features.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct ElectionRules {
+pub(super) struct PartitionElectionRules {
     pub min_insync_replicas: i32,
     /// `unclean.leader.election.enable`.
     pub unclean_election: bool,
@@ -43,7 +43,7 @@ pub(super) struct PartitionChangeResult {
     /// The state, with raised epochs.
     pub state: PartitionState,
     /// Why the leader has changed; `None` if it has not.
-    pub election: Option<ElectionReason>,
+    pub election: Option<PartitionElectionReason>,
     /// A reassignment is complete.
     pub is_reassigned: bool,
 }
@@ -51,7 +51,7 @@ pub(super) struct PartitionChangeResult {
 /// A change in progress. Fields that are not set stay as they are.
 pub(super) struct PartitionChangeBuilder<'a> {
     before: &'a PartitionState,
-    rules: ElectionRules,
+    rules: PartitionElectionRules,
     may_lead: &'a dyn Fn(BrokerId) -> bool,
     /// How a leader may be chosen.
     pub election: LeaderElectionType,
@@ -91,7 +91,7 @@ impl<'a> PartitionChangeBuilder<'a> {
     /// No change yet.
     pub fn new(
         before: &'a PartitionState,
-        rules: ElectionRules,
+        rules: PartitionElectionRules,
         may_lead: &'a dyn Fn(BrokerId) -> bool,
     ) -> PartitionChangeBuilder<'a> {
         PartitionChangeBuilder {
@@ -125,12 +125,12 @@ impl<'a> PartitionChangeBuilder<'a> {
         self.update_elr(min_isr);
         self.update_last_in_sync(min_isr);
         let (leader, reason) = self.elect_leader();
-        let is_from_isr = matches!(reason, ElectionReason::InSync | ElectionReason::Preferred);
+        let is_from_isr = matches!(reason, PartitionElectionReason::InSync | PartitionElectionReason::Preferred);
         let has_new_leader = leader != self.before.leader || (leader.is_some() && !is_from_isr);
         let mut is_recovering = self.is_recovering;
         if let Some(leader) = leader {
             match reason {
-                ElectionReason::EligibleLeaderReplica => {
+                PartitionElectionReason::EligibleLeaderReplica => {
                     self.isr = vec![leader];
                     self.elr.retain(|replica| *replica != leader);
                     if self.isr.len() >= min_isr {
@@ -138,7 +138,7 @@ impl<'a> PartitionChangeBuilder<'a> {
                         self.last_in_sync.clear();
                     }
                 }
-                ElectionReason::LastKnownLeader | ElectionReason::Unclean => {
+                PartitionElectionReason::LastKnownLeader | PartitionElectionReason::Unclean => {
                     self.isr = vec![leader];
                     self.elr.clear();
                     is_recovering = true;
@@ -178,8 +178,11 @@ impl<'a> PartitionChangeBuilder<'a> {
         if state == *self.before {
             return None;
         }
-        let reason =
-            if is_reassigned && reason == ElectionReason::InSync { ElectionReason::Reassignment } else { reason };
+        let reason = if is_reassigned && reason == PartitionElectionReason::InSync {
+            PartitionElectionReason::Reassignment
+        } else {
+            reason
+        };
         let state = PartitionState { partition_epoch: state.partition_epoch + 1, ..state };
         Some(PartitionChangeResult { state, election: has_new_leader.then_some(reason), is_reassigned })
     }
@@ -225,13 +228,14 @@ impl<'a> PartitionChangeBuilder<'a> {
         is_complete && (self.may_lead)(replica)
     }
 
-    fn elect_leader(&self) -> (Option<BrokerId>, ElectionReason) {
+    fn elect_leader(&self) -> (Option<BrokerId>, PartitionElectionReason) {
         let from_elr = self.isr.is_empty();
-        let clean = if from_elr { ElectionReason::EligibleLeaderReplica } else { ElectionReason::InSync };
+        let clean =
+            if from_elr { PartitionElectionReason::EligibleLeaderReplica } else { PartitionElectionReason::InSync };
         if self.election == LeaderElectionType::Preferred
             && let Some(preferred) = self.replicas.first().copied().filter(|replica| self.is_valid_leader(*replica))
         {
-            return (Some(preferred), if from_elr { clean } else { ElectionReason::Preferred });
+            return (Some(preferred), if from_elr { clean } else { PartitionElectionReason::Preferred });
         }
         if let Some(leader) = self.before.leader.filter(|leader| self.is_valid_leader(*leader)) {
             return (Some(leader), clean);
@@ -241,12 +245,12 @@ impl<'a> PartitionChangeBuilder<'a> {
         }
         if self.needs_last_resort_leader() {
             if let Some(last_known) = self.last_resort_leader() {
-                return (Some(last_known), ElectionReason::LastKnownLeader);
+                return (Some(last_known), PartitionElectionReason::LastKnownLeader);
             }
             let lost =
                 leader_after_total_loss(self.last_complete_replicas(), &self.replicas, &self.damaged, self.may_lead);
             if lost.is_some() {
-                return (lost, ElectionReason::Unclean);
+                return (lost, PartitionElectionReason::Unclean);
             }
         }
         let is_unclean_allowed =
@@ -255,9 +259,9 @@ impl<'a> PartitionChangeBuilder<'a> {
         let is_unclean_candidate =
             |replica: &BrokerId| (self.may_lead)(*replica) && (is_last_copy || !self.is_damaged(*replica));
         if is_unclean_allowed && let Some(any) = self.replicas.iter().copied().find(is_unclean_candidate) {
-            return (Some(any), ElectionReason::Unclean);
+            return (Some(any), PartitionElectionReason::Unclean);
         }
-        (None, ElectionReason::NoneEligible)
+        (None, PartitionElectionReason::NoneEligible)
     }
 
     /// The replicas that count as damaged in an election.
@@ -340,8 +344,8 @@ impl<'a> PartitionChangeBuilder<'a> {
 mod tests {
     use super::*;
 
-    const RULES: ElectionRules =
-        ElectionRules { min_insync_replicas: 2, unclean_election: false, has_elr: true, mutant: None };
+    const RULES: PartitionElectionRules =
+        PartitionElectionRules { min_insync_replicas: 2, unclean_election: false, has_elr: true, mutant: None };
 
     fn ids(numbers: &[i32]) -> Vec<BrokerId> {
         numbers.iter().copied().map(BrokerId).collect()
@@ -353,7 +357,7 @@ mod tests {
 
     fn change(
         before: &PartitionState,
-        rules: ElectionRules,
+        rules: PartitionElectionRules,
         alive: &[i32],
         isr: &[i32],
     ) -> Option<PartitionChangeResult> {
@@ -384,7 +388,7 @@ mod tests {
         let changed = change(&before, RULES, &[2, 3], &[3, 2]).expect("the leader is gone");
         assert_eq!(changed.state.leader, Some(BrokerId(2)));
         assert_eq!((changed.state.leader_epoch, changed.state.partition_epoch), (1, 1));
-        assert_eq!(changed.election, Some(ElectionReason::InSync));
+        assert_eq!(changed.election, Some(PartitionElectionReason::InSync));
     }
 
     #[test]
@@ -404,7 +408,7 @@ mod tests {
         let changed = change(&before, RULES, &[2, 3], &[]).expect("the leader is gone");
         assert_eq!(changed.state.leader, Some(BrokerId(2)));
         assert_eq!((changed.state.isr, changed.state.elr), (ids(&[2]), ids(&[1])));
-        assert_eq!(changed.election, Some(ElectionReason::EligibleLeaderReplica));
+        assert_eq!(changed.election, Some(PartitionElectionReason::EligibleLeaderReplica));
         assert!(!changed.state.is_recovering, "it has every acknowledged record");
         // While an unreachable replica is in sync, the eligible one does not lead.
         let unreachable = change(&before, RULES, &[2, 3], &[1]).expect("the leader is gone");
@@ -434,7 +438,7 @@ mod tests {
         assert_eq!(change(&before, RULES, &[2, 3], &[]), None, "others do not");
         let changed = change(&before, RULES, &[1, 2], &[]).expect("it is back");
         assert_eq!(changed.state.leader, Some(BrokerId(1)));
-        assert_eq!(changed.election, Some(ElectionReason::LastKnownLeader));
+        assert_eq!(changed.election, Some(PartitionElectionReason::LastKnownLeader));
         assert!(changed.state.is_recovering && changed.state.last_known_elr.is_empty());
         assert_eq!(changed.state.isr, ids(&[1]));
     }
@@ -443,17 +447,19 @@ mod tests {
     fn an_unclean_election_needs_to_be_allowed_and_empties_the_elr() {
         let before = PartitionState { isr: vec![], elr: ids(&[1]), leader: None, ..three_replicas() };
         assert_eq!(change(&before, RULES, &[3], &[]), None);
-        let changed = change(&before, ElectionRules { unclean_election: true, ..RULES }, &[3], &[]).expect("3 may");
+        let changed =
+            change(&before, PartitionElectionRules { unclean_election: true, ..RULES }, &[3], &[]).expect("3 may");
         assert_eq!(changed.state.leader, Some(BrokerId(3)));
         assert_eq!((changed.state.isr, changed.state.elr), (ids(&[3]), vec![]));
-        assert_eq!(changed.election, Some(ElectionReason::Unclean));
+        assert_eq!(changed.election, Some(PartitionElectionReason::Unclean));
         assert!(changed.state.is_recovering);
     }
 
     #[test]
     fn without_elr_the_last_member_of_the_isr_stays_in_it() {
         let before = PartitionState { isr: ids(&[1]), ..three_replicas() };
-        let changed = change(&before, ElectionRules { has_elr: false, ..RULES }, &[2, 3], &[]).expect("nobody leads");
+        let changed =
+            change(&before, PartitionElectionRules { has_elr: false, ..RULES }, &[2, 3], &[]).expect("nobody leads");
         assert_eq!((changed.state.isr, changed.state.leader), (ids(&[1]), None));
         assert!(changed.state.elr.is_empty());
     }
@@ -461,7 +467,7 @@ mod tests {
     #[test]
     fn a_minimum_above_the_number_of_replicas_counts_as_all_of_them() {
         let before = PartitionState::new(ids(&[1]), ids(&[1]));
-        let rules = ElectionRules { min_insync_replicas: 3, ..RULES };
+        let rules = PartitionElectionRules { min_insync_replicas: 3, ..RULES };
         assert_eq!(before.effective_min_isr(3), 1);
         assert_eq!(change(&before, rules, &[1], &[1]), None);
     }
@@ -474,7 +480,7 @@ mod tests {
         change.election = LeaderElectionType::Preferred;
         let changed = change.build().expect("1 is in sync");
         assert_eq!(changed.state.leader, Some(BrokerId(1)));
-        assert_eq!(changed.election, Some(ElectionReason::Preferred));
+        assert_eq!(changed.election, Some(PartitionElectionReason::Preferred));
     }
 
     #[test]
@@ -487,7 +493,7 @@ mod tests {
         assert!(done.is_reassigned);
         assert_eq!((done.state.replicas, done.state.isr), (ids(&[2, 3, 4]), ids(&[2, 3, 4])));
         assert_eq!((done.state.leader, done.state.leader_epoch), (Some(BrokerId(2)), 1));
-        assert_eq!(done.election, Some(ElectionReason::Reassignment));
+        assert_eq!(done.election, Some(PartitionElectionReason::Reassignment));
         assert!(done.state.elr.is_empty() && done.state.adding.is_empty() && done.state.removing.is_empty());
     }
 

@@ -1,7 +1,7 @@
 //! Assigns blocks of producer ids (KIP-730), each only once, so that producer ids are unique.
 
 use crate::controller::brokers::check_broker_epoch;
-use crate::controller::decision_builder::DecisionBuilder;
+use crate::controller::decision_builder::ControllerDecisionBuilder;
 use crate::controller::record::MetadataRecord;
 use crate::mutant::Mutant;
 use kafkarium_protocol::error::ErrorCode;
@@ -12,7 +12,7 @@ const BLOCK_SIZE: i32 = 1_000;
 
 /// Gives the next block to a broker.
 pub(super) fn allocate(
-    draft: &mut DecisionBuilder,
+    draft: &mut ControllerDecisionBuilder,
     request: &AllocateProducerIdsRequest,
 ) -> AllocateProducerIdsResponse {
     let error_response = |error| AllocateProducerIdsResponse { error, first: -1, length: 0 };

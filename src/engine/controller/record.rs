@@ -105,7 +105,7 @@ pub enum MetadataRecord {
 /// A record that cannot be read: of a newer release, or damaged.
 #[derive(Debug, thiserror::Error)]
 #[error("unreadable metadata record: {0}")]
-pub struct MetadataRecordError(#[from] serde_json::Error);
+pub struct MetadataDecodeError(#[from] serde_json::Error);
 
 /// A record as the value of a Kafka record.
 pub fn encode(record: &MetadataRecord) -> Bytes {
@@ -128,7 +128,7 @@ struct PartitionRecordFields {
 ///
 /// # Errors
 /// If the bytes are no record that this release knows.
-pub fn decode(bytes: &[u8]) -> Result<MetadataRecord, MetadataRecordError> {
+pub fn decode(bytes: &[u8]) -> Result<MetadataRecord, MetadataDecodeError> {
     let is_change = bytes.starts_with(PARTITION_CHANGE_PREFIX);
     if !is_change && !bytes.starts_with(PARTITION_PREFIX) {
         return Ok(serde_json::from_slice(bytes)?);

@@ -8,7 +8,7 @@ use std::sync::Arc;
 /// A record that does not match its type and version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("a coordinator's record is malformed")]
-pub struct MalformedRecordError;
+pub struct CoordinatorDecodeError;
 
 /// A compact length: the number plus one.
 pub fn put_length(to: &mut BytesMut, length: usize) {
@@ -23,15 +23,15 @@ pub fn put_string(to: &mut BytesMut, text: &str) {
 
 /// Reads fields one after another. Each fails if its bytes are not there.
 #[derive(Debug)]
-pub struct RecordFieldReader<'a> {
+pub struct CoordinatorRecordReader<'a> {
     bytes: &'a [u8],
     is_flexible: bool,
 }
 
-impl<'a> RecordFieldReader<'a> {
+impl<'a> CoordinatorRecordReader<'a> {
     /// A key, which is never flexible.
-    pub fn for_key(bytes: &'a [u8]) -> RecordFieldReader<'a> {
-        RecordFieldReader { bytes, is_flexible: false }
+    pub fn for_key(bytes: &'a [u8]) -> CoordinatorRecordReader<'a> {
+        CoordinatorRecordReader { bytes, is_flexible: false }
     }
 
     /// The version of a value, and a reader for the rest. From a version on, lengths are compact and fields may be
@@ -42,48 +42,48 @@ impl<'a> RecordFieldReader<'a> {
     pub fn for_value(
         bytes: &'a [u8],
         flexible_from: i16,
-    ) -> Result<(i16, RecordFieldReader<'a>), MalformedRecordError> {
-        let mut from = RecordFieldReader { bytes, is_flexible: false };
+    ) -> Result<(i16, CoordinatorRecordReader<'a>), CoordinatorDecodeError> {
+        let mut from = CoordinatorRecordReader { bytes, is_flexible: false };
         let version = from.read_i16()?;
         // A later version may only add tagged fields (KIP-915).
         if version < 0 {
-            return Err(MalformedRecordError);
+            return Err(CoordinatorDecodeError);
         }
         from.is_flexible = version >= flexible_from;
         Ok((version, from))
     }
 
     /// The bytes of a tagged field.
-    pub fn for_tagged_field(bytes: &'a [u8]) -> RecordFieldReader<'a> {
-        RecordFieldReader { bytes, is_flexible: true }
+    pub fn for_tagged_field(bytes: &'a [u8]) -> CoordinatorRecordReader<'a> {
+        CoordinatorRecordReader { bytes, is_flexible: true }
     }
 
     /// One byte.
-    pub fn read_i8(&mut self) -> Result<i8, MalformedRecordError> {
-        self.bytes.try_get_i8().map_err(|_| MalformedRecordError)
+    pub fn read_i8(&mut self) -> Result<i8, CoordinatorDecodeError> {
+        self.bytes.try_get_i8().map_err(|_| CoordinatorDecodeError)
     }
 
     /// Two bytes.
-    pub fn read_i16(&mut self) -> Result<i16, MalformedRecordError> {
-        self.bytes.try_get_i16().map_err(|_| MalformedRecordError)
+    pub fn read_i16(&mut self) -> Result<i16, CoordinatorDecodeError> {
+        self.bytes.try_get_i16().map_err(|_| CoordinatorDecodeError)
     }
 
     /// Four bytes.
-    pub fn read_i32(&mut self) -> Result<i32, MalformedRecordError> {
-        self.bytes.try_get_i32().map_err(|_| MalformedRecordError)
+    pub fn read_i32(&mut self) -> Result<i32, CoordinatorDecodeError> {
+        self.bytes.try_get_i32().map_err(|_| CoordinatorDecodeError)
     }
 
     /// Eight bytes.
-    pub fn read_i64(&mut self) -> Result<i64, MalformedRecordError> {
-        self.bytes.try_get_i64().map_err(|_| MalformedRecordError)
+    pub fn read_i64(&mut self) -> Result<i64, CoordinatorDecodeError> {
+        self.bytes.try_get_i64().map_err(|_| CoordinatorDecodeError)
     }
 
-    fn read_varint(&mut self) -> Result<u32, MalformedRecordError> {
-        take_u32(&mut self.bytes).map_err(|_| MalformedRecordError)
+    fn read_varint(&mut self) -> Result<u32, CoordinatorDecodeError> {
+        take_u32(&mut self.bytes).map_err(|_| CoordinatorDecodeError)
     }
 
     /// A length; `None` for null.
-    fn read_length(&mut self, narrow: bool) -> Result<Option<usize>, MalformedRecordError> {
+    fn read_length(&mut self, narrow: bool) -> Result<Option<usize>, CoordinatorDecodeError> {
         let length = match (self.is_flexible, narrow) {
             (true, _) => i64::from(self.read_varint()?) - 1,
             (false, true) => i64::from(self.read_i16()?),
@@ -91,51 +91,51 @@ impl<'a> RecordFieldReader<'a> {
         };
         match length {
             -1 => Ok(None),
-            length => usize::try_from(length).map(Some).map_err(|_| MalformedRecordError),
+            length => usize::try_from(length).map(Some).map_err(|_| CoordinatorDecodeError),
         }
     }
 
     /// The number of elements; `None` for null.
-    pub fn read_array_length(&mut self) -> Result<Option<usize>, MalformedRecordError> {
+    pub fn read_array_length(&mut self) -> Result<Option<usize>, CoordinatorDecodeError> {
         self.read_length(false)
     }
 
     /// The next `length` bytes.
-    pub fn take_slice(&mut self, length: usize) -> Result<&'a [u8], MalformedRecordError> {
-        self.bytes.split_off(..length).ok_or(MalformedRecordError)
+    pub fn take_slice(&mut self, length: usize) -> Result<&'a [u8], CoordinatorDecodeError> {
+        self.bytes.split_off(..length).ok_or(CoordinatorDecodeError)
     }
 
     /// A text, or null.
-    pub fn read_nullable_string(&mut self) -> Result<Option<Arc<str>>, MalformedRecordError> {
+    pub fn read_nullable_string(&mut self) -> Result<Option<Arc<str>>, CoordinatorDecodeError> {
         let Some(length) = self.read_length(true)? else { return Ok(None) };
         std::str::from_utf8(self.take_slice(length)?)
             .map(|text| Some(Arc::from(text)))
-            .map_err(|_| MalformedRecordError)
+            .map_err(|_| CoordinatorDecodeError)
     }
 
     /// A text.
-    pub fn read_string(&mut self) -> Result<Arc<str>, MalformedRecordError> {
-        self.read_nullable_string()?.ok_or(MalformedRecordError)
+    pub fn read_string(&mut self) -> Result<Arc<str>, CoordinatorDecodeError> {
+        self.read_nullable_string()?.ok_or(CoordinatorDecodeError)
     }
 
     /// Bytes with their length.
-    pub fn read_bytes(&mut self) -> Result<Bytes, MalformedRecordError> {
-        let length = self.read_array_length()?.ok_or(MalformedRecordError)?;
+    pub fn read_bytes(&mut self) -> Result<Bytes, CoordinatorDecodeError> {
+        let length = self.read_array_length()?.ok_or(CoordinatorDecodeError)?;
         Ok(Bytes::copy_from_slice(self.take_slice(length)?))
     }
 
     /// Skips the tagged fields.
-    pub fn skip_tagged_fields(&mut self) -> Result<(), MalformedRecordError> {
+    pub fn skip_tagged_fields(&mut self) -> Result<(), CoordinatorDecodeError> {
         self.read_tagged_fields().map(|_| ())
     }
 
     /// The tagged fields: number and bytes.
-    pub fn read_tagged_fields(&mut self) -> Result<Vec<(u32, &'a [u8])>, MalformedRecordError> {
+    pub fn read_tagged_fields(&mut self) -> Result<Vec<(u32, &'a [u8])>, CoordinatorDecodeError> {
         let mut fields = Vec::new();
         if self.is_flexible {
             for _ in 0..self.read_varint()? {
                 let tag = self.read_varint()?;
-                let size = usize::try_from(self.read_varint()?).map_err(|_| MalformedRecordError)?;
+                let size = usize::try_from(self.read_varint()?).map_err(|_| CoordinatorDecodeError)?;
                 fields.push((tag, self.take_slice(size)?));
             }
         }

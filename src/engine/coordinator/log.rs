@@ -13,7 +13,7 @@ use kafkarium_protocol::ids::PartitionId;
 
 /// What a coordinator needs to know of a partition that this broker leads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct LeaderLogInfo {
+pub(crate) struct CoordinatorLogInfo {
     pub leader_epoch: i32,
     /// The log start offset.
     pub log_start: i64,
@@ -27,9 +27,9 @@ pub(crate) struct LeaderLogInfo {
 
 impl ReplicaManager {
     /// A partition, if this broker leads it.
-    pub(crate) fn leader_log_info(&self, id: PartitionId) -> Option<LeaderLogInfo> {
+    pub(crate) fn leader_log_info(&self, id: PartitionId) -> Option<CoordinatorLogInfo> {
         let replica = self.leader_replica(id)?;
-        Some(LeaderLogInfo {
+        Some(CoordinatorLogInfo {
             leader_epoch: replica.leader_epoch,
             log_start: replica.log.start_offset(),
             log_end: replica.log.end_offset(),

@@ -53,7 +53,7 @@ impl ClassicGroupState {
 
 /// A rebalance that was started.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RebalanceInfo {
+pub struct RebalanceStart {
     /// When it started, in the coordinator's time.
     pub at: Instant,
     /// The generation that it ended.
@@ -100,7 +100,7 @@ pub struct ClassicGroup {
     pub(super) join_due: Option<(Instant, ClassicGroupTimer)>,
     pub(super) sync_due: Option<Instant>,
     pub(super) timers: BTreeSet<(Instant, ClassicGroupTimer)>,
-    pub(super) rebalances: VecDeque<RebalanceInfo>,
+    pub(super) rebalances: VecDeque<RebalanceStart>,
 }
 
 impl ClassicGroup {
@@ -185,7 +185,7 @@ impl ClassicGroup {
     }
 
     /// The last rebalances, the latest last.
-    pub fn recent_rebalances(&self) -> impl Iterator<Item = &RebalanceInfo> {
+    pub fn recent_rebalances(&self) -> impl Iterator<Item = &RebalanceStart> {
         self.rebalances.iter()
     }
 
@@ -271,7 +271,7 @@ impl ClassicGroup {
         if self.rebalances.len() == MAX_RECENT_REBALANCES {
             self.rebalances.pop_front();
         }
-        self.rebalances.push_back(RebalanceInfo { at: env.now, generation: self.generation, cause });
+        self.rebalances.push_back(RebalanceStart { at: env.now, generation: self.generation, cause });
     }
 
     /// The longest rebalance timeout of all members, in milliseconds.

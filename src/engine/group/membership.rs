@@ -5,7 +5,7 @@ use crate::coordinator::{CoordinatorContext, DeferredResponse};
 use crate::group::consumer::timers::GroupRuntimeState;
 use crate::group::record::GroupRecord;
 use crate::group::shard::GroupShard;
-use crate::group::{GroupKind, GroupOutcome, GroupPostCommit};
+use crate::group::{GroupOperationResult, GroupWriteFollowUp, ModernGroupKind};
 use crate::io::{Ctx, RequestToken};
 use crate::observe::GroupEvent;
 use std::sync::Arc;
@@ -15,17 +15,17 @@ const RETRY_MS: u64 = 500;
 
 /// The part of a group's state whose changes are events.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct RebalanceProgress {
+pub(super) struct GroupStabilityStatus {
     pub epoch: i32,
     /// It has members, and all have their target assignment.
     pub is_stable: bool,
     pub members: usize,
 }
 
-impl RebalanceProgress {
+impl GroupStabilityStatus {
     /// The events for a change of epoch and state.
-    pub fn events_since(self, before: RebalanceProgress, id: &str, cause: &str) -> Vec<GroupEvent> {
-        let RebalanceProgress { epoch, is_stable, members } = self;
+    pub fn events_since(self, before: GroupStabilityStatus, id: &str, cause: &str) -> Vec<GroupEvent> {
+        let GroupStabilityStatus { epoch, is_stable, members } = self;
         let (mut events, group) = (Vec::new(), || id.to_owned());
         if epoch > before.epoch {
             events.push(GroupEvent::Rebalancing { group: group(), generation: before.epoch, cause: cause.to_owned() });
@@ -39,38 +39,38 @@ impl RebalanceProgress {
     }
 }
 
-impl GroupOutcome {
+impl GroupOperationResult {
     /// Appends records, and responds when they and all earlier ones are committed.
     pub(super) fn respond_after_commit(
         records: Vec<GroupRecord>,
         token: RequestToken,
         response: impl Into<DeferredResponse>,
-    ) -> GroupOutcome {
-        let follow_ups = vec![GroupPostCommit::Respond { token, response: response.into() }];
-        GroupOutcome { records, follow_ups, waits_for_earlier: true, ..GroupOutcome::default() }
+    ) -> GroupOperationResult {
+        let follow_ups = vec![GroupWriteFollowUp::Respond { token, response: response.into() }];
+        GroupOperationResult { records, follow_ups, waits_for_earlier: true, ..GroupOperationResult::default() }
     }
 }
 
 impl GroupShard {
-    fn runtime_mut(&mut self, kind: GroupKind, id: &str) -> Option<&mut GroupRuntimeState> {
+    fn runtime_mut(&mut self, kind: ModernGroupKind, id: &str) -> Option<&mut GroupRuntimeState> {
         match kind {
-            GroupKind::Consumer => self.consumers.get_mut(id),
-            GroupKind::Share => self.shares.get_mut(id).map(|group| &mut group.timers),
-            GroupKind::Streams => self.streams.get_mut(id).map(|group| &mut group.timers),
+            ModernGroupKind::Consumer => self.consumers.get_mut(id),
+            ModernGroupKind::Share => self.shares.get_mut(id).map(|group| &mut group.timers),
+            ModernGroupKind::Streams => self.streams.get_mut(id).map(|group| &mut group.timers),
         }
     }
 
     /// Whether a member is in a group with all appended changes.
-    pub(super) fn has_member(&self, kind: GroupKind, id: &str, member: &str) -> bool {
+    pub(super) fn has_member(&self, kind: ModernGroupKind, id: &str, member: &str) -> bool {
         match kind {
-            GroupKind::Consumer => self.consumer_group(id).is_some_and(|image| image.member(member).is_some()),
-            GroupKind::Share => self.share_group(id).is_some_and(|image| image.member(member).is_some()),
-            GroupKind::Streams => self.streams_group(id).is_some_and(|image| image.member(member).is_some()),
+            ModernGroupKind::Consumer => self.consumer_group(id).is_some_and(|image| image.member(member).is_some()),
+            ModernGroupKind::Share => self.share_group(id).is_some_and(|image| image.member(member).is_some()),
+            ModernGroupKind::Streams => self.streams_group(id).is_some_and(|image| image.member(member).is_some()),
         }
     }
 
     /// Cancels the timers of those members whose tombstones were written.
-    pub(super) fn clear_member_timers(&mut self, kind: GroupKind, id: &Arc<str>, members: &[Arc<str>]) {
+    pub(super) fn clear_member_timers(&mut self, kind: ModernGroupKind, id: &Arc<str>, members: &[Arc<str>]) {
         for member in members {
             if !self.has_member(kind, id, member)
                 && let Some(timers) = self.runtime_mut(kind, id)
@@ -86,7 +86,7 @@ impl GroupShard {
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
-        kind: GroupKind,
+        kind: ModernGroupKind,
         id: &Arc<str>,
     ) {
         while let Some((member, timer)) = self.runtime_mut(kind, id).and_then(|timers| timers.take_due(cx.now)) {
@@ -94,9 +94,9 @@ impl GroupShard {
                 continue;
             }
             let remove = match kind {
-                GroupKind::Consumer => GroupShard::remove_members,
-                GroupKind::Share => GroupShard::remove_share_members,
-                GroupKind::Streams => GroupShard::remove_streams_members,
+                ModernGroupKind::Consumer => GroupShard::remove_members,
+                ModernGroupKind::Share => GroupShard::remove_share_members,
+                ModernGroupKind::Streams => GroupShard::remove_streams_members,
             };
             remove(
                 self,

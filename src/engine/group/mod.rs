@@ -38,7 +38,7 @@ use crate::txn::markers::TxnMarkerId;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_protocol::peer::TxnMarker;
-pub(crate) use outcome::{GroupOutcome, GroupPostCommit};
+pub(crate) use outcome::{GroupOperationResult, GroupWriteFollowUp};
 use shard::GroupShard;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -61,7 +61,7 @@ pub fn coordinator_of(image: &MetadataImage, group: &str) -> Option<BrokerId> {
 
 /// The type of a group whose coordinator computes the assignment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum GroupKind {
+pub(crate) enum ModernGroupKind {
     Consumer,
     Share,
     Streams,
@@ -96,7 +96,7 @@ impl GroupCoordinators {
     pub(crate) fn group_for_read(
         &mut self,
         context: &CoordinatorContext,
-        kind: GroupKind,
+        kind: ModernGroupKind,
         id: &str,
     ) -> Result<&image::GroupImage, (ErrorCode, Option<String>)> {
         let shard = match self.shard_for_read(context, id) {
@@ -104,13 +104,13 @@ impl GroupCoordinators {
             found => found.map_err(|error| (error, None))?,
         };
         let reason = match (shard.committed_image().group(id), kind) {
-            (Some(group), GroupKind::Consumer) if group.consumer.exists() => return Ok(group),
-            (Some(group), GroupKind::Share) if group.share.exists() => return Ok(group),
-            (Some(group), GroupKind::Streams) if group.streams.exists() => return Ok(group),
+            (Some(group), ModernGroupKind::Consumer) if group.consumer.exists() => return Ok(group),
+            (Some(group), ModernGroupKind::Share) if group.share.exists() => return Ok(group),
+            (Some(group), ModernGroupKind::Streams) if group.streams.exists() => return Ok(group),
             (None, _) if shard.classic_group(id).is_none() => "not found",
-            (_, GroupKind::Consumer) => "is not a consumer group",
-            (_, GroupKind::Share) => "is not a share group",
-            (_, GroupKind::Streams) => "is not a streams group",
+            (_, ModernGroupKind::Consumer) => "is not a consumer group",
+            (_, ModernGroupKind::Share) => "is not a share group",
+            (_, ModernGroupKind::Streams) => "is not a streams group",
         };
         Err((ErrorCode::GroupIdNotFound, Some(format!("Group {id} {reason}."))))
     }

@@ -27,7 +27,7 @@ pub struct ClassicGroupEnv<'a> {
 
 /// What happens when records are committed, or their write fails.
 #[derive(Debug, Clone, PartialEq)]
-pub enum GroupPostCommit {
+pub enum GroupWriteFollowUp {
     /// Sends a response: this one, or one with the error of the write.
     Respond {
         token: RequestToken,
@@ -66,7 +66,7 @@ pub enum GroupPostCommit {
 
 /// The result of a group operation: immediate responses, records to append, follow-ups for their commit, and events.
 #[derive(Debug, Default)]
-pub struct GroupOutcome {
+pub struct GroupOperationResult {
     /// Responses that are sent at once.
     pub responses: Vec<(RequestToken, Response)>,
     /// The records to append.
@@ -74,14 +74,14 @@ pub struct GroupOutcome {
     /// The producer and epoch of the transaction that contains the records, if there is one.
     pub producer: Option<(i64, i16)>,
     /// What follows when the records are committed; at once if there are none.
-    pub follow_ups: Vec<GroupPostCommit>,
+    pub follow_ups: Vec<GroupWriteFollowUp>,
     /// Even without records, `follow_ups` wait for the commit of earlier writes, whose state their responses contain.
     pub waits_for_earlier: bool,
     /// The events to emit.
     pub events: Vec<GroupEvent>,
 }
 
-impl GroupOutcome {
+impl GroupOperationResult {
     /// Sends a response at once.
     pub fn respond(&mut self, token: RequestToken, response: impl Into<Response>) {
         self.responses.push((token, response.into()));

@@ -7,7 +7,7 @@
 use crate::coordinator::DeferredResponse;
 use crate::group::classic::{ClassicGroup, ClassicGroupState, ClassicGroupTimer};
 use crate::group::member::{JoinGroupParams, WaitingGroupRequest};
-use crate::group::outcome::{ClassicGroupEnv, GroupOutcome, GroupPostCommit};
+use crate::group::outcome::{ClassicGroupEnv, GroupOperationResult, GroupWriteFollowUp};
 use crate::group::responses::{self, JoinGroupResult, join_error_response};
 use crate::io::RequestToken;
 use crate::observe::GroupEvent;
@@ -30,8 +30,8 @@ const MIN_STATIC_REJOIN_WAIT_MS: u64 = 100;
 
 impl ClassicGroup {
     /// Handles a JoinGroup. The group exists, or was just created.
-    pub fn join(&mut self, env: &ClassicGroupEnv, join: JoinGroupParams, out: &mut GroupOutcome) {
-        let reject = |out: &mut GroupOutcome, member: &str, error: ErrorCode| {
+    pub fn join(&mut self, env: &ClassicGroupEnv, join: JoinGroupParams, out: &mut GroupOperationResult) {
+        let reject = |out: &mut GroupOperationResult, member: &str, error: ErrorCode| {
             out.respond(join.request.token, join_error_response(join.request, member, error));
         };
         if !self.has_capacity_for(&join.member, env.config.group_max_size) {
@@ -54,7 +54,7 @@ impl ClassicGroup {
         self.rejoin(env, &join, out);
     }
 
-    fn join_new_member(&mut self, env: &ClassicGroupEnv, join: &JoinGroupParams, out: &mut GroupOutcome) {
+    fn join_new_member(&mut self, env: &ClassicGroupEnv, join: &JoinGroupParams, out: &mut GroupOperationResult) {
         let id = Arc::clone(&join.new_member);
         match &join.instance {
             Some(instance) => match self.static_members.get(instance).cloned() {
@@ -70,7 +70,7 @@ impl ClassicGroup {
     }
 
     /// A known member joins again.
-    fn rejoin(&mut self, env: &ClassicGroupEnv, join: &JoinGroupParams, out: &mut GroupOutcome) {
+    fn rejoin(&mut self, env: &ClassicGroupEnv, join: &JoinGroupParams, out: &mut GroupOperationResult) {
         let member = &self.members[&join.member];
         let is_same = member.protocols == join.protocols;
         let reason = join.reason.as_deref().unwrap_or("not given");
@@ -103,7 +103,7 @@ impl ClassicGroup {
         env: &ClassicGroupEnv,
         id: &Arc<str>,
         join: &JoinGroupParams,
-        out: &mut GroupOutcome,
+        out: &mut GroupOperationResult,
     ) {
         if self.state == ClassicGroupState::PreparingRebalance && self.was_empty {
             self.has_new_member = true;
@@ -118,14 +118,14 @@ impl ClassicGroup {
         env: &ClassicGroupEnv,
         join: &JoinGroupParams,
         cause: String,
-        out: &mut GroupOutcome,
+        out: &mut GroupOperationResult,
     ) {
         self.update_member(&Arc::clone(&join.member), join, out);
         self.rebalance_or_complete(env, cause, out);
     }
 
     /// Updates a member from its new JoinGroup. An earlier JoinGroup that still waits gets an error.
-    fn update_member(&mut self, id: &Arc<str>, join: &JoinGroupParams, out: &mut GroupOutcome) {
+    fn update_member(&mut self, id: &Arc<str>, join: &JoinGroupParams, out: &mut GroupOperationResult) {
         let Some(member) = self.members.get_mut(id) else { return };
         member.protocols.clone_from(&join.protocols);
         member.rebalance_timeout_ms = join.rebalance_timeout_ms;
@@ -141,7 +141,7 @@ impl ClassicGroup {
         env: &ClassicGroupEnv,
         old: &Arc<str>,
         join: &JoinGroupParams,
-        out: &mut GroupOutcome,
+        out: &mut GroupOperationResult,
     ) {
         let new = Arc::clone(&join.new_member);
         let old_leader = self.leader.clone().unwrap_or_else(|| Arc::from(""));
@@ -165,7 +165,7 @@ impl ClassicGroup {
                 };
                 out.records.push(self.to_record(&self.member_assignments()));
                 let (group, old) = (Arc::clone(&self.id), Arc::clone(old));
-                out.follow_ups.push(GroupPostCommit::StaticMemberReplaced {
+                out.follow_ups.push(GroupWriteFollowUp::StaticMemberReplaced {
                     group,
                     old,
                     new,
@@ -187,7 +187,7 @@ impl ClassicGroup {
     }
 
     /// Fails the waiting requests of a static member that another client has replaced.
-    fn fence_static_member(&mut self, old: &Arc<str>, out: &mut GroupOutcome) {
+    fn fence_static_member(&mut self, old: &Arc<str>, out: &mut GroupOperationResult) {
         let Some(member) = self.members.get_mut(old) else { return };
         if let Some(request) = member.joining.take() {
             out.respond(request.token, join_error_response(request, old, ErrorCode::FencedInstanceId));
@@ -207,7 +207,7 @@ impl ClassicGroup {
         (old, new): (&Arc<str>, &Arc<str>),
         (token, response): (RequestToken, DeferredResponse),
         result: Result<(), ErrorCode>,
-        out: &mut GroupOutcome,
+        out: &mut GroupOperationResult,
     ) {
         let waits =
             self.members.get(new).and_then(|member| member.joining).is_some_and(|request| request.token == token);
@@ -227,7 +227,12 @@ impl ClassicGroup {
         out.respond(token, response.into_response(result));
     }
 
-    pub(super) fn rebalance_or_complete(&mut self, env: &ClassicGroupEnv, cause: String, out: &mut GroupOutcome) {
+    pub(super) fn rebalance_or_complete(
+        &mut self,
+        env: &ClassicGroupEnv,
+        cause: String,
+        out: &mut GroupOperationResult,
+    ) {
         if self.state == ClassicGroupState::PreparingRebalance {
             self.maybe_complete_join(env, out);
         } else {
@@ -236,7 +241,7 @@ impl ClassicGroup {
     }
 
     /// Starts a rebalance: all members have to rejoin.
-    pub(super) fn prepare_rebalance(&mut self, env: &ClassicGroupEnv, cause: String, out: &mut GroupOutcome) {
+    pub(super) fn prepare_rebalance(&mut self, env: &ClassicGroupEnv, cause: String, out: &mut GroupOperationResult) {
         if self.state == ClassicGroupState::CompletingRebalance {
             self.reset_assignment(env, ErrorCode::RebalanceInProgress, out);
         }
@@ -260,7 +265,7 @@ impl ClassicGroup {
         self.pending_members.is_empty() && self.members.values().all(|member| member.joining.is_some())
     }
 
-    fn complete_join_or_wait(&mut self, env: &ClassicGroupEnv, out: &mut GroupOutcome) {
+    fn complete_join_or_wait(&mut self, env: &ClassicGroupEnv, out: &mut GroupOperationResult) {
         self.clear_join_deadline();
         if self.has_all_joined() {
             self.complete_join(env, out);
@@ -270,14 +275,14 @@ impl ClassicGroup {
     }
 
     /// Ends the wait for members if all have joined. A new group still waits for its initial delay.
-    pub(super) fn maybe_complete_join(&mut self, env: &ClassicGroupEnv, out: &mut GroupOutcome) {
+    pub(super) fn maybe_complete_join(&mut self, env: &ClassicGroupEnv, out: &mut GroupOperationResult) {
         if self.state == ClassicGroupState::PreparingRebalance && !self.was_empty && self.has_all_joined() {
             self.complete_join(env, out);
         }
     }
 
     /// The initial delay of a new group is over. New members extend it, up to the longest rebalance timeout.
-    pub(super) fn on_initial_delay_due(&mut self, env: &ClassicGroupEnv, out: &mut GroupOutcome) {
+    pub(super) fn on_initial_delay_due(&mut self, env: &ClassicGroupEnv, out: &mut GroupOperationResult) {
         if self.has_new_member && self.initial_delay_left_ms != 0 {
             self.has_new_member = false;
             let delay_ms = env.config.group_initial_rebalance_delay_ms.min(self.initial_delay_left_ms);
@@ -289,7 +294,7 @@ impl ClassicGroup {
     }
 
     /// Starts the next generation with the members that have joined, and with all static members.
-    pub(super) fn complete_join(&mut self, env: &ClassicGroupEnv, out: &mut GroupOutcome) {
+    pub(super) fn complete_join(&mut self, env: &ClassicGroupEnv, out: &mut GroupOperationResult) {
         self.clear_join_deadline();
         let is_late =
             |member: &&crate::group::member::ClassicGroupMember| member.joining.is_none() && member.instance.is_none();

@@ -6,7 +6,9 @@
 //! Kafka 4: offsets in version 4 (1 if they have their own expiry time), groups in version 3. All versions are read. An
 //! unknown type is no error, because a later broker may have written it.
 
-use crate::coordinator::fields::{MalformedRecordError, RecordFieldReader, put_legacy_string, put_string, put_varint};
+use crate::coordinator::fields::{
+    CoordinatorDecodeError, CoordinatorRecordReader, put_legacy_string, put_string, put_varint,
+};
 use crate::group::consumer::record::ConsumerGroupRecord;
 use crate::group::share::record::ShareGroupRecord;
 use crate::group::streams::record::StreamsGroupRecord;
@@ -149,8 +151,8 @@ impl GroupRecord {
     ///
     /// # Errors
     /// If the bytes do not match their type and version.
-    pub fn read(key: &[u8], value: Option<&[u8]>) -> Result<Option<GroupRecord>, MalformedRecordError> {
-        let mut key = RecordFieldReader::for_key(key);
+    pub fn read(key: &[u8], value: Option<&[u8]>) -> Result<Option<GroupRecord>, CoordinatorDecodeError> {
+        let mut key = CoordinatorRecordReader::for_key(key);
         let kind = key.read_i16()?;
         if OFFSET_KEYS.contains(&kind) {
             let (group, topic, partition) = (key.read_string()?, key.read_string()?, key.read_i32()?);
@@ -207,8 +209,8 @@ fn write_offset(value: &CommittedOffset) -> Bytes {
     to.freeze()
 }
 
-fn read_offset(bytes: &[u8]) -> Result<CommittedOffset, MalformedRecordError> {
-    let (version, mut from) = RecordFieldReader::for_value(bytes, FLEXIBLE_FROM)?;
+fn read_offset(bytes: &[u8]) -> Result<CommittedOffset, CoordinatorDecodeError> {
+    let (version, mut from) = CoordinatorRecordReader::for_value(bytes, FLEXIBLE_FROM)?;
     let offset = from.read_i64()?;
     let leader_epoch = if version >= 3 { from.read_i32()? } else { -1 };
     let metadata = from.read_string()?;
@@ -218,7 +220,7 @@ fn read_offset(bytes: &[u8]) -> Result<CommittedOffset, MalformedRecordError> {
     let mut topic_id = TopicId::NONE;
     for (tag, bytes) in from.read_tagged_fields()? {
         if tag == TOPIC_ID_TAG {
-            topic_id = TopicId(uuid::Uuid::from_slice(bytes).map_err(|_| MalformedRecordError)?);
+            topic_id = TopicId(uuid::Uuid::from_slice(bytes).map_err(|_| CoordinatorDecodeError)?);
         }
     }
     Ok(CommittedOffset { offset, leader_epoch, metadata, committed_at_ms, expires_at_ms, topic_id })
@@ -248,14 +250,14 @@ fn write_group(value: &ClassicGroupMetadata) -> Bytes {
     to.freeze()
 }
 
-fn read_group(bytes: &[u8]) -> Result<ClassicGroupMetadata, MalformedRecordError> {
-    let (version, mut from) = RecordFieldReader::for_value(bytes, FLEXIBLE_FROM)?;
+fn read_group(bytes: &[u8]) -> Result<ClassicGroupMetadata, CoordinatorDecodeError> {
+    let (version, mut from) = CoordinatorRecordReader::for_value(bytes, FLEXIBLE_FROM)?;
     let protocol_type = from.read_string()?;
     let generation = from.read_i32()?;
     let protocol = from.read_nullable_string()?;
     let leader = from.read_nullable_string()?;
     let state_since_ms = if version >= 2 { Some(from.read_i64()?).filter(|at| *at >= 0) } else { None };
-    let count = from.read_array_length()?.ok_or(MalformedRecordError)?;
+    let count = from.read_array_length()?.ok_or(CoordinatorDecodeError)?;
     // Limits the preallocation, because the count may be wrong.
     let mut members = Vec::with_capacity(count.min(64));
     for _ in 0..count {
@@ -264,7 +266,7 @@ fn read_group(bytes: &[u8]) -> Result<ClassicGroupMetadata, MalformedRecordError
     Ok(ClassicGroupMetadata { protocol_type, generation, protocol, leader, state_since_ms, members })
 }
 
-fn read_member(version: i16, from: &mut RecordFieldReader) -> Result<GenerationMember, MalformedRecordError> {
+fn read_member(version: i16, from: &mut CoordinatorRecordReader) -> Result<GenerationMember, CoordinatorDecodeError> {
     let member = from.read_string()?;
     let instance = if version >= 3 { from.read_nullable_string()? } else { None };
     let (client_id, client_host) = (from.read_string()?, from.read_string()?);
@@ -405,12 +407,16 @@ mod tests {
         for record in [offset(None), group()] {
             let (key, value) = (record.encode_key(), record.encode_value().expect("a value"));
             for cut in 0..key.len() {
-                assert_eq!(GroupRecord::read(&key[..cut], Some(&value)), Err(MalformedRecordError), "key cut at {cut}");
+                assert_eq!(
+                    GroupRecord::read(&key[..cut], Some(&value)),
+                    Err(CoordinatorDecodeError),
+                    "key cut at {cut}"
+                );
             }
             for cut in 0..value.len() {
                 assert_eq!(
                     GroupRecord::read(&key, Some(&value[..cut])),
-                    Err(MalformedRecordError),
+                    Err(CoordinatorDecodeError),
                     "value cut at {cut}"
                 );
             }

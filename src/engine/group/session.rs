@@ -5,7 +5,7 @@
 
 use crate::group::classic::{ClassicGroup, ClassicGroupState, ClassicGroupTimer};
 use crate::group::member::WaitingGroupRequest;
-use crate::group::outcome::{ClassicGroupEnv, GroupOutcome, GroupPostCommit};
+use crate::group::outcome::{ClassicGroupEnv, GroupOperationResult, GroupWriteFollowUp};
 use crate::group::responses::{self, join_error_response};
 use crate::observe::GroupEvent;
 use crate::time::format_duration;
@@ -34,9 +34,9 @@ pub struct SyncGroupParams {
 
 impl ClassicGroup {
     /// SyncGroup.
-    pub fn sync(&mut self, env: &ClassicGroupEnv, sync: SyncGroupParams, out: &mut GroupOutcome) {
+    pub fn sync(&mut self, env: &ClassicGroupEnv, sync: SyncGroupParams, out: &mut GroupOperationResult) {
         let request = sync.request;
-        let reject = |out: &mut GroupOutcome, error: ErrorCode| {
+        let reject = |out: &mut GroupOperationResult, error: ErrorCode| {
             out.respond(request.token, responses::sync_response(request.version, error, None, None, Bytes::new()));
         };
         let checked = self.check_member(&sync.member, sync.instance.as_deref()).and_then(|()| self.check_sync(&sync));
@@ -92,12 +92,12 @@ impl ClassicGroup {
     }
 
     /// Writes the leader's assignment. Members that it omits get an empty one.
-    fn store_assignment(&mut self, requested: BTreeMap<Arc<str>, Bytes>, out: &mut GroupOutcome) {
+    fn store_assignment(&mut self, requested: BTreeMap<Arc<str>, Bytes>, out: &mut GroupOperationResult) {
         let assignment: BTreeMap<Arc<str>, Bytes> =
             self.members.keys().map(|id| (Arc::clone(id), requested.get(id).cloned().unwrap_or_default())).collect();
         out.records.push(self.to_record(&assignment));
         let (group, generation) = (Arc::clone(&self.id), self.generation);
-        out.follow_ups.push(GroupPostCommit::SendAssignments { group, generation, assignment });
+        out.follow_ups.push(GroupWriteFollowUp::SendAssignments { group, generation, assignment });
     }
 
     /// The assignment of a generation is committed, or its write failed.
@@ -106,7 +106,7 @@ impl ClassicGroup {
         env: &ClassicGroupEnv,
         generation: i32,
         outcome: Result<BTreeMap<Arc<str>, Bytes>, ErrorCode>,
-        out: &mut GroupOutcome,
+        out: &mut GroupOperationResult,
     ) {
         // Another rebalance may have started meanwhile: the assignment is obsolete.
         if self.state != ClassicGroupState::CompletingRebalance || self.generation != generation {
@@ -130,14 +130,14 @@ impl ClassicGroup {
     }
 
     /// Clears all assignments and answers waiting SyncGroup requests with an error.
-    pub(super) fn reset_assignment(&mut self, env: &ClassicGroupEnv, error: ErrorCode, out: &mut GroupOutcome) {
+    pub(super) fn reset_assignment(&mut self, env: &ClassicGroupEnv, error: ErrorCode, out: &mut GroupOperationResult) {
         for member in self.members.values_mut() {
             member.assignment = Bytes::new();
         }
         self.complete_syncs(env, error, out);
     }
 
-    fn complete_syncs(&mut self, env: &ClassicGroupEnv, error: ErrorCode, out: &mut GroupOutcome) {
+    fn complete_syncs(&mut self, env: &ClassicGroupEnv, error: ErrorCode, out: &mut GroupOperationResult) {
         let ids: Vec<Arc<str>> = self.members.keys().cloned().collect();
         for id in ids {
             let Some(member) = self.members.get_mut(&id) else { continue };
@@ -192,7 +192,12 @@ impl ClassicGroup {
     ///
     /// # Errors
     /// `UNKNOWN_MEMBER_ID` or `FENCED_INSTANCE_ID`.
-    pub fn leave(&mut self, member: &str, instance: Option<&str>, out: &mut GroupOutcome) -> Result<(), ErrorCode> {
+    pub fn leave(
+        &mut self,
+        member: &str,
+        instance: Option<&str>,
+        out: &mut GroupOperationResult,
+    ) -> Result<(), ErrorCode> {
         if self.remove_pending_member(member) {
             return Ok(());
         }
@@ -210,7 +215,7 @@ impl ClassicGroup {
     }
 
     /// Members have left: rebalances if necessary.
-    pub fn on_members_left(&mut self, env: &ClassicGroupEnv, cause: String, out: &mut GroupOutcome) {
+    pub fn on_members_left(&mut self, env: &ClassicGroupEnv, cause: String, out: &mut GroupOperationResult) {
         match self.state {
             ClassicGroupState::Empty => {}
             ClassicGroupState::PreparingRebalance => self.maybe_complete_join(env, out),
@@ -220,7 +225,7 @@ impl ClassicGroup {
         }
     }
 
-    fn remove_member(&mut self, id: &str, out: &mut GroupOutcome) {
+    fn remove_member(&mut self, id: &str, out: &mut GroupOperationResult) {
         let Some(member) = self.take_member(id) else { return };
         let error = ErrorCode::UnknownMemberId;
         if let Some(request) = member.joining {
@@ -232,7 +237,7 @@ impl ClassicGroup {
     }
 
     /// Handles all timers that have expired.
-    pub fn on_due(&mut self, env: &ClassicGroupEnv, out: &mut GroupOutcome) {
+    pub fn on_due(&mut self, env: &ClassicGroupEnv, out: &mut GroupOperationResult) {
         while let Some((due_at, _)) = self.timers.first() {
             if *due_at > env.now {
                 break;
@@ -256,7 +261,7 @@ impl ClassicGroup {
         }
     }
 
-    fn expire_member(&mut self, env: &ClassicGroupEnv, id: &Arc<str>, out: &mut GroupOutcome) {
+    fn expire_member(&mut self, env: &ClassicGroupEnv, id: &Arc<str>, out: &mut GroupOperationResult) {
         if self.pending_members.remove(id).is_some() {
             return self.maybe_complete_join(env, out);
         }
@@ -271,7 +276,7 @@ impl ClassicGroup {
     }
 
     /// Removes members that joined but never sent SyncGroup.
-    fn expire_syncs(&mut self, env: &ClassicGroupEnv, out: &mut GroupOutcome) {
+    fn expire_syncs(&mut self, env: &ClassicGroupEnv, out: &mut GroupOperationResult) {
         if !matches!(self.state, ClassicGroupState::CompletingRebalance | ClassicGroupState::Stable)
             || self.pending_sync.is_empty()
         {
@@ -286,7 +291,7 @@ impl ClassicGroup {
     }
 
     /// The broker is no longer the coordinator: answers waiting requests, so that their clients look for the new one.
-    pub fn fail_waiting_requests(&mut self, error: ErrorCode, out: &mut GroupOutcome) {
+    pub fn fail_waiting_requests(&mut self, error: ErrorCode, out: &mut GroupOperationResult) {
         for (id, member) in &mut self.members {
             if let Some(request) = member.joining.take() {
                 out.respond(request.token, join_error_response(request, id, error));

@@ -15,7 +15,7 @@ use crate::group::consumer::record::ConsumerGroupRecord;
 use crate::group::consumer::timers::GroupRuntimeState;
 use crate::group::image::{GroupImageChange, GroupShardImage};
 use crate::group::member::JoinGroupParams;
-use crate::group::outcome::{ClassicGroupEnv, GroupOutcome, GroupPostCommit};
+use crate::group::outcome::{ClassicGroupEnv, GroupOperationResult, GroupWriteFollowUp};
 use crate::group::record::{CommittedOffset, GroupRecord};
 use crate::group::share::ShareGroupRuntime;
 use crate::group::share::image::ShareGroupImage;
@@ -24,7 +24,7 @@ use crate::group::shared_state::CrossShardGroupState;
 use crate::group::streams::StreamsGroupRuntime;
 use crate::group::streams::image::StreamsGroupImage;
 use crate::group::streams::record::StreamsGroupRecord;
-use crate::group::{GroupKind, OFFSETS_TOPIC, offsets, responses};
+use crate::group::{ModernGroupKind, OFFSETS_TOPIC, offsets, responses};
 use crate::io::Ctx;
 use crate::log::is_commit_marker;
 use crate::mutant::Mutant;
@@ -45,7 +45,7 @@ use std::sync::Arc;
 /// The group coordinator of one partition of `__consumer_offsets` (Kafka's `GroupCoordinatorShard`).
 #[derive(Debug, Clone)]
 pub struct GroupShard {
-    partition: CoordinatorPartition<Vec<GroupPostCommit>>,
+    partition: CoordinatorPartition<Vec<GroupWriteFollowUp>>,
     /// The state from the complete log, for decisions.
     pub(super) appended: GroupShardImage,
     /// The state up to the high watermark, for responses to clients.
@@ -135,9 +135,9 @@ impl GroupShard {
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
         id: &Arc<str>,
-        action: impl FnOnce(&mut ClassicGroup, &ClassicGroupEnv, &mut GroupOutcome) -> R,
+        action: impl FnOnce(&mut ClassicGroup, &ClassicGroupEnv, &mut GroupOperationResult) -> R,
     ) -> Option<R> {
-        let mut outcome = GroupOutcome::default();
+        let mut outcome = GroupOperationResult::default();
         let env = classic_env(cx, context);
         let result = self.classic_groups.get_mut(id).map(|group| action(group, &env, &mut outcome));
         self.reschedule(id);
@@ -157,7 +157,12 @@ impl GroupShard {
 
     /// Applies an outcome: emits its events, sends its responses and appends its records. Its follow-ups wait for the
     /// commit.
-    pub(crate) fn apply_outcome(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext, outcome: GroupOutcome) {
+    pub(crate) fn apply_outcome(
+        &mut self,
+        cx: &mut Ctx,
+        context: &mut CoordinatorContext,
+        outcome: GroupOperationResult,
+    ) {
         let mut queue = VecDeque::from([outcome]);
         while let Some(outcome) = queue.pop_front() {
             for event in outcome.events {
@@ -299,7 +304,7 @@ impl GroupShard {
         let commits = marker.commits || cx.has_mutant(Mutant::AbortedOffsetsCount);
         self.apply_uncommitted(end, GroupImageChange::TransactionEnded { producer_id: marker.producer_id, commits });
         let deadline = cx.now.plus_millis(context.env.config.offsets_commit_timeout_ms);
-        self.partition.await_commit(end, deadline, vec![GroupPostCommit::MarkerWritten(slot)]);
+        self.partition.await_commit(end, deadline, vec![GroupWriteFollowUp::MarkerWritten(slot)]);
         Ok(())
     }
 
@@ -308,38 +313,38 @@ impl GroupShard {
         &mut self,
         cx: &Ctx,
         context: &CoordinatorContext,
-        follow_up: GroupPostCommit,
+        follow_up: GroupWriteFollowUp,
         result: Result<(), ErrorCode>,
-    ) -> GroupOutcome {
-        let mut out = GroupOutcome::default();
+    ) -> GroupOperationResult {
+        let mut out = GroupOperationResult::default();
         let result = result.map_err(map_write_error);
         let env = classic_env(cx, context);
         let touched = match follow_up {
-            GroupPostCommit::Respond { token, response: deferred } => {
+            GroupWriteFollowUp::Respond { token, response: deferred } => {
                 out.respond(token, deferred.into_response(result));
                 None
             }
-            GroupPostCommit::SendAssignments { group: id, generation, assignment } => {
+            GroupWriteFollowUp::SendAssignments { group: id, generation, assignment } => {
                 if let Some(group) = self.classic_groups.get_mut(&id) {
                     group.on_assignment_committed(&env, generation, result.map(|()| assignment), &mut out);
                 }
                 Some(id)
             }
-            GroupPostCommit::StaticMemberReplaced { group: id, old, new, token, response: deferred } => {
+            GroupWriteFollowUp::StaticMemberReplaced { group: id, old, new, token, response: deferred } => {
                 if let Some(group) = self.classic_groups.get_mut(&id) {
                     group.on_replace_committed(&env, (&old, &new), (token, deferred), result, &mut out);
                 }
                 Some(id)
             }
-            GroupPostCommit::GroupDeleted { request, index } => {
+            GroupWriteFollowUp::GroupDeleted { request, index } => {
                 self.deletion_results.push((request, index, result.err().unwrap_or(ErrorCode::None)));
                 None
             }
-            GroupPostCommit::MarkerWritten(index) => {
+            GroupWriteFollowUp::MarkerWritten(index) => {
                 self.marker_results.push((index, result.err().unwrap_or(ErrorCode::None)));
                 None
             }
-            GroupPostCommit::ShareWork(work) => {
+            GroupWriteFollowUp::ShareWork(work) => {
                 self.share_operations.push((*work, result));
                 None
             }
@@ -419,11 +424,11 @@ impl GroupShard {
             return self.deletion_results.push((request, index, error));
         }
         let image = self.appended.group(id);
-        let outcome = GroupOutcome {
+        let outcome = GroupOperationResult {
             records: self.txn_offset_tombstones(id).chain(offsets::group_tombstones(id, image)).collect(),
-            follow_ups: vec![GroupPostCommit::GroupDeleted { request, index }],
+            follow_ups: vec![GroupWriteFollowUp::GroupDeleted { request, index }],
             events: vec![GroupEvent::Deleted { group: id.to_string() }],
-            ..GroupOutcome::default()
+            ..GroupOperationResult::default()
         };
         self.apply_outcome(cx, context, outcome);
     }
@@ -457,7 +462,7 @@ impl GroupShard {
                 records.extend(stale.map(|(partition, _)| offsets::offset_tombstone(group, topic, *partition)));
             }
         }
-        self.apply_outcome(cx, context, GroupOutcome { records, ..GroupOutcome::default() });
+        self.apply_outcome(cx, context, GroupOperationResult { records, ..GroupOperationResult::default() });
         self.remove_deleted_topic_states(cx, context);
     }
 
@@ -479,7 +484,7 @@ impl GroupShard {
                     .flat_map(|image| offsets::expired_consumer_tombstones(id, image, cx.wall.0, retention_ms)),
             );
         }
-        self.apply_outcome(cx, context, GroupOutcome { records, ..GroupOutcome::default() });
+        self.apply_outcome(cx, context, GroupOperationResult { records, ..GroupOperationResult::default() });
     }
 }
 
@@ -487,13 +492,13 @@ impl CoordinatorShard for GroupShard {
     const TOPIC: &'static str = OFFSETS_TOPIC;
     const LOADING_REASON: &'static str = "a group coordinator loads";
     const WRITE_TIMEOUT_REASON: &'static str = "a group's write times out";
-    type FollowUp = Vec<GroupPostCommit>;
+    type FollowUp = Vec<GroupWriteFollowUp>;
     type Shared = CrossShardGroupState;
 
     fn new(
         cx: &Ctx,
         context: &CoordinatorContext,
-        partition: CoordinatorPartition<Vec<GroupPostCommit>>,
+        partition: CoordinatorPartition<Vec<GroupWriteFollowUp>>,
     ) -> GroupShard {
         GroupShard {
             partition,
@@ -512,11 +517,11 @@ impl CoordinatorShard for GroupShard {
         }
     }
 
-    fn partition(&self) -> &CoordinatorPartition<Vec<GroupPostCommit>> {
+    fn partition(&self) -> &CoordinatorPartition<Vec<GroupWriteFollowUp>> {
         &self.partition
     }
 
-    fn partition_mut(&mut self) -> &mut CoordinatorPartition<Vec<GroupPostCommit>> {
+    fn partition_mut(&mut self) -> &mut CoordinatorPartition<Vec<GroupWriteFollowUp>> {
         &mut self.partition
     }
 
@@ -601,7 +606,7 @@ impl CoordinatorShard for GroupShard {
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
-        after: Vec<GroupPostCommit>,
+        after: Vec<GroupWriteFollowUp>,
         result: Result<(), ErrorCode>,
     ) {
         for after in after {
@@ -619,11 +624,11 @@ impl CoordinatorShard for GroupShard {
     fn on_due(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext) {
         while let Some(id) = self.due.first_expired_key(cx.now) {
             if self.consumers.contains_key(&id) {
-                self.on_members_due(cx, context, GroupKind::Consumer, &id);
+                self.on_members_due(cx, context, ModernGroupKind::Consumer, &id);
             } else if self.shares.contains_key(&id) {
-                self.on_members_due(cx, context, GroupKind::Share, &id);
+                self.on_members_due(cx, context, ModernGroupKind::Share, &id);
             } else if self.streams.contains_key(&id) {
-                self.on_members_due(cx, context, GroupKind::Streams, &id);
+                self.on_members_due(cx, context, ModernGroupKind::Streams, &id);
             } else {
                 self.with_classic_group(cx, context, &id, |group, env, out| group.on_due(env, out));
             }
@@ -642,17 +647,19 @@ impl CoordinatorShard for GroupShard {
 
     fn unload(mut self, cx: &mut Ctx, shared: &mut CrossShardGroupState) {
         let (id, error) = (self.id(), ErrorCode::NotCoordinator);
-        let mut out = GroupOutcome::default();
+        let mut out = GroupOperationResult::default();
         for after in self.partition.take_all_follow_ups().into_iter().flatten() {
             match after {
-                GroupPostCommit::Respond { token, response: deferred } => {
+                GroupWriteFollowUp::Respond { token, response: deferred } => {
                     out.respond(token, deferred.into_response(Err(error)))
                 }
-                GroupPostCommit::GroupDeleted { request, index } => self.deletion_results.push((request, index, error)),
-                GroupPostCommit::MarkerWritten(index) => self.marker_results.push((index, error)),
-                GroupPostCommit::ShareWork(work) => self.share_operations.push((*work, Err(error))),
+                GroupWriteFollowUp::GroupDeleted { request, index } => {
+                    self.deletion_results.push((request, index, error))
+                }
+                GroupWriteFollowUp::MarkerWritten(index) => self.marker_results.push((index, error)),
+                GroupWriteFollowUp::ShareWork(work) => self.share_operations.push((*work, Err(error))),
                 // These requests wait as members of their groups, which answer them.
-                GroupPostCommit::SendAssignments { .. } | GroupPostCommit::StaticMemberReplaced { .. } => {}
+                GroupWriteFollowUp::SendAssignments { .. } | GroupWriteFollowUp::StaticMemberReplaced { .. } => {}
             }
         }
         for group in self.classic_groups.values_mut() {

@@ -5,9 +5,9 @@ use crate::config::ClusterConfig;
 use crate::controller::configs::{consumer_group_timeouts, streams_group_settings};
 use crate::controller::image::MetadataImage;
 use crate::group::GroupCoordinators;
-use crate::group::classic::{CONSUMER_PROTOCOL_TYPE, ClassicGroup, ClassicGroupState, RebalanceInfo};
+use crate::group::classic::{CONSUMER_PROTOCOL_TYPE, ClassicGroup, ClassicGroupState, RebalanceStart};
 use crate::group::consumer::image::{ConsumerGroupImage, ConsumerGroupState};
-use crate::group::consumer::record::{ConsumerGroupMember, MemberState, PartitionSet};
+use crate::group::consumer::record::{ConsumerGroupMember, MemberReconciliationState, PartitionSet};
 use crate::group::consumer::timers::MemberTimer;
 use crate::group::consumer::update;
 use crate::group::image::CommittedOffsetMap;
@@ -62,7 +62,7 @@ pub struct GroupMemberSnapshot {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberReconciliation {
     pub epoch: i32,
-    pub state: MemberState,
+    pub state: MemberReconciliationState,
     /// Topics and partitions that it has to revoke, and may still use.
     #[serde(rename = "gives_back")]
     pub pending_revocation: Vec<(String, i32)>,
@@ -106,7 +106,7 @@ pub struct GroupSnapshot {
     /// The committed offsets, by topic and partition.
     pub offsets: CommittedOffsetMap,
     /// The last rebalances that this coordinator saw, the latest last.
-    pub rebalances: Vec<RebalanceInfo>,
+    pub rebalances: Vec<RebalanceStart>,
 }
 
 impl GroupCoordinators {
@@ -186,7 +186,7 @@ fn share_snapshot(
             session_timeout_ms,
             progress: Some(MemberReconciliation {
                 epoch: current.epoch,
-                state: MemberState::Stable,
+                state: MemberReconciliationState::Stable,
                 pending_revocation: Vec::new(),
                 target: owns.clone(),
                 is_classic: false,
@@ -195,7 +195,7 @@ fn share_snapshot(
         }
     };
     let members: Vec<GroupMemberSnapshot> = group.members().map(member).collect();
-    let is_committed = |rebalance: &&RebalanceInfo| rebalance.generation < group.epoch();
+    let is_committed = |rebalance: &&RebalanceStart| rebalance.generation < group.epoch();
     GroupSnapshot {
         group: Arc::clone(id),
         partition: shard.id().partition,
@@ -253,7 +253,7 @@ fn consumer_snapshot(
     };
     let state = group.state();
     // An uncommitted rebalance would look like the cause of the previous state.
-    let is_committed = |rebalance: &&RebalanceInfo| rebalance.generation < group.epoch();
+    let is_committed = |rebalance: &&RebalanceStart| rebalance.generation < group.epoch();
     GroupSnapshot {
         group: Arc::clone(id),
         partition: shard.id().partition,

@@ -24,7 +24,7 @@ mod model_tests;
 mod testing;
 
 pub use append::{AppendError, InvalidRecordError, LogAppendInfo};
-pub use cleaner::{CleanerStats, CleaningPass, CleaningPriority, CleaningProgress};
+pub use cleaner::{CleanerStats, CleaningPass, CleaningPriority, CleaningStepResult};
 pub use partition_log::PartitionLog;
 pub use producer_state::{ProducerSummary, is_commit_marker};
 pub use read::TimestampAndOffset;

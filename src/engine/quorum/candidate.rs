@@ -11,7 +11,7 @@ use crate::io::{Ctx, Wake};
 use crate::mutant::Mutant;
 use crate::observe::{EventKind, VoteDecision, VoteRejection};
 use crate::quorum::voters::ReplicaKey;
-use crate::quorum::{ElectionState, Quorum, RETRY_BACKOFF_MS, RoleState, SentQuorumRequest};
+use crate::quorum::{Quorum, QuorumElectionState, QuorumRoleState, RETRY_BACKOFF_MS, SentQuorumRequest};
 use crate::rpc::RpcTracker;
 use crate::time::Instant;
 use kafkarium_protocol::error::ErrorCode;
@@ -71,22 +71,23 @@ impl Quorum {
         let deadline = self.settings.election_deadline(cx.now, cx.rng);
         let mut state = CandidateState::new(cx.now, deadline);
         state.granted.insert(self.me);
-        self.transition_to(cx, RoleState::Prospective(state), reason);
+        self.transition_to(cx, QuorumRoleState::Prospective(state), reason);
         self.request_votes(cx, rpc);
     }
 
     /// Raises the epoch and votes for itself. It requests votes when that is on the disk.
     pub(super) fn become_candidate(&mut self, cx: &mut Ctx, reason: &'static str) {
-        self.election = ElectionState { epoch: self.epoch() + 1, voted_for: Some(self.replica_key()), leader: None };
+        self.election =
+            QuorumElectionState { epoch: self.epoch() + 1, voted_for: Some(self.replica_key()), leader: None };
         self.write_election_state(cx);
         let deadline = self.settings.election_deadline(cx.now, cx.rng);
-        self.transition_to(cx, RoleState::Candidate(CandidateState::new(cx.now, deadline)), reason);
+        self.transition_to(cx, QuorumRoleState::Candidate(CandidateState::new(cx.now, deadline)), reason);
         cx.emit(EventKind::Voted { epoch: self.epoch(), candidate: self.me });
     }
 
     /// A candidate's own vote may be on the disk now.
     pub(super) fn on_candidate_persisted(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
-        let RoleState::Candidate(candidate) = &mut self.role else { return };
+        let QuorumRoleState::Candidate(candidate) = &mut self.role else { return };
         if self.election_seq.is_some() || !candidate.granted.insert(self.me) {
             return;
         }
@@ -100,8 +101,8 @@ impl Quorum {
 
     fn request_votes(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         let (state, pre_vote) = match &self.role {
-            RoleState::Prospective(state) => (state, true),
-            RoleState::Candidate(state) => (state, false),
+            QuorumRoleState::Prospective(state) => (state, true),
+            QuorumRoleState::Candidate(state) => (state, false),
             _ => return,
         };
         let recipients: Vec<_> = self
@@ -136,11 +137,11 @@ impl Quorum {
     }
 
     pub(super) fn wake_candidate(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
-        let can_request = matches!(self.role, RoleState::Prospective(_)) || self.election_seq.is_none();
-        let (RoleState::Prospective(state) | RoleState::Candidate(state)) = &mut self.role else { return };
+        let can_request = matches!(self.role, QuorumRoleState::Prospective(_)) || self.election_seq.is_none();
+        let (QuorumRoleState::Prospective(state) | QuorumRoleState::Candidate(state)) = &mut self.role else { return };
         if cx.now >= state.deadline {
             match &self.role {
-                RoleState::Prospective(_) => self.abandon_pre_vote(cx, rpc, "no majority of pre-votes"),
+                QuorumRoleState::Prospective(_) => self.abandon_pre_vote(cx, rpc, "no majority of pre-votes"),
                 _ => self.on_candidate_deadline(cx, rpc),
             }
         } else if can_request && !state.is_lost && cx.now >= state.resend_at {
@@ -152,7 +153,7 @@ impl Quorum {
     }
 
     fn on_candidate_deadline(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
-        let RoleState::Candidate(candidate) = &self.role else { return };
+        let QuorumRoleState::Candidate(candidate) = &self.role else { return };
         if candidate.is_lost {
             self.become_prospective(cx, rpc, "election backoff");
         } else {
@@ -163,7 +164,7 @@ impl Quorum {
     /// The election cannot be won, or has timed out. Waits longer after each lost election (`QuorumState`'s exponential
     /// backoff). Late votes still count.
     fn lose_election(&mut self, cx: &mut Ctx) {
-        let RoleState::Candidate(candidate) = &mut self.role else { return };
+        let QuorumRoleState::Candidate(candidate) = &mut self.role else { return };
         let maximum = self.settings.backoff_max_ms;
         let bound = ((maximum / 4).max(1) << self.failed_elections.min(16)).min(maximum);
         self.failed_elections += 1;
@@ -178,12 +179,12 @@ impl Quorum {
             Some(leader) => {
                 let deadline = self.settings.election_deadline(cx.now, cx.rng);
                 self.become_follower(cx, rpc, epoch, leader, reason);
-                if let RoleState::Follower(follower) = &mut self.role {
+                if let QuorumRoleState::Follower(follower) = &mut self.role {
                     follower.deadline = follower.deadline.min(deadline);
                 }
             }
             None => {
-                if let RoleState::Prospective(state) = &mut self.role {
+                if let QuorumRoleState::Prospective(state) = &mut self.role {
                     state.deadline = self.settings.election_deadline(cx.now, cx.rng);
                 }
                 self.become_unattached(cx, epoch, reason);
@@ -206,8 +207,8 @@ impl Quorum {
         let majority = self.voters.majority_size();
         let voters = self.voters.current().len();
         let state = match &mut self.role {
-            RoleState::Prospective(state) if pre_vote => state,
-            RoleState::Candidate(state) if !pre_vote => state,
+            QuorumRoleState::Prospective(state) if pre_vote => state,
+            QuorumRoleState::Candidate(state) if !pre_vote => state,
             _ => return,
         };
         if response.vote_granted && response.error.is_none() {
@@ -286,11 +287,11 @@ impl Quorum {
         cx.emit(EventKind::Voted { epoch: request.epoch, candidate: candidate.broker });
         // A voter gives its candidate the time of an election.
         let epoch = self.epoch();
-        if !matches!(self.role, RoleState::Unattached(_)) {
+        if !matches!(self.role, QuorumRoleState::Unattached(_)) {
             self.become_unattached(cx, epoch, "voted for another");
         }
         let deadline = self.settings.election_deadline(cx.now, cx.rng);
-        if let RoleState::Unattached(unattached) = &mut self.role {
+        if let QuorumRoleState::Unattached(unattached) = &mut self.role {
             unattached.deadline = deadline;
         }
         None
@@ -307,8 +308,8 @@ impl Quorum {
         let behind = is_behind.then_some(VoteRejection::LogBehind { theirs, ours });
         if request.pre_vote {
             let leader = match &self.role {
-                RoleState::Leader(_) => Some(self.me),
-                RoleState::Follower(follower) if !follower.leader_resigned && follower.has_fetched => {
+                QuorumRoleState::Leader(_) => Some(self.me),
+                QuorumRoleState::Follower(follower) if !follower.leader_resigned && follower.has_fetched => {
                     Some(follower.leader)
                 }
                 _ => None,

@@ -9,7 +9,7 @@
 
 use crate::io::{Ctx, Wake};
 use crate::observe::{EventKind, TruncationReason};
-use crate::quorum::{Quorum, RETRY_BACKOFF_MS, RoleState, SentQuorumRequest, log};
+use crate::quorum::{Quorum, QuorumRoleState, RETRY_BACKOFF_MS, SentQuorumRequest, log};
 use crate::rpc::RpcTracker;
 use crate::time::Instant;
 use bytes::BytesMut;
@@ -86,7 +86,7 @@ impl QuorumFollowerState {
 
 impl Quorum {
     pub(super) fn wake_follower(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
-        let RoleState::Follower(follower) = &self.role else { return };
+        let QuorumRoleState::Follower(follower) = &self.role else { return };
         let can_time_out =
             !(self.can_join_elections() && self.is_stopping) && follower.fetch != QuorumFetchState::AwaitsPersist;
         if can_time_out && cx.now >= follower.deadline {
@@ -110,8 +110,8 @@ impl Quorum {
 
     pub(super) fn set_fetch_state(&mut self, fetch: QuorumFetchState) {
         match &mut self.role {
-            RoleState::Follower(follower) => follower.fetch = fetch,
-            RoleState::Unattached(unattached) => unattached.fetch = fetch,
+            QuorumRoleState::Follower(follower) => follower.fetch = fetch,
+            QuorumRoleState::Unattached(unattached) => unattached.fetch = fetch,
             _ => {}
         }
     }
@@ -119,8 +119,8 @@ impl Quorum {
     /// Whether a request is the pending Fetch or FetchSnapshot.
     pub(super) fn is_current_fetch(&self, id: u64) -> bool {
         match &self.role {
-            RoleState::Follower(follower) => follower.fetch == QuorumFetchState::InFlight(id),
-            RoleState::Unattached(unattached) => unattached.fetch == QuorumFetchState::InFlight(id),
+            QuorumRoleState::Follower(follower) => follower.fetch == QuorumFetchState::InFlight(id),
+            QuorumRoleState::Unattached(unattached) => unattached.fetch == QuorumFetchState::InFlight(id),
             _ => false,
         }
     }
@@ -128,8 +128,8 @@ impl Quorum {
     /// Fetches from the leader; an observer without one asks any voter.
     pub(super) fn send_fetch(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         let to = match &self.role {
-            RoleState::Follower(follower) => Some(follower.leader),
-            RoleState::Unattached(_) if !self.can_join_elections() => self.next_voter_to_query(cx),
+            QuorumRoleState::Follower(follower) => Some(follower.leader),
+            QuorumRoleState::Unattached(_) if !self.can_join_elections() => self.next_voter_to_query(cx),
             _ => return,
         };
         let Some(to) = to else {
@@ -167,11 +167,11 @@ impl Quorum {
         }
         let fetch_timeout_ms = self.settings.fetch_timeout_ms;
         match &mut self.role {
-            RoleState::Follower(follower) if follower.fetch == QuorumFetchState::AwaitsPersist => {
+            QuorumRoleState::Follower(follower) if follower.fetch == QuorumFetchState::AwaitsPersist => {
                 follower.deadline = follower.deadline.max(cx.now.plus_millis(fetch_timeout_ms));
                 self.send_fetch(cx, rpc);
             }
-            RoleState::Unattached(unattached) if unattached.fetch == QuorumFetchState::AwaitsPersist => {
+            QuorumRoleState::Unattached(unattached) if unattached.fetch == QuorumFetchState::AwaitsPersist => {
                 self.send_fetch(cx, rpc)
             }
             _ => {}
@@ -197,7 +197,7 @@ impl Quorum {
     ) {
         let fetch_timeout_ms = self.settings.fetch_timeout_ms;
         let is_current = self.is_current_fetch(id) && epoch == self.epoch() && offset == self.log.end_offset();
-        let RoleState::Follower(follower) = &mut self.role else {
+        let QuorumRoleState::Follower(follower) = &mut self.role else {
             self.on_fetch_failed(cx, id);
             return;
         };
@@ -210,7 +210,7 @@ impl Quorum {
         follower.deadline = cx.now.plus_millis(fetch_timeout_ms);
         self.failed_elections = 0;
         if let Some(snapshot) = response.snapshot {
-            if let RoleState::Follower(follower) = &mut self.role {
+            if let QuorumRoleState::Follower(follower) = &mut self.role {
                 follower.download = Some(SnapshotDownload { snapshot, bytes: BytesMut::new() });
             }
             self.fetch_snapshot_chunk(cx, rpc);
@@ -311,7 +311,7 @@ impl Quorum {
                 0 => 0,
                 _ => ((maximum / 2) << (rank - 1).min(16)).min(maximum) + cx.rng.next_below(maximum),
             };
-            if let RoleState::Follower(follower) = &mut self.role
+            if let QuorumRoleState::Follower(follower) = &mut self.role
                 && follower.leader == request.leader
             {
                 follower.leader_resigned = true;

@@ -14,7 +14,7 @@ use crate::mutant::Mutant;
 use crate::observe::EventKind;
 use crate::quorum::log::{FetchOffsetValidation, last_voter_change};
 use crate::quorum::voters::{VoterChangeError, VoterSet, VoterSetHistory};
-use crate::quorum::{Quorum, QuorumConfig, RoleState, SentQuorumRequest, log};
+use crate::quorum::{Quorum, QuorumConfig, QuorumRoleState, SentQuorumRequest, log};
 use crate::rpc::RpcTracker;
 use crate::time::Instant;
 use bytes::Bytes;
@@ -275,7 +275,7 @@ impl Quorum {
 
     /// Keeps the records that were appended at an offset until they are committed, so that they are not read again.
     pub fn cache_records(&mut self, first: i64, records: Vec<MetadataRecord>) {
-        if let RoleState::Leader(leader) = &mut self.role {
+        if let QuorumRoleState::Leader(leader) = &mut self.role {
             leader.unapplied.push_back((first, records));
         }
     }
@@ -358,7 +358,7 @@ impl Quorum {
 
     /// The leader, if it may change the voters now: it knows what is committed, and no other change is pending.
     fn check_voter_change_allowed(&self) -> Result<&QuorumLeaderState, VoterChangeError> {
-        let RoleState::Leader(leader) = &self.role else { return Err(VoterChangeError::NotLeader) };
+        let QuorumRoleState::Leader(leader) = &self.role else { return Err(VoterChangeError::NotLeader) };
         let has_open_change = self.voters.last_change_offset().is_some_and(|offset| offset >= self.high_watermark);
         if !self.is_leader_caught_up() || has_open_change {
             return Err(VoterChangeError::NotCommitted);
@@ -384,7 +384,7 @@ impl Quorum {
 
     /// The response to DescribeQuorum; `None` if this broker does not lead.
     pub fn describe(&self, now: Instant) -> Option<QuorumDescription> {
-        let RoleState::Leader(leader) = &self.role else { return None };
+        let QuorumRoleState::Leader(leader) = &self.role else { return None };
         let replica = |broker: BrokerId, directory: DirectoryId| {
             let progress = leader.voter_progress(broker, directory);
             QuorumReplicaDescription {
@@ -424,7 +424,7 @@ impl Quorum {
         self.lead_with_loss(cx);
         self.transition_to(
             cx,
-            RoleState::Leader(QuorumLeaderState::new(self.log.end_offset(), cx.now)),
+            QuorumRoleState::Leader(QuorumLeaderState::new(self.log.end_offset(), cx.now)),
             "majority of votes",
         );
         let mut records = vec![MetadataRecord::LeaderChange { leader: self.me, epoch }];
@@ -441,13 +441,13 @@ impl Quorum {
         let request = BeginQuorumEpochRequest { epoch: self.epoch(), leader: self.me };
         let timeout_ms = self.settings.request_timeout_ms;
         self.send(cx, rpc, voter, PeerRequest::BeginQuorumEpoch(request), timeout_ms, SentQuorumRequest::Begin);
-        if let RoleState::Leader(leader) = &mut self.role {
+        if let QuorumRoleState::Leader(leader) = &mut self.role {
             leader.announced_at.insert(voter, cx.now);
         }
     }
 
     pub(super) fn wake_leader(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
-        let RoleState::Leader(leader) = &self.role else { return };
+        let QuorumRoleState::Leader(leader) = &self.role else { return };
         if leader.resigns_at(self.me, &self.voters, &self.settings).is_some_and(|at| cx.now >= at) {
             self.become_resigned(cx, rpc, "a majority is silent");
             return;
@@ -482,7 +482,7 @@ impl Quorum {
         let (directory, is_recovering) = (request.directory, request.is_in_doubt);
         // Its recovery ends with a record written after its request.
         let awaits_record = is_valid && is_recovering && request.fetch_offset == end && self.high_watermark == end;
-        let RoleState::Leader(leader) = &mut self.role else { return };
+        let QuorumRoleState::Leader(leader) = &mut self.role else { return };
         if is_recovering {
             leader.reset_progress(from, directory, cx.now, end);
         } else if is_valid {
@@ -508,7 +508,7 @@ impl Quorum {
 
     /// Commits what a majority has on the disk, once that includes a record of the leader's own epoch.
     pub(super) fn advance_high_watermark(&mut self, cx: &mut Ctx) {
-        let RoleState::Leader(leader) = &self.role else { return };
+        let QuorumRoleState::Leader(leader) = &self.role else { return };
         let end = leader.majority_end_offset(self.me, self.log.persisted_end(), &self.voters);
         let is_own = end > leader.epoch_start || cx.has_mutant(Mutant::FormerEpochCommitted);
         if end <= self.high_watermark || !is_own {
@@ -521,10 +521,10 @@ impl Quorum {
 
     /// Answers the parked fetches that can be answered or have waited long enough.
     fn complete_parked_fetches(&mut self, cx: &mut Ctx) {
-        let RoleState::Leader(leader) = &self.role else { return };
+        let QuorumRoleState::Leader(leader) = &self.role else { return };
         let waiting: Vec<BrokerId> = leader.parked.keys().copied().collect();
         for from in waiting {
-            let RoleState::Leader(leader) = &self.role else { return };
+            let QuorumRoleState::Leader(leader) = &self.role else { return };
             let parked = &leader.parked[&from];
             let is_over = cx.now >= parked.deadline;
             let response = match self.try_build_fetch_response(cx, &parked.request) {
@@ -536,7 +536,7 @@ impl Quorum {
                     self.fetch_response(ErrorCode::KafkaStorageError)
                 }
             };
-            if let RoleState::Leader(leader) = &mut self.role {
+            if let QuorumRoleState::Leader(leader) = &mut self.role {
                 let parked = leader.parked.remove(&from).expect("it waited");
                 RpcTracker::send_response(cx, from, parked.correlation_id, PeerResponse::QuorumFetch(response));
             }

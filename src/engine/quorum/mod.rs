@@ -48,7 +48,7 @@ use crate::quorum::leader::QuorumLeaderState;
 use crate::quorum::log::MetadataLog;
 use crate::quorum::recovering_voter::RecoveringVoter;
 use crate::quorum::recovery::RecoveredQuorumState;
-use crate::quorum::report::{RecentMetadataLog, RecentVotes};
+use crate::quorum::report::{RecentMetadataRecords, RecentVotes};
 use crate::quorum::resigned::ResignedState;
 use crate::quorum::unattached::UnattachedState;
 use crate::quorum::voters::{ReplicaKey, VoterSetHistory};
@@ -68,14 +68,14 @@ const RETRY_BACKOFF_MS: u64 = 20;
 
 /// What must survive a crash: the epoch, with its vote and leader.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-struct ElectionState {
+struct QuorumElectionState {
     epoch: i32,
     voted_for: Option<ReplicaKey>,
     leader: Option<BrokerId>,
 }
 
 #[derive(Debug, Clone)]
-enum RoleState {
+enum QuorumRoleState {
     Unattached(UnattachedState),
     Prospective(CandidateState),
     Candidate(CandidateState),
@@ -122,7 +122,7 @@ pub struct Quorum {
     directory: DirectoryId,
     initial_voters: VoterSet,
     settings: QuorumConfig,
-    election: ElectionState,
+    election: QuorumElectionState,
     /// The persist that makes `election` safe, while it is pending.
     election_seq: Option<u64>,
     log: MetadataLog,
@@ -132,7 +132,7 @@ pub struct Quorum {
     snapshots: Vec<SnapshotId>,
     /// The size of the latest, in bytes.
     snapshot_size: u64,
-    role: RoleState,
+    role: QuorumRoleState,
     high_watermark: i64,
     /// The offset after the last committed record that was returned.
     applied: i64,
@@ -144,7 +144,7 @@ pub struct Quorum {
     failed_elections: u32,
     /// The last requested votes and the newest records, for reports.
     vote_decisions: RecentVotes,
-    recent_records: RecentMetadataLog,
+    recent_records: RecentMetadataRecords,
     is_stopping: bool,
     failure: Option<LogReadError>,
     /// Its disk has lost data that a voter needs.
@@ -176,7 +176,7 @@ impl Quorum {
         } = RecoveredQuorumState::read(read, has_others)?;
         let recovering = RecoveringVoter::from_losses(losses, unreadable, now);
         if election.epoch < log.last_epoch() {
-            election = ElectionState { epoch: log.last_epoch(), ..ElectionState::default() };
+            election = QuorumElectionState { epoch: log.last_epoch(), ..QuorumElectionState::default() };
         }
         let committed = pending_snapshot.as_ref().map_or(0, |image| image.end_offset);
         changes.retain(|change| change.offset >= committed);
@@ -192,7 +192,8 @@ impl Quorum {
             snapshot_bytes: cluster.metadata_snapshot_bytes,
             fetch_max_bytes: leader::FETCH_MAX_BYTES,
         };
-        let role = RoleState::recover(config.broker, &election, &voters, &settings, recovering.is_some(), now, rng);
+        let role =
+            QuorumRoleState::recover(config.broker, &election, &voters, &settings, recovering.is_some(), now, rng);
         Ok(Quorum {
             me: config.broker,
             directory: config.directory,
@@ -213,7 +214,7 @@ impl Quorum {
             deferred: VecDeque::new(),
             failed_elections: 0,
             vote_decisions: RecentVotes::default(),
-            recent_records: RecentMetadataLog::default(),
+            recent_records: RecentMetadataRecords::default(),
             is_stopping: false,
             failure: None,
             recovering,
@@ -225,7 +226,8 @@ impl Quorum {
     /// only voter, or the first one of a new cluster.
     pub fn start(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         self.begin_recovery(cx);
-        let is_fresh = self.election == ElectionState::default() && self.log.end_offset() == 0 && !self.is_recovering();
+        let is_fresh =
+            self.election == QuorumElectionState::default() && self.log.end_offset() == 0 && !self.is_recovering();
         let sync = self.requires_fsync();
         if !self.log.create_or_repair(cx, sync) {
             // A synced write makes safe what the last process had not synced.
@@ -307,21 +309,21 @@ impl Quorum {
             RpcTracker::send_response(cx, to, correlation_id, response);
         }
         match &self.role {
-            RoleState::Candidate(_) => self.on_candidate_persisted(cx, rpc),
-            RoleState::Leader(_) => self.advance_high_watermark(cx),
-            RoleState::Follower(_) | RoleState::Unattached(_) => self.on_fetch_persisted(cx, rpc),
-            RoleState::Prospective(_) | RoleState::Resigned(_) => {}
+            QuorumRoleState::Candidate(_) => self.on_candidate_persisted(cx, rpc),
+            QuorumRoleState::Leader(_) => self.advance_high_watermark(cx),
+            QuorumRoleState::Follower(_) | QuorumRoleState::Unattached(_) => self.on_fetch_persisted(cx, rpc),
+            QuorumRoleState::Prospective(_) | QuorumRoleState::Resigned(_) => {}
         }
     }
 
     /// Runs the timers that are due.
     pub fn on_wake(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         match &self.role {
-            RoleState::Unattached(_) => self.wake_unattached(cx, rpc),
-            RoleState::Prospective(_) | RoleState::Candidate(_) => self.wake_candidate(cx, rpc),
-            RoleState::Follower(_) => self.wake_follower(cx, rpc),
-            RoleState::Leader(_) => self.wake_leader(cx, rpc),
-            RoleState::Resigned(_) => self.wake_resigned(cx, rpc),
+            QuorumRoleState::Unattached(_) => self.wake_unattached(cx, rpc),
+            QuorumRoleState::Prospective(_) | QuorumRoleState::Candidate(_) => self.wake_candidate(cx, rpc),
+            QuorumRoleState::Follower(_) => self.wake_follower(cx, rpc),
+            QuorumRoleState::Leader(_) => self.wake_leader(cx, rpc),
+            QuorumRoleState::Resigned(_) => self.wake_resigned(cx, rpc),
         }
     }
 
@@ -330,23 +332,23 @@ impl Quorum {
         let elects = self.can_join_elections();
         let can_be_candidate = elects && !self.is_stopping;
         match &self.role {
-            RoleState::Unattached(unattached) => unattached.next_wake(elects, can_be_candidate),
-            RoleState::Prospective(candidate) => Some(candidate.next_wake(true)),
-            RoleState::Candidate(candidate) => Some(candidate.next_wake(self.election_seq.is_none())),
-            RoleState::Follower(follower) => follower.next_wake(elects, can_be_candidate),
-            RoleState::Leader(leader) => leader.next_wake(self.me, &self.voters, &self.settings),
-            RoleState::Resigned(resigned) => resigned.next_wake(can_be_candidate),
+            QuorumRoleState::Unattached(unattached) => unattached.next_wake(elects, can_be_candidate),
+            QuorumRoleState::Prospective(candidate) => Some(candidate.next_wake(true)),
+            QuorumRoleState::Candidate(candidate) => Some(candidate.next_wake(self.election_seq.is_none())),
+            QuorumRoleState::Follower(follower) => follower.next_wake(elects, can_be_candidate),
+            QuorumRoleState::Leader(leader) => leader.next_wake(self.me, &self.voters, &self.settings),
+            QuorumRoleState::Resigned(resigned) => resigned.next_wake(can_be_candidate),
         }
     }
 
     /// Sets the election timer of a broker that does not lead. Only simulated clusters use this, to cause a split vote.
     pub fn set_election_timer(&mut self, at: Instant) {
         match &mut self.role {
-            RoleState::Unattached(unattached) => unattached.deadline = at,
-            RoleState::Prospective(candidate) | RoleState::Candidate(candidate) => candidate.deadline = at,
-            RoleState::Follower(follower) => follower.deadline = at,
-            RoleState::Resigned(resigned) => resigned.deadline = at,
-            RoleState::Leader(_) => {}
+            QuorumRoleState::Unattached(unattached) => unattached.deadline = at,
+            QuorumRoleState::Prospective(candidate) | QuorumRoleState::Candidate(candidate) => candidate.deadline = at,
+            QuorumRoleState::Follower(follower) => follower.deadline = at,
+            QuorumRoleState::Resigned(resigned) => resigned.deadline = at,
+            QuorumRoleState::Leader(_) => {}
         }
     }
 
@@ -355,31 +357,31 @@ impl Quorum {
     pub fn resign_for_shutdown(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         self.is_stopping = true;
         match &self.role {
-            RoleState::Leader(_) => self.become_resigned(cx, rpc, "controlled shutdown"),
-            RoleState::Prospective(_) | RoleState::Candidate(_) => {
+            QuorumRoleState::Leader(_) => self.become_resigned(cx, rpc, "controlled shutdown"),
+            QuorumRoleState::Prospective(_) | QuorumRoleState::Candidate(_) => {
                 let epoch = self.epoch();
                 self.become_unattached(cx, epoch, "controlled shutdown");
             }
-            RoleState::Unattached(_) | RoleState::Follower(_) | RoleState::Resigned(_) => {}
+            QuorumRoleState::Unattached(_) | QuorumRoleState::Follower(_) | QuorumRoleState::Resigned(_) => {}
         }
     }
 
     /// Whether this broker leads.
     pub fn is_leader(&self) -> bool {
-        matches!(self.role, RoleState::Leader(_))
+        matches!(self.role, QuorumRoleState::Leader(_))
     }
 
     /// Whether this broker leads and has committed a record of its own epoch: only then it knows all that was
     /// committed, and only then the controller may act.
     pub fn is_leader_caught_up(&self) -> bool {
-        matches!(&self.role, RoleState::Leader(leader) if self.high_watermark > leader.epoch_start)
+        matches!(&self.role, QuorumRoleState::Leader(leader) if self.high_watermark > leader.epoch_start)
     }
 
     /// The leader, as far as this broker knows; `None` if it knows none.
     pub fn leader(&self) -> Option<BrokerId> {
         match &self.role {
-            RoleState::Leader(_) => Some(self.me),
-            RoleState::Follower(follower) if !follower.leader_resigned => Some(follower.leader),
+            QuorumRoleState::Leader(_) => Some(self.me),
+            QuorumRoleState::Follower(follower) if !follower.leader_resigned => Some(follower.leader),
             _ => None,
         }
     }
@@ -410,13 +412,13 @@ impl Quorum {
 
     fn quorum_role(&self) -> QuorumRole {
         match &self.role {
-            RoleState::Unattached(_) => QuorumRole::Unattached,
-            RoleState::Prospective(_) => QuorumRole::Prospective,
-            RoleState::Candidate(_) => QuorumRole::Candidate,
-            RoleState::Follower(_) if self.is_voter => QuorumRole::Follower,
-            RoleState::Follower(_) => QuorumRole::Observer,
-            RoleState::Leader(_) => QuorumRole::Leader,
-            RoleState::Resigned(_) => QuorumRole::Resigned,
+            QuorumRoleState::Unattached(_) => QuorumRole::Unattached,
+            QuorumRoleState::Prospective(_) => QuorumRole::Prospective,
+            QuorumRoleState::Candidate(_) => QuorumRole::Candidate,
+            QuorumRoleState::Follower(_) if self.is_voter => QuorumRole::Follower,
+            QuorumRoleState::Follower(_) => QuorumRole::Observer,
+            QuorumRoleState::Leader(_) => QuorumRole::Leader,
+            QuorumRoleState::Resigned(_) => QuorumRole::Resigned,
         }
     }
 
@@ -500,9 +502,9 @@ impl Quorum {
         let Some(leader) = leader.filter(|_| epoch == self.epoch()) else { return };
         let is_known = self.election.leader == Some(leader);
         match &self.role {
-            RoleState::Leader(_) | RoleState::Resigned(_) | RoleState::Follower(_) => {}
+            QuorumRoleState::Leader(_) | QuorumRoleState::Resigned(_) | QuorumRoleState::Follower(_) => {}
             // Others may still trust the lost leader: only the leader itself can prove that it is alive.
-            RoleState::Prospective(_) if is_known && from != leader => {}
+            QuorumRoleState::Prospective(_) if is_known && from != leader => {}
             // An epoch has one leader: a broker that names another is wrong.
             _ if self.election.leader.is_some() && !is_known => {}
             _ => self.become_follower(cx, rpc, epoch, leader, "found the leader"),
@@ -512,22 +514,26 @@ impl Quorum {
     fn become_unattached(&mut self, cx: &mut Ctx, epoch: i32, reason: &'static str) {
         // Keeps the time of the next election: a candidate that cannot win could delay the others forever.
         let deadline = match &self.role {
-            RoleState::Unattached(UnattachedState { deadline, .. }) => *deadline,
-            RoleState::Prospective(candidate) => candidate.deadline,
+            QuorumRoleState::Unattached(UnattachedState { deadline, .. }) => *deadline,
+            QuorumRoleState::Prospective(candidate) => candidate.deadline,
             _ => self.settings.election_deadline(cx.now, cx.rng),
         };
         let last_queried = match &self.role {
-            RoleState::Unattached(unattached) => unattached.last_queried,
-            RoleState::Follower(follower) => Some(follower.leader),
+            QuorumRoleState::Unattached(unattached) => unattached.last_queried,
+            QuorumRoleState::Follower(follower) => Some(follower.leader),
             _ => None,
         };
         if epoch > self.epoch() {
-            self.election = ElectionState { epoch, ..ElectionState::default() };
+            self.election = QuorumElectionState { epoch, ..QuorumElectionState::default() };
             self.write_election_state(cx);
         }
         self.transition_to(
             cx,
-            RoleState::Unattached(UnattachedState { deadline, fetch: QuorumFetchState::DueAt(cx.now), last_queried }),
+            QuorumRoleState::Unattached(UnattachedState {
+                deadline,
+                fetch: QuorumFetchState::DueAt(cx.now),
+                last_queried,
+            }),
             reason,
         );
     }
@@ -543,22 +549,22 @@ impl Quorum {
         assert!(leader != self.me, "a broker cannot follow itself");
         let before = self.election;
         if epoch > self.epoch() {
-            self.election = ElectionState { epoch, ..ElectionState::default() };
+            self.election = QuorumElectionState { epoch, ..QuorumElectionState::default() };
         }
         self.election.leader = Some(leader);
         if self.election != before {
             self.write_election_state(cx);
         }
         let deadline = cx.now.plus_millis(self.settings.fetch_timeout_ms);
-        self.transition_to(cx, RoleState::Follower(QuorumFollowerState::new(leader, cx.now, deadline)), reason);
+        self.transition_to(cx, QuorumRoleState::Follower(QuorumFollowerState::new(leader, cx.now, deadline)), reason);
         self.send_fetch(cx, rpc);
     }
 
-    fn transition_to(&mut self, cx: &mut Ctx, role: RoleState, reason: &'static str) {
+    fn transition_to(&mut self, cx: &mut Ctx, role: QuorumRoleState, reason: &'static str) {
         let from = self.quorum_role();
         let before = std::mem::replace(&mut self.role, role);
         self.emit_role(cx, from, reason);
-        if let RoleState::Leader(leader) = before {
+        if let QuorumRoleState::Leader(leader) = before {
             self.fail_parked_fetches(cx, leader);
         }
     }
@@ -579,31 +585,31 @@ impl Quorum {
     }
 }
 
-impl RoleState {
+impl QuorumRoleState {
     /// A broker's role at its start, from its stored state.
     fn recover(
         me: BrokerId,
-        election: &ElectionState,
+        election: &QuorumElectionState,
         voters: &VoterSetHistory,
         settings: &QuorumConfig,
         is_recovering: bool,
         now: Instant,
         rng: &mut Prng,
-    ) -> RoleState {
+    ) -> QuorumRoleState {
         let deadline = settings.election_deadline(now, rng);
         let unattached = UnattachedState { deadline, fetch: QuorumFetchState::AwaitsPersist, last_queried: None };
         match election.leader {
-            _ if is_recovering => RoleState::Unattached(unattached),
+            _ if is_recovering => QuorumRoleState::Unattached(unattached),
             // It has led this epoch and must not continue: others may have what it lost in the crash.
             Some(leader) if leader == me => {
                 let others = voters.current().keys().copied().filter(|id| *id != leader).collect();
-                RoleState::Resigned(ResignedState::new(now, deadline, others))
+                QuorumRoleState::Resigned(ResignedState::new(now, deadline, others))
             }
-            Some(leader) => RoleState::Follower(QuorumFollowerState {
+            Some(leader) => QuorumRoleState::Follower(QuorumFollowerState {
                 fetch: QuorumFetchState::AwaitsPersist,
                 ..QuorumFollowerState::new(leader, now, now.plus_millis(settings.fetch_timeout_ms))
             }),
-            None => RoleState::Unattached(unattached),
+            None => QuorumRoleState::Unattached(unattached),
         }
     }
 }

@@ -7,13 +7,13 @@ use crate::controller::image::MetadataImage;
 use crate::io::{LogReadError, LogReader, StorageOp};
 use crate::quorum::log::MetadataLog;
 use crate::quorum::voters::VoterSetChange;
-use crate::quorum::{ElectionState, STATE_KEY, snapshot};
+use crate::quorum::{QuorumElectionState, STATE_KEY, snapshot};
 use kafkarium_protocol::ids::LogId;
 use kafkarium_protocol::peer::SnapshotId;
 
 /// The quorum's state as read from the store: election, snapshots, log and voter changes.
 pub(super) struct RecoveredQuorumState {
-    pub(super) election: ElectionState,
+    pub(super) election: QuorumElectionState,
     /// The snapshots that can be read, the latest last.
     pub(super) snapshots: Vec<SnapshotId>,
     /// The latest of them.
@@ -54,9 +54,9 @@ impl RecoveredQuorumState {
             Some(Ok(election)) => election,
             Some(Err(error)) => {
                 skip_unreadable(LogReadError::disk_failure(LogId::METADATA, format!("{STATE_KEY}: {error}")), None)?;
-                ElectionState::default()
+                QuorumElectionState::default()
             }
-            None => ElectionState::default(),
+            None => QuorumElectionState::default(),
         };
         let (mut snapshots, mut latest_image) = (snapshot::list_snapshots(read), None);
         while let Some(latest) = snapshots.last().copied() {

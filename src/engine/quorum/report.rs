@@ -9,7 +9,7 @@ use crate::controller::record::MetadataRecord;
 use crate::io::Wake;
 use crate::observe::{MetadataLogEntry, QuorumNodeStatus, QuorumRequestSummary, VoteDecision};
 use crate::quorum::follower::QuorumFetchState;
-use crate::quorum::{Quorum, RoleState, SentQuorumRequest};
+use crate::quorum::{Quorum, QuorumRoleState, SentQuorumRequest};
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -23,9 +23,9 @@ const EPOCHS_MAX: usize = 12;
 
 /// The newest records: a leader's when it writes them, all others' when they are committed.
 #[derive(Debug, Clone, Default)]
-pub(super) struct RecentMetadataLog(BTreeMap<i64, (i32, Arc<MetadataRecord>)>);
+pub(super) struct RecentMetadataRecords(BTreeMap<i64, (i32, Arc<MetadataRecord>)>);
 
-impl RecentMetadataLog {
+impl RecentMetadataRecords {
     /// Adds consecutive records from an offset on.
     pub(super) fn add(&mut self, base_offset: i64, epoch: i32, records: &[MetadataRecord]) {
         let skipped = records.len().saturating_sub(RECENT_RECORDS_MAX);
@@ -73,7 +73,7 @@ impl Quorum {
     /// This broker's report.
     pub fn status(&self) -> QuorumNodeStatus {
         let candidate = match &self.role {
-            RoleState::Prospective(candidate) | RoleState::Candidate(candidate) => Some(candidate),
+            QuorumRoleState::Prospective(candidate) | QuorumRoleState::Candidate(candidate) => Some(candidate),
             _ => None,
         };
         let votes = |select: fn(&super::CandidateState) -> Vec<BrokerId>| candidate.map(select).unwrap_or_default();
@@ -97,7 +97,7 @@ impl Quorum {
             timer: self.election_timer(),
             recent_records: self.recent_records.to_vec(),
             followers: match &self.role {
-                RoleState::Leader(leader) => leader.follower_progress(),
+                QuorumRoleState::Leader(leader) => leader.follower_progress(),
                 _ => Vec::new(),
             },
         }
@@ -107,16 +107,18 @@ impl Quorum {
     fn election_timer(&self) -> Option<Wake> {
         let can_be_candidate = self.can_join_elections() && !self.is_stopping;
         match &self.role {
-            RoleState::Unattached(unattached) => {
+            QuorumRoleState::Unattached(unattached) => {
                 can_be_candidate.then_some(Wake { at: unattached.deadline, reason: "election timeout" })
             }
-            RoleState::Prospective(candidate) | RoleState::Candidate(candidate) => Some(candidate.election_timer()),
-            RoleState::Follower(follower) => {
+            QuorumRoleState::Prospective(candidate) | QuorumRoleState::Candidate(candidate) => {
+                Some(candidate.election_timer())
+            }
+            QuorumRoleState::Follower(follower) => {
                 let runs = can_be_candidate && follower.fetch != QuorumFetchState::AwaitsPersist;
                 runs.then_some(Wake { at: follower.deadline, reason: "fetch timeout" })
             }
-            RoleState::Leader(leader) => leader.check_quorum_timer(self.me, &self.voters, &self.settings),
-            RoleState::Resigned(resigned) => {
+            QuorumRoleState::Leader(leader) => leader.check_quorum_timer(self.me, &self.voters, &self.settings),
+            QuorumRoleState::Resigned(resigned) => {
                 can_be_candidate.then_some(Wake { at: resigned.deadline, reason: "election timeout" })
             }
         }
@@ -145,9 +147,9 @@ mod tests {
 
     #[test]
     fn the_newest_records_are_retained_until_they_are_truncated() {
-        let mut recent = RecentMetadataLog::default();
+        let mut recent = RecentMetadataRecords::default();
         recent.add(0, 1, &vec![MetadataRecord::NoOp; 100]);
-        let offsets = |recent: &RecentMetadataLog| recent.to_vec().iter().map(|one| one.offset).collect::<Vec<_>>();
+        let offsets = |recent: &RecentMetadataRecords| recent.to_vec().iter().map(|one| one.offset).collect::<Vec<_>>();
         assert_eq!(offsets(&recent), (68..100).collect::<Vec<_>>());
         recent.truncate(98);
         recent.add(98, 2, &[MetadataRecord::LeaderChange { leader: BrokerId(3), epoch: 2 }]);

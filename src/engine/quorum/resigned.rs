@@ -5,7 +5,7 @@
 //! It votes for no other broker in the epoch that it led, because it has voted for itself.
 
 use crate::io::{Ctx, Wake};
-use crate::quorum::{Quorum, RoleState, SentQuorumRequest};
+use crate::quorum::{Quorum, QuorumRoleState, SentQuorumRequest};
 use crate::rpc::RpcTracker;
 use crate::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
@@ -50,18 +50,18 @@ impl Quorum {
     /// Ends its leadership.
     pub(super) fn become_resigned(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, reason: &'static str) {
         let preferred = match &self.role {
-            RoleState::Leader(leader) => leader.preferred_successors(self.me, &self.voters),
+            QuorumRoleState::Leader(leader) => leader.preferred_successors(self.me, &self.voters),
             _ => self.other_voters(),
         };
         let deadline = self.settings.election_deadline(cx.now, cx.rng);
-        self.transition_to(cx, RoleState::Resigned(ResignedState::new(cx.now, deadline, preferred)), reason);
+        self.transition_to(cx, QuorumRoleState::Resigned(ResignedState::new(cx.now, deadline, preferred)), reason);
         self.wake_resigned(cx, rpc);
     }
 
     pub(super) fn wake_resigned(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
         let retry_ms = (self.settings.election_timeout_ms / 3).max(1);
         let (me, epoch) = (self.me, self.epoch());
-        let RoleState::Resigned(resigned) = &mut self.role else { return };
+        let QuorumRoleState::Resigned(resigned) = &mut self.role else { return };
         if cx.now >= resigned.deadline {
             if self.is_voter && !self.is_stopping {
                 self.become_prospective(cx, rpc, "election timeout");
@@ -81,7 +81,7 @@ impl Quorum {
     }
 
     pub(super) fn on_end_epoch_response(&mut self, from: BrokerId) {
-        if let RoleState::Resigned(resigned) = &mut self.role {
+        if let QuorumRoleState::Resigned(resigned) = &mut self.role {
             resigned.unacknowledged.remove(&from);
         }
     }

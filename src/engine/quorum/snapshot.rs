@@ -13,7 +13,7 @@ use crate::io::{Ctx, LogReadError, LogReader, StorageOp};
 use crate::observe::{EventKind, TruncationReason};
 use crate::quorum::follower::QuorumFetchState;
 use crate::quorum::voters::VoterSetHistory;
-use crate::quorum::{Quorum, RoleState, SentQuorumRequest, log};
+use crate::quorum::{Quorum, QuorumRoleState, SentQuorumRequest, log};
 use crate::rpc::RpcTracker;
 use bytes::Bytes;
 use kafkarium_protocol::error::ErrorCode;
@@ -111,7 +111,7 @@ impl Quorum {
                 assert_eq!(batch.header.base_offset, self.applied, "committed batches follow each other");
                 self.applied = batch.header.next_offset();
                 let (base_offset, epoch) = (batch.header.base_offset, batch.header.leader_epoch);
-                let cached = if let RoleState::Leader(leader) = &mut self.role {
+                let cached = if let QuorumRoleState::Leader(leader) = &mut self.role {
                     leader.take_cached_records(base_offset)
                 } else {
                     None
@@ -198,7 +198,7 @@ impl Quorum {
             bytes: Bytes::new(),
         };
         if response.error.is_none()
-            && let RoleState::Leader(leader) = &mut self.role
+            && let QuorumRoleState::Leader(leader) = &mut self.role
         {
             leader.record_contact(from, cx.now);
             let held = leader.served_snapshot.take().filter(|(id, _)| *id == request.snapshot);
@@ -221,7 +221,7 @@ impl Quorum {
 
     /// Fetches the next piece from the leader.
     pub(super) fn fetch_snapshot_chunk(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
-        let RoleState::Follower(follower) = &self.role else { return };
+        let QuorumRoleState::Follower(follower) = &self.role else { return };
         let Some(download) = &follower.download else { return };
         let position = len_as_u64(&download.bytes);
         let (to, snapshot) = (follower.leader, download.snapshot);
@@ -241,7 +241,7 @@ impl Quorum {
     pub(super) fn on_snapshot_chunk(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, response: FetchSnapshotResponse) {
         let retry_at = cx.now.plus_millis(super::RETRY_BACKOFF_MS);
         let fetch_timeout_ms = self.settings.fetch_timeout_ms;
-        let RoleState::Follower(follower) = &mut self.role else { return };
+        let QuorumRoleState::Follower(follower) = &mut self.role else { return };
         let Some(download) = &mut follower.download else { return };
         let position = len_as_u64(&download.bytes);
         let fits = response.error.is_none()

@@ -5,7 +5,7 @@
 
 use crate::io::{Ctx, Wake};
 use crate::quorum::follower::QuorumFetchState;
-use crate::quorum::{Quorum, RoleState};
+use crate::quorum::{Quorum, QuorumRoleState};
 use crate::rpc::RpcTracker;
 use crate::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
@@ -34,7 +34,7 @@ impl Quorum {
     /// The voter to ask next.
     pub(super) fn next_voter_to_query(&mut self, cx: &mut Ctx) -> Option<BrokerId> {
         let mut voters = self.other_voters();
-        let RoleState::Unattached(unattached) = &mut self.role else { return None };
+        let QuorumRoleState::Unattached(unattached) = &mut self.role else { return None };
         if voters.len() > 1 {
             voters.retain(|voter| unattached.last_queried != Some(*voter));
         }
@@ -43,7 +43,7 @@ impl Quorum {
     }
 
     pub(super) fn wake_unattached(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker) {
-        let RoleState::Unattached(unattached) = &self.role else { return };
+        let QuorumRoleState::Unattached(unattached) = &self.role else { return };
         if self.can_join_elections() {
             if cx.now >= unattached.deadline && !self.is_stopping {
                 self.become_prospective(cx, rpc, "election timeout");

@@ -49,7 +49,7 @@ struct AppliedQuota {
 
 /// A connection's client, with its quotas.
 #[derive(Debug, Clone)]
-struct ClientQuotas {
+struct ResolvedClientQuotas {
     user: String,
     client_id: String,
     produce: Option<AppliedQuota>,
@@ -59,9 +59,9 @@ struct ClientQuotas {
 
 /// A request without a response yet.
 #[derive(Debug, Clone)]
-struct UnchargedRequest {
+struct PendingQuotaCharge {
     connection: ConnectionId,
-    client: Arc<ClientQuotas>,
+    client: Arc<ResolvedClientQuotas>,
     /// The size of its records, in bytes.
     bytes: usize,
 }
@@ -79,8 +79,8 @@ struct QuotaUsage {
 pub(crate) struct QuotaManager {
     image: Arc<QuotaImage>,
     windows: QuotaWindows,
-    clients: BTreeMap<ConnectionId, Arc<ClientQuotas>>,
-    in_flight: BTreeMap<RequestToken, UnchargedRequest>,
+    clients: BTreeMap<ConnectionId, Arc<ResolvedClientQuotas>>,
+    in_flight: BTreeMap<RequestToken, PendingQuotaCharge>,
     usage: BTreeMap<(QuotaType, Arc<QuotaSharingKey>), QuotaUsage>,
     has_request_quota: bool,
     next_sweep: Instant,
@@ -124,7 +124,12 @@ impl QuotaManager {
         self.in_flight.retain(|_, in_flight| in_flight.connection != connection);
     }
 
-    fn resolve_client_quotas(&mut self, connection: ConnectionId, user: &str, client_id: &str) -> Arc<ClientQuotas> {
+    fn resolve_client_quotas(
+        &mut self,
+        connection: ConnectionId,
+        user: &str,
+        client_id: &str,
+    ) -> Arc<ResolvedClientQuotas> {
         let known = self.clients.get(&connection).filter(|client| client.user == user && client.client_id == client_id);
         if let Some(client) = known {
             return Arc::clone(client);
@@ -133,7 +138,7 @@ impl QuotaManager {
             let (group, limit) = self.image.client_quota(key, user, client_id)?;
             Some(AppliedQuota { group: Arc::new(group), limit })
         };
-        let client = Arc::new(ClientQuotas {
+        let client = Arc::new(ResolvedClientQuotas {
             produce: quota(QuotaType::ProducerByteRate),
             fetch: quota(QuotaType::ConsumerByteRate),
             requests: quota(QuotaType::RequestPercentage),
@@ -173,7 +178,7 @@ impl QuotaManager {
             Request::SaslHandshake(_) | Request::SaslAuthenticate(_) | Request::WriteTxnMarkers(_) => return,
             _ => {}
         }
-        self.in_flight.insert(token, UnchargedRequest { connection, client, bytes });
+        self.in_flight.insert(token, PendingQuotaCharge { connection, client, bytes });
     }
 
     /// Adds the thread time of a connection's request, in nanoseconds.
@@ -197,7 +202,9 @@ impl QuotaManager {
                 Effect::NoResponse { token } => (*token, None),
                 _ => continue,
             };
-            let Some(UnchargedRequest { connection, client, bytes }) = self.in_flight.remove(&token) else { continue };
+            let Some(PendingQuotaCharge { connection, client, bytes }) = self.in_flight.remove(&token) else {
+                continue;
+            };
             // The controller has set it for partitions that are created or deleted.
             let controller_ms = response.as_deref().map_or(0, Response::throttled_ms);
             let charged = self.charge_request(now, &client, bytes, response.as_deref_mut());
@@ -222,7 +229,7 @@ impl QuotaManager {
     fn charge_request(
         &mut self,
         now: Instant,
-        client: &ClientQuotas,
+        client: &ResolvedClientQuotas,
         bytes: usize,
         response: Option<&mut Response>,
     ) -> Option<(QuotaType, AppliedQuota, u64)> {
@@ -274,7 +281,7 @@ impl QuotaManager {
     fn record_throttling(
         &mut self,
         now: Instant,
-        client: &ClientQuotas,
+        client: &ResolvedClientQuotas,
         (key, quota): (QuotaType, &AppliedQuota),
         throttle_ms: u64,
     ) -> Option<EventKind> {

@@ -27,7 +27,7 @@ impl ControllerMutationQuotas {
         (user, client_id): (&str, &str),
         windows: QuotaWindows,
         now: Instant,
-    ) -> MutationPermits<'_> {
+    ) -> PartitionMutationBudget<'_> {
         let now_ms = now.as_millis();
         let quota = quotas.client_quota(QuotaType::ControllerMutationRate, user, client_id);
         if quota.is_some() && self.buckets.len() >= BUCKETS_MAX {
@@ -37,13 +37,13 @@ impl ControllerMutationQuotas {
             });
         }
         let entry = quota.map(|(group, limit)| (self.buckets.entry(group).or_default(), limit));
-        MutationPermits { bucket: entry, windows, now_ms, throttle_ms: 0 }
+        PartitionMutationBudget { bucket: entry, windows, now_ms, throttle_ms: 0 }
     }
 }
 
 /// The partitions that a client may create or delete in one request, and its throttle time.
 #[derive(Debug, Default)]
-pub(crate) struct MutationPermits<'a> {
+pub(crate) struct PartitionMutationBudget<'a> {
     /// `None`: unlimited.
     bucket: Option<(&'a mut TokenBucket, QuotaLimit)>,
     windows: QuotaWindows,
@@ -52,7 +52,7 @@ pub(crate) struct MutationPermits<'a> {
     pub throttle_ms: u64,
 }
 
-impl MutationPermits<'_> {
+impl PartitionMutationBudget<'_> {
     /// Takes tokens for partitions. With `is_strict` it fails while the balance is negative.
     ///
     /// # Errors

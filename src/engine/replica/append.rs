@@ -32,7 +32,7 @@ pub(crate) struct ProduceParams {
 
 /// A client's batch that was appended, now or before.
 #[derive(Debug)]
-pub(crate) struct ClientAppendInfo {
+pub(crate) struct ProducedBatchInfo {
     pub first_offset: i64,
     pub next_offset: i64,
     /// −1 if the topic keeps the producers' timestamps.
@@ -105,7 +105,7 @@ impl ReplicaManager {
         records: Option<&Bytes>,
         params: ProduceParams,
         verification: Result<Option<VerificationGuard>, ErrorCode>,
-    ) -> Result<ClientAppendInfo, ProduceError> {
+    ) -> Result<ProducedBatchInfo, ProduceError> {
         let guard =
             verification.map_err(|error| self.on_verification_failed(cx, id, records, error, params.version))?;
         if !(-1..=1).contains(&params.acks) {
@@ -141,7 +141,7 @@ impl ReplicaManager {
         id: PartitionId,
         batch: Batch,
         guard: Option<VerificationGuard>,
-    ) -> Result<ClientAppendInfo, ProduceError> {
+    ) -> Result<ProducedBatchInfo, ProduceError> {
         let (header, size) = (batch.header, batch.size());
         let replica = self.replica_mut(id).expect("just found");
         let log_start = replica.log.start_offset();
@@ -160,7 +160,7 @@ impl ReplicaManager {
             self.count_records_in(size, header.record_count);
             self.on_leader_appended(cx, env, id, old_end);
         }
-        Ok(ClientAppendInfo {
+        Ok(ProducedBatchInfo {
             first_offset: appended.first_offset,
             next_offset: appended.last_offset + 1,
             log_append_time_ms: appended.log_append_time_ms.unwrap_or(-1),

@@ -8,7 +8,7 @@
 use super::timers::ReplicaTimer;
 use super::{ReplicaEnv, ReplicaManager};
 use crate::io::Ctx;
-use crate::log::{CleaningPass, CleaningProgress};
+use crate::log::{CleaningPass, CleaningStepResult};
 use kafkarium_protocol::ids::PartitionId;
 use std::collections::BTreeSet;
 
@@ -55,9 +55,9 @@ impl ReplicaManager {
         };
         let config = std::sync::Arc::clone(&replica.config);
         match replica.log.continue_cleaning(cx, &mut cleaning, &config) {
-            Ok(CleaningProgress::InProgress) => self.cleaner.in_progress = Some((id, cleaning)),
-            Ok(CleaningProgress::Done(_)) => {}
-            Ok(CleaningProgress::Aborted) => return false,
+            Ok(CleaningStepResult::InProgress) => self.cleaner.in_progress = Some((id, cleaning)),
+            Ok(CleaningStepResult::Done(_)) => {}
+            Ok(CleaningStepResult::Aborted) => return false,
             Err(error) => {
                 ReplicaManager::on_read_error(cx, &error);
                 self.cleaner.unreadable.insert(id);

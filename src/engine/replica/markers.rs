@@ -1,7 +1,7 @@
 //! Transaction markers that a partition leader writes: they are appended like a coordinator's records, and acknowledged
 //! when the high watermark has passed them.
 
-use super::purgatory::{ParkedResponse, PartitionWait, WaitCondition};
+use super::purgatory::{ParkedPartition, ParkedResponse, PurgatoryCondition};
 use super::{ReplicaEnv, ReplicaManager, RequiredReplicaRole};
 use crate::io::Ctx;
 use crate::log::ProducerSummary;
@@ -33,8 +33,13 @@ impl ReplicaManager {
             self.marker_results.push((target, ErrorCode::None));
             return Ok(());
         }
-        let wait =
-            PartitionWait { at: (0, 0), partition: id, offset, wait_for: WaitCondition::Replicated, is_done: false };
+        let wait = ParkedPartition {
+            at: (0, 0),
+            partition: id,
+            offset,
+            wait_for: PurgatoryCondition::Replicated,
+            is_done: false,
+        };
         let deadline = cx.now.plus_millis(env.config.peer_request_timeout_ms);
         self.park_request(
             cx,

@@ -83,7 +83,7 @@ pub struct ReplicaManager {
     dirs: log_dirs::LogDirAllocator,
     /// The replicas that move to another log directory.
     pub(crate) moves: moves::LogDirMoves,
-    backlog: metadata::MetadataBacklog,
+    backlog: metadata::ReplicaUpdateBacklog,
     /// The applied metadata has this broker's latest registration.
     is_metadata_current: bool,
     controller: Option<BrokerId>,

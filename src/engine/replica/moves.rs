@@ -129,7 +129,7 @@ fn batch_size(header: &BatchHeader) -> u64 {
 }
 
 /// The result of a step.
-enum LogCopyProgress {
+enum LogCopyStepResult {
     /// There is nothing to copy, although the logs do not end at the same offset: the current one ends in a gap.
     Nothing,
     Some,
@@ -280,10 +280,10 @@ impl ReplicaManager {
         let (mut pause_ms, before) = (BLOCKED_PAUSE_MS, future.size_bytes);
         if cx.log_reader().has_write_capacity() && !self.damages.is_damaged(id) {
             match self.copy_next_batches(cx, env, id, &mut future) {
-                Ok(LogCopyProgress::Everything) => self.promote_future_log(cx, id, future),
+                Ok(LogCopyStepResult::Everything) => self.promote_future_log(cx, id, future),
                 Ok(_) if cx.has_mutant(Mutant::MovedTooEarly) => self.promote_future_log(cx, id, future),
-                Ok(LogCopyProgress::Nothing) => {}
-                Ok(LogCopyProgress::Some) => pause_ms = PAUSE_MS,
+                Ok(LogCopyStepResult::Nothing) => {}
+                Ok(LogCopyStepResult::Some) => pause_ms = PAUSE_MS,
                 Err(error) => {
                     ReplicaManager::on_read_error(cx, &error);
                     // A truncation may be missing in it.
@@ -311,14 +311,14 @@ impl ReplicaManager {
         env: &ReplicaEnv,
         id: PartitionId,
         future: &mut FutureLog,
-    ) -> Result<LogCopyProgress, LogReadError> {
-        let Some(replica) = self.partitions.get_mut(&id) else { return Ok(LogCopyProgress::Nothing) };
+    ) -> Result<LogCopyStepResult, LogReadError> {
+        let Some(replica) = self.partitions.get_mut(&id) else { return Ok(LogCopyStepResult::Nothing) };
         let changed_from = replica.log.take_first_changed_offset();
         let log = &replica.log;
         future.truncate(cx, log, changed_from)?;
         let bytes = SLICE_BYTES.min(env.config.replica_fetch_max_bytes);
         if future.compare_next_batches(cx, log, u64::from(bytes) * COMPARED_FACTOR)? {
-            return Ok(LogCopyProgress::Some);
+            return Ok(LogCopyStepResult::Some);
         }
         let bytes = usize::try_from(bytes).expect("a small number");
         let from = future.range.map_or(log.start_offset(), |(_, end)| end);
@@ -340,9 +340,9 @@ impl ReplicaManager {
             cx.write(StorageOp::Append { log: future.log, batch });
         }
         Ok(match is_new {
-            _ if *end == log.end_offset() => LogCopyProgress::Everything,
-            true => LogCopyProgress::Some,
-            false => LogCopyProgress::Nothing,
+            _ if *end == log.end_offset() => LogCopyStepResult::Everything,
+            true => LogCopyStepResult::Some,
+            false => LogCopyStepResult::Nothing,
         })
     }
 

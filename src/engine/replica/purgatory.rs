@@ -34,7 +34,7 @@ pub(crate) enum ParkedResponse {
 
 /// What a partition of a request waits for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum WaitCondition {
+pub(crate) enum PurgatoryCondition {
     /// The high watermark.
     Replicated,
     /// The leader's own disk.
@@ -45,13 +45,13 @@ pub(crate) enum WaitCondition {
 
 /// One partition of a parked request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct PartitionWait {
+pub(crate) struct ParkedPartition {
     /// Its topic index and partition index in the response.
     pub at: (usize, usize),
     pub partition: PartitionId,
     /// The offset it waits for.
     pub offset: i64,
-    pub wait_for: WaitCondition,
+    pub wait_for: PurgatoryCondition,
     pub is_done: bool,
 }
 
@@ -62,7 +62,7 @@ pub(crate) struct ParkedRequest {
     client: Option<(RequestToken, ConnectionId)>,
     deadline: Option<Instant>,
     pending: ParkedResponse,
-    partitions: Vec<PartitionWait>,
+    partitions: Vec<ParkedPartition>,
     waiting: usize,
 }
 
@@ -104,11 +104,11 @@ impl Purgatory {
 }
 
 impl PartitionLeaderState {
-    fn waiters_mut(&mut self, wait_for: WaitCondition) -> &mut BTreeSet<OffsetWaiter> {
+    fn waiters_mut(&mut self, wait_for: PurgatoryCondition) -> &mut BTreeSet<OffsetWaiter> {
         match wait_for {
-            WaitCondition::Replicated => &mut self.waits_replicated,
-            WaitCondition::Persisted => &mut self.waits_persisted,
-            WaitCondition::Deleted => &mut self.waits_deleted,
+            PurgatoryCondition::Replicated => &mut self.waits_replicated,
+            PurgatoryCondition::Persisted => &mut self.waits_persisted,
+            PurgatoryCondition::Deleted => &mut self.waits_deleted,
         }
     }
 }
@@ -122,7 +122,7 @@ impl ReplicaManager {
         connection: ConnectionId,
         deadline: Option<Instant>,
         pending: ParkedResponse,
-        partitions: Vec<PartitionWait>,
+        partitions: Vec<ParkedPartition>,
     ) -> Option<u64> {
         self.park_request(cx, Some((token, connection)), deadline, pending, partitions)
     }
@@ -134,7 +134,7 @@ impl ReplicaManager {
         client: Option<(RequestToken, ConnectionId)>,
         deadline: Option<Instant>,
         pending: ParkedResponse,
-        partitions: Vec<PartitionWait>,
+        partitions: Vec<ParkedPartition>,
     ) -> Option<u64> {
         if partitions.is_empty() {
             self.send_pending_response(cx, client, pending);
@@ -207,7 +207,7 @@ impl ReplicaManager {
         id: PartitionId,
         mut old: PartitionLeaderState,
     ) {
-        for wait_for in [WaitCondition::Replicated, WaitCondition::Persisted, WaitCondition::Deleted] {
+        for wait_for in [PurgatoryCondition::Replicated, PurgatoryCondition::Persisted, PurgatoryCondition::Deleted] {
             for wait in std::mem::take(old.waiters_mut(wait_for)) {
                 self.finish_wait(cx, env, id, wait, ErrorCode::NotLeaderOrFollower);
             }

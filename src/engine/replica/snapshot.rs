@@ -4,8 +4,8 @@ use super::ReplicaManager;
 use super::partition::ReplicaRoleState;
 use crate::io::{Ctx, LogReader};
 use crate::observe::{
-    BatchSummary, BrokerSnapshotScope, LeaderLogStatus, LogDetail, PartitionOffsetRange, ProducerDetail, ReplicaRole,
-    ReplicaSnapshot,
+    BatchSummary, BrokerSnapshotScope, LeaderLogStatus, PartitionOffsetRange, ProducerStateDetail, ReplicaLogOutline,
+    ReplicaRole, ReplicaSnapshot,
 };
 use kafkarium_protocol::ids::PartitionId;
 use std::cmp::Reverse;
@@ -29,7 +29,7 @@ impl ReplicaManager {
     }
 
     /// The content of one log. Only headers are read; a log that cannot be read shows no batches.
-    pub fn log_detail(&self, range: PartitionOffsetRange, read: &dyn LogReader) -> Option<LogDetail> {
+    pub fn log_detail(&self, range: PartitionOffsetRange, read: &dyn LogReader) -> Option<ReplicaLogOutline> {
         let replica = self.partitions.get(&range.partition)?;
         let log = &replica.log;
         let (mut batches, mut bytes) = (Vec::new(), 0);
@@ -50,13 +50,13 @@ impl ReplicaManager {
             batches.clear();
         }
         let epochs: Vec<(i32, i64)> = log.epochs().collect();
-        let mut producers: Vec<ProducerDetail> = log.producer_details().collect();
+        let mut producers: Vec<ProducerStateDetail> = log.producer_details().collect();
         let producer_count = producers.len();
         producers.sort_by_key(|producer| {
             (producer.summary.open_transaction_offset().is_none(), Reverse(producer.last_offset))
         });
         producers.truncate(DETAIL_PRODUCERS_MAX);
-        Some(LogDetail {
+        Some(ReplicaLogOutline {
             partition: range.partition,
             last_stable_offset: log.last_stable_offset(replica.high_watermark),
             from: range.from,

@@ -118,7 +118,7 @@ const RENEW: i8 = 4;
 
 /// The settings of a group that affect acknowledgements.
 #[derive(Debug, Clone, Copy)]
-pub struct GroupAckSettings {
+pub struct ShareAckSettings {
     /// The maximum number of deliveries of a record.
     pub delivery_limit: i16,
     /// The new expiry of a lock that is renewed; `None` if the group does not allow that.
@@ -127,14 +127,14 @@ pub struct GroupAckSettings {
 
 /// How many records of a share partition are finished since this broker became its leader. The loaded state counts too.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct FinishedRecordCounts {
+pub struct FinishedDeliveryCounts {
     /// Members have accepted them.
     pub acknowledged: u64,
     /// Members have rejected them, or they were delivered too often.
     pub archived: u64,
 }
 
-impl FinishedRecordCounts {
+impl FinishedDeliveryCounts {
     fn add(&mut self, delivery: DeliveryState, records: i64) {
         let records = u64::try_from(records).unwrap_or(0);
         match delivery {
@@ -151,7 +151,7 @@ pub struct InFlightRecords {
     start_offset: i64,
     end_offset: i64,
     ranges: BTreeMap<i64, InFlightRange>,
-    finished: FinishedRecordCounts,
+    finished: FinishedDeliveryCounts,
 }
 
 impl InFlightRecords {
@@ -161,7 +161,7 @@ impl InFlightRecords {
             start_offset,
             end_offset: start_offset,
             ranges: BTreeMap::new(),
-            finished: FinishedRecordCounts::default(),
+            finished: FinishedDeliveryCounts::default(),
         }
     }
 
@@ -192,7 +192,7 @@ impl InFlightRecords {
     }
 
     /// How many records are finished.
-    pub fn finished_counts(&self) -> FinishedRecordCounts {
+    pub fn finished_counts(&self) -> FinishedDeliveryCounts {
         self.finished
     }
 
@@ -369,7 +369,7 @@ impl InFlightRecords {
         member: &str,
         acks: &[AcknowledgementBatch],
         write: u64,
-        params: GroupAckSettings,
+        params: ShareAckSettings,
     ) -> Result<bool, ErrorCode> {
         let mut runs: Vec<(i64, i64, i8)> = Vec::new();
         for (index, one) in acks.iter().enumerate() {
@@ -540,7 +540,7 @@ mod tests {
     use crate::prng::Prng;
     use std::collections::BTreeSet;
 
-    const PARAMS: GroupAckSettings = GroupAckSettings { delivery_limit: 3, renewed_until: None };
+    const PARAMS: ShareAckSettings = ShareAckSettings { delivery_limit: 3, renewed_until: None };
 
     fn at(milliseconds: u64) -> Instant {
         Instant::from_millis(milliseconds)
@@ -575,7 +575,7 @@ mod tests {
         assert_eq!((records.next_available(), records.start_offset()), (10, 0), "it is not written yet");
         records.on_write_done(1, true);
         assert_eq!((records.next_available(), records.start_offset()), (1, 1));
-        assert_eq!(records.finished_counts(), FinishedRecordCounts { acknowledged: 2, archived: 1 });
+        assert_eq!(records.finished_counts(), FinishedDeliveryCounts { acknowledged: 2, archived: 1 });
         assert_eq!(records.acquire(&log, &request("b", 9)), [acquired(1, 1, 2), acquired(4, 4, 2)]);
         assert_eq!(
             records.acknowledge("a", &acks(0, 0, &[1]), 2, PARAMS),
@@ -618,7 +618,7 @@ mod tests {
             assert!(is_lost && !records.release_member("a", 3));
         }
         assert_eq!((records.start_offset(), records.next_available()), (2, 2), "archived");
-        assert_eq!(records.finished_counts(), FinishedRecordCounts { acknowledged: 0, archived: 2 });
+        assert_eq!(records.finished_counts(), FinishedDeliveryCounts { acknowledged: 0, archived: 2 });
     }
 
     #[test]
@@ -674,7 +674,7 @@ mod tests {
                         // Gap, accept or release.
                         let ack_type = i8::try_from(rng.next_below(3)).expect("small");
                         let is_acknowledged = ack_type > 0;
-                        let params = GroupAckSettings { delivery_limit: i16::MAX, renewed_until: None };
+                        let params = ShareAckSettings { delivery_limit: i16::MAX, renewed_until: None };
                         if is_acknowledged
                             && records.acknowledge(member, &acks(offset, offset, &[ack_type]), write, params).is_ok()
                         {

@@ -4,7 +4,9 @@
 //! Deviation from Kafka: every record is a complete snapshot, and the topic is compacted. Kafka also writes changes
 //! between snapshots, and deletes records before the oldest snapshot that is still needed.
 
-use crate::coordinator::fields::{MalformedRecordError, RecordFieldReader, put_legacy_string, put_length, put_varint};
+use crate::coordinator::fields::{
+    CoordinatorDecodeError, CoordinatorRecordReader, put_legacy_string, put_length, put_varint,
+};
 use crate::share::SharePartitionKey;
 use bytes::{BufMut, Bytes, BytesMut};
 use kafkarium_protocol::ids::{PartitionId, TopicId};
@@ -89,21 +91,21 @@ impl ShareStateRecord {
     ///
     /// # Errors
     /// If the bytes do not match their type and version.
-    pub fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<ShareStateRecord>, MalformedRecordError> {
-        let mut key = RecordFieldReader::for_key(key);
+    pub fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<ShareStateRecord>, CoordinatorDecodeError> {
+        let mut key = CoordinatorRecordReader::for_key(key);
         if key.read_i16()? != SNAPSHOT_KEY {
             return Ok(None);
         }
         let group = key.read_string()?;
-        let topic = TopicId(Uuid::from_slice(key.take_slice(16)?).map_err(|_| MalformedRecordError)?);
+        let topic = TopicId(Uuid::from_slice(key.take_slice(16)?).map_err(|_| CoordinatorDecodeError)?);
         let key = SharePartitionKey { partition: PartitionId::new(topic, key.read_i32()?), group };
         let value = value.map(decode_state).transpose()?;
         Ok(Some(ShareStateRecord { key, value }))
     }
 }
 
-fn decode_state(bytes: &[u8]) -> Result<StoredShareState, MalformedRecordError> {
-    let (_, mut from) = RecordFieldReader::for_value(bytes, 0)?;
+fn decode_state(bytes: &[u8]) -> Result<StoredShareState, CoordinatorDecodeError> {
+    let (_, mut from) = CoordinatorRecordReader::for_value(bytes, 0)?;
     let mut state = StoredShareState {
         snapshot_epoch: from.read_i32()?,
         state_epoch: from.read_i32()?,
@@ -114,7 +116,7 @@ fn decode_state(bytes: &[u8]) -> Result<StoredShareState, MalformedRecordError> 
         written_at_ms: from.read_i64()?,
         batches: Vec::new(),
     };
-    for _ in 0..from.read_array_length()?.ok_or(MalformedRecordError)? {
+    for _ in 0..from.read_array_length()?.ok_or(CoordinatorDecodeError)? {
         let (first, last) = (from.read_i64()?, from.read_i64()?);
         let state_of = DeliveryState::from_code(from.read_i8()?);
         state.batches.push(ShareStateBatch { first, last, state: state_of, count: from.read_i16()? });
@@ -122,7 +124,7 @@ fn decode_state(bytes: &[u8]) -> Result<StoredShareState, MalformedRecordError> 
     }
     for (tag, bytes) in from.read_tagged_fields()? {
         if tag == COMPLETE_COUNT {
-            state.complete_count = RecordFieldReader::for_tagged_field(bytes).read_i32()?;
+            state.complete_count = CoordinatorRecordReader::for_tagged_field(bytes).read_i32()?;
         }
     }
     Ok(state)
@@ -202,7 +204,7 @@ mod tests {
         for cut in 0..bytes.len() {
             assert_eq!(
                 ShareStateRecord::decode(&record.encode_key(), Some(&bytes[..cut])),
-                Err(MalformedRecordError),
+                Err(CoordinatorDecodeError),
                 "cut at {cut}"
             );
         }

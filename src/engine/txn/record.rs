@@ -4,7 +4,7 @@
 //! Values are written in version 1, the first flexible one (as `transaction.version` 1 and 2 do); both versions are
 //! read. An unknown type of key is no error, because a later broker may have written it.
 
-use crate::coordinator::fields::{MalformedRecordError, RecordFieldReader, put_length, put_string, put_varint};
+use crate::coordinator::fields::{CoordinatorDecodeError, CoordinatorRecordReader, put_length, put_string, put_varint};
 use crate::txn::metadata::{NO_EPOCH, NO_PRODUCER, TopicPartition, TransactionMetadata, TransactionStatus};
 use bytes::{BufMut, Bytes, BytesMut};
 use std::collections::{BTreeMap, BTreeSet};
@@ -44,14 +44,14 @@ impl TransactionLogRecord {
     ///
     /// # Errors
     /// If the bytes do not match their type and version.
-    pub fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<TransactionLogRecord>, MalformedRecordError> {
-        let mut key = RecordFieldReader::for_key(key);
+    pub fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<TransactionLogRecord>, CoordinatorDecodeError> {
+        let mut key = CoordinatorRecordReader::for_key(key);
         if key.read_i16()? != KEY_VERSION {
             return Ok(None);
         }
         let id = key.read_string()?;
         let Some(bytes) = value else { return Ok(Some(TransactionLogRecord { id, value: None })) };
-        let (version, mut from) = RecordFieldReader::for_value(bytes, FLEXIBLE_FROM)?;
+        let (version, mut from) = CoordinatorRecordReader::for_value(bytes, FLEXIBLE_FROM)?;
         let is_known = version <= VALUE_VERSION;
         is_known.then(|| Ok(TransactionLogRecord { id, value: Some(decode_value(&mut from)?) })).transpose()
     }
@@ -107,15 +107,15 @@ fn encode_value(value: &TransactionMetadata) -> Bytes {
     to.freeze()
 }
 
-fn decode_value(from: &mut RecordFieldReader) -> Result<TransactionMetadata, MalformedRecordError> {
+fn decode_value(from: &mut CoordinatorRecordReader) -> Result<TransactionMetadata, CoordinatorDecodeError> {
     let producer_id = from.read_i64()?;
     let producer_epoch = from.read_i16()?;
     let timeout_ms = from.read_i32()?;
-    let status = TransactionStatus::from_number(from.read_i8()?).ok_or(MalformedRecordError)?;
+    let status = TransactionStatus::from_number(from.read_i8()?).ok_or(CoordinatorDecodeError)?;
     let mut partitions: BTreeSet<TopicPartition> = BTreeSet::new();
     for _ in 0..from.read_array_length()?.unwrap_or(0) {
         let topic = from.read_string()?;
-        for _ in 0..from.read_array_length()?.ok_or(MalformedRecordError)? {
+        for _ in 0..from.read_array_length()?.ok_or(CoordinatorDecodeError)? {
             partitions.insert((Arc::clone(&topic), from.read_i32()?));
         }
         from.skip_tagged_fields()?;
@@ -136,7 +136,7 @@ fn decode_value(from: &mut RecordFieldReader) -> Result<TransactionMetadata, Mal
         client_version: 0,
     };
     for (tag, bytes) in from.read_tagged_fields()? {
-        let mut value = RecordFieldReader::for_tagged_field(bytes);
+        let mut value = CoordinatorRecordReader::for_tagged_field(bytes);
         match tag {
             PREVIOUS_PRODUCER_ID => found.previous_producer_id = value.read_i64()?,
             NEXT_PRODUCER_ID => found.next_producer_id = value.read_i64()?,
@@ -206,14 +206,14 @@ mod tests {
         for cut in 0..value.len() {
             assert_eq!(
                 TransactionLogRecord::decode(&key, Some(&value[..cut])),
-                Err(MalformedRecordError),
+                Err(CoordinatorDecodeError),
                 "cut at {cut}"
             );
         }
         for cut in 0..key.len() {
             assert_eq!(
                 TransactionLogRecord::decode(&key[..cut], Some(&value)),
-                Err(MalformedRecordError),
+                Err(CoordinatorDecodeError),
                 "key cut at {cut}"
             );
         }

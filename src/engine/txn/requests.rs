@@ -70,14 +70,14 @@ pub(super) struct InFlightTxnMarkers {
 /// The state that a broker's transaction coordinators share: pending AddPartitionsToTxn requests, sent markers, and
 /// outgoing messages.
 #[derive(Debug, Clone, Default)]
-pub struct PendingTxnRequests {
+pub struct TxnCoordinatorRequests {
     adds: BTreeMap<u64, PendingAddPartitions>,
     sent: BTreeMap<u64, InFlightTxnMarkers>,
     last: u64,
     outgoing: Vec<OutgoingTxnMessage>,
 }
 
-impl PendingTxnRequests {
+impl TxnCoordinatorRequests {
     /// Adds a coordinator's markers for a broker.
     pub(super) fn queue_markers(&mut self, to: BrokerId, shard: i32, markers: Vec<(Arc<str>, TxnMarker)>) {
         self.last += 1;

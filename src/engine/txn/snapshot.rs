@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 /// One transactional id, as its coordinator has it committed.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct TransactionSnapshot {
+pub struct TransactionalIdSnapshot {
     /// The transactional id.
     pub id: Arc<str>,
     /// Its partition of `__transaction_state`.
@@ -14,7 +14,7 @@ pub struct TransactionSnapshot {
     pub state: TransactionMetadata,
 }
 
-impl TransactionSnapshot {
+impl TransactionalIdSnapshot {
     /// Whether a transaction of it is open or ends.
     pub fn is_open(&self) -> bool {
         self.state.status == TransactionStatus::Ongoing || self.state.status.is_prepared()
@@ -23,10 +23,10 @@ impl TransactionSnapshot {
 
 impl TransactionCoordinators {
     /// The transactional ids that are coordinated here, by partition and name.
-    pub fn snapshot(&self) -> Vec<TransactionSnapshot> {
+    pub fn snapshot(&self) -> Vec<TransactionalIdSnapshot> {
         let of = |shard: &super::shard::TxnCoordinatorShard| {
             let partition = shard.id().partition;
-            let one = |(id, state): (&Arc<str>, &TransactionMetadata)| TransactionSnapshot {
+            let one = |(id, state): (&Arc<str>, &TransactionMetadata)| TransactionalIdSnapshot {
                 id: Arc::clone(id),
                 partition,
                 state: state.clone(),

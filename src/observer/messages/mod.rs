@@ -19,7 +19,7 @@ use kafkarium_protocol::ids::{BrokerId, ConnectionId};
 use kafkarium_protocol::peer::{PeerMessage, PeerMessageBody};
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Arc, OnceLock};
-use summary::MessageSummary;
+use summary::NetworkMessageSummary;
 
 /// How many messages are kept.
 pub const CAPACITY: usize = 512;
@@ -78,12 +78,12 @@ pub enum CapturedBody {
     /// To a client, with the header of its request.
     Response(RequestHeader, Response),
     /// A message whose contents are too large to be kept.
-    Outline(MessageMetadata),
+    Outline(CapturedMessageHeader),
 }
 
 /// The API, version, correlation id and size of a message, without its contents.
 #[derive(Debug, Clone)]
-pub struct MessageMetadata {
+pub struct CapturedMessageHeader {
     api: &'static str,
     version: Option<i16>,
     correlation_id: u64,
@@ -91,26 +91,26 @@ pub struct MessageMetadata {
     size: u64,
 }
 
-impl MessageMetadata {
+impl CapturedMessageHeader {
     /// For a message between brokers, with its size in bytes.
-    pub fn from_peer(message: &PeerMessage, size: u64) -> MessageMetadata {
+    pub fn from_peer(message: &PeerMessage, size: u64) -> CapturedMessageHeader {
         let (api, is_response) =
             (summary::peer_api_name(message), matches!(message.body, PeerMessageBody::Response(_)));
-        MessageMetadata { api, version: None, correlation_id: message.correlation_id, is_response, size }
+        CapturedMessageHeader { api, version: None, correlation_id: message.correlation_id, is_response, size }
     }
 
     /// For a client's message, with the size of its records.
-    pub fn from_client(header: &RequestHeader, is_response: bool, bytes: usize) -> MessageMetadata {
+    pub fn from_client(header: &RequestHeader, is_response: bool, bytes: usize) -> CapturedMessageHeader {
         let correlation_id = u64::from(header.correlation_id.cast_unsigned());
         let (api, version) = (header.api.name(), Some(header.version));
-        MessageMetadata { api, version, correlation_id, is_response, size: bytes as u64 }
+        CapturedMessageHeader { api, version, correlation_id, is_response, size: bytes as u64 }
     }
 }
 
 #[derive(Debug)]
 struct SummarizedBody {
     body: CapturedBody,
-    summary: OnceLock<MessageSummary>,
+    summary: OnceLock<NetworkMessageSummary>,
 }
 
 #[derive(Debug, Clone)]
@@ -139,7 +139,7 @@ impl CapturedMessage {
         (is_client(&self.from) || is_client(&self.to)) && !ROUTINE_APIS.contains(&self.api())
     }
 
-    fn summary(&self) -> &MessageSummary {
+    fn summary(&self) -> &NetworkMessageSummary {
         self.recorded.summary.get_or_init(|| summary::summarize(&self.recorded.body))
     }
 
@@ -267,7 +267,7 @@ impl MessageCaptureRing {
 
     /// Whether a message matches a filter: see [`NetworkMessagesRequest::filter`].
     pub fn matches_filter(&self, id: u64, terms: &str) -> bool {
-        let filter = MessageFilter::parse(terms);
+        let filter = NetworkMessageFilter::parse(terms);
         let matches_term = |entry: &CapturedMessage| {
             (filter.has_routine || !entry.summary().is_routine) && filter.matches(&entry.to_row(0))
         };
@@ -304,7 +304,7 @@ impl MessageCaptureRing {
 
     /// The messages that the console requests. Without a selection it shows the details of the newest, or, while paused, of the next to arrive.
     pub fn view(&self, request: &NetworkMessagesRequest, is_paused: bool) -> NetworkMessagesView {
-        let filter = MessageFilter::parse(&request.filter);
+        let filter = NetworkMessageFilter::parse(&request.filter);
         // A fetch is not routine if its response is not.
         let notable: BTreeSet<InFlightMessageKey> = self
             .all()
@@ -352,14 +352,14 @@ fn arrival_sort_key(message: &&NetworkMessageRow) -> (u64, u64) {
 }
 
 /// Words that a message has to match, or must not match.
-struct MessageFilter {
+struct NetworkMessageFilter {
     terms: Vec<(bool, String)>,
     /// Whether it includes routine messages.
     has_routine: bool,
 }
 
-impl MessageFilter {
-    fn parse(text: &str) -> MessageFilter {
+impl NetworkMessageFilter {
+    fn parse(text: &str) -> NetworkMessageFilter {
         let word = |word: &str| match word.strip_prefix('!') {
             Some(rest) => (false, rest.to_lowercase()),
             None => (true, word.to_lowercase()),
@@ -369,7 +369,7 @@ impl MessageFilter {
             .map(word)
             .filter(|(_, word)| !word.is_empty())
             .partition(|(is_required, word)| *is_required && word == "routine");
-        MessageFilter { terms, has_routine: !routine.is_empty() }
+        NetworkMessageFilter { terms, has_routine: !routine.is_empty() }
     }
 
     fn matches(&self, message: &NetworkMessageRow) -> bool {
@@ -428,7 +428,8 @@ mod tests {
         let (client, broker) = (NetworkEndpoint::Client("shop".into()), NetworkEndpoint::Broker(BrokerId(1)));
         for number in 0..CAPACITY as u64 + 100 {
             let api = if number == 7 { "Produce" } else { "Fetch" };
-            let outline = MessageMetadata { api, version: None, correlation_id: number, is_response: false, size: 1 };
+            let outline =
+                CapturedMessageHeader { api, version: None, correlation_id: number, is_response: false, size: 1 };
             let key = InFlightMessageKey::Client(ConnectionId(1), number, RpcDirection::Request);
             ring.record_sent(
                 Instant::from_millis(number),

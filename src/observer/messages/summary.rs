@@ -5,7 +5,7 @@
 //!
 //! Not here: the fields of the selected message (`fields`).
 
-use super::{CapturedBody, MessageMetadata};
+use super::{CapturedBody, CapturedMessageHeader};
 use kafkarium_command::link_faults::estimated_size;
 use kafkarium_engine::controller::secrets;
 use kafkarium_protocol::codec;
@@ -20,7 +20,7 @@ const SUMMARY_FIELDS: usize = 48;
 
 /// The data of a message in the list.
 #[derive(Debug)]
-pub(super) struct MessageSummary {
+pub(super) struct NetworkMessageSummary {
     pub api: &'static str,
     pub version: Option<i16>,
     pub correlation_id: u64,
@@ -32,7 +32,7 @@ pub(super) struct MessageSummary {
     pub is_routine: bool,
 }
 
-pub(super) fn summarize(body: &CapturedBody) -> MessageSummary {
+pub(super) fn summarize(body: &CapturedBody) -> NetworkMessageSummary {
     match body {
         CapturedBody::Peer(message) => summarize_peer(message),
         CapturedBody::Request(..) | CapturedBody::Response(..) => summarize_client(body),
@@ -40,8 +40,8 @@ pub(super) fn summarize(body: &CapturedBody) -> MessageSummary {
     }
 }
 
-fn summarize_outline(outline: &MessageMetadata) -> MessageSummary {
-    let MessageMetadata { api, version, correlation_id, is_response, size } = *outline;
+fn summarize_outline(outline: &CapturedMessageHeader) -> NetworkMessageSummary {
+    let CapturedMessageHeader { api, version, correlation_id, is_response, size } = *outline;
     let kibibytes = size / 1_024;
     let text = match (api, is_response) {
         ("Fetch", true) => format!("records {kibibytes} KiB"),
@@ -49,10 +49,10 @@ fn summarize_outline(outline: &MessageMetadata) -> MessageSummary {
         (_, false) => format!("{api} {kibibytes} KiB"),
     };
     let text = text.into();
-    MessageSummary { api, version, correlation_id, is_response, size, text, error: None, is_routine: false }
+    NetworkMessageSummary { api, version, correlation_id, is_response, size, text, error: None, is_routine: false }
 }
 
-fn summarize_client(body: &CapturedBody) -> MessageSummary {
+fn summarize_client(body: &CapturedBody) -> NetworkMessageSummary {
     let (header, is_response) = match body {
         CapturedBody::Request(header, _) => (header, false),
         CapturedBody::Response(header, _) => (header, true),
@@ -73,7 +73,7 @@ fn summarize_client(body: &CapturedBody) -> MessageSummary {
     for part in [error.map(str::to_owned), found.subject] {
         summary.extend(part.map(|part| format!(" {part}")));
     }
-    MessageSummary {
+    NetworkMessageSummary {
         api,
         version: Some(header.version),
         correlation_id: u64::try_from(header.correlation_id).unwrap_or_default(),
@@ -155,7 +155,7 @@ pub(super) fn peer_api_name(message: &PeerMessage) -> &'static str {
     }
 }
 
-fn summarize_peer(message: &PeerMessage) -> MessageSummary {
+fn summarize_peer(message: &PeerMessage) -> NetworkMessageSummary {
     let (api, is_response) = (peer_api_name(message), matches!(message.body, PeerMessageBody::Response(_)));
     let (summary, error, is_routine) = match &message.body {
         PeerMessageBody::Request(request) => {
@@ -165,7 +165,7 @@ fn summarize_peer(message: &PeerMessage) -> MessageSummary {
         PeerMessageBody::Response(response) => describe_peer_response(response, api),
     };
     let summary = error.map_or(summary, |error| format!("{api} {error}"));
-    MessageSummary {
+    NetworkMessageSummary {
         api,
         version: None,
         correlation_id: message.correlation_id,

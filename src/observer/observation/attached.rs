@@ -10,7 +10,7 @@ use super::event_ring::ClusterEvent;
 use super::{ATTENTION_MAX, Observer, ObserverConfig};
 use crate::view::{BrokerState, PartitionName, ViewRequest};
 use kafkarium_engine::controller::image::MetadataImage;
-use kafkarium_engine::observe::EventId;
+use kafkarium_engine::observe::CausalEventId;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use std::sync::Arc;
 
@@ -48,8 +48,8 @@ impl Observer {
     }
 
     /// A new id for an event of a broker that was derived from two responses.
-    pub fn allocate_event_id(&mut self, broker: BrokerId) -> EventId {
-        EventId { broker, ..self.events.allocate_host_event_id() }
+    pub fn allocate_event_id(&mut self, broker: BrokerId) -> CausalEventId {
+        CausalEventId { broker, ..self.events.allocate_host_event_id() }
     }
 
     /// Adds a controller that is not a broker: it is only part of the quorum.

@@ -7,14 +7,14 @@
 
 use super::Observer;
 use super::coordinators::format_member_count;
-use super::partition::{BrokerUpState, ObservedPartition, liveness_of};
+use super::partition::{BrokerAvailability, ObservedPartition, liveness_of};
 use crate::view::{BrokerState, EffectSeverity, FaultKind, PredictedEffect};
 use kafkarium_command::link_faults::CLIENTS;
 use kafkarium_command::placement::{ClusterPlacement, PartitionPlacement, ReassignmentGoal, ReassignmentPlan};
 use kafkarium_command::values::{LinkSelector, PartitionArg, format_duration_arg, join_ids};
 use kafkarium_command::{
-    AclCommand, BrokerCommand, BrokerSelector, CertCommand, Command, CredentialCommand, DiskCommand, ElectCommand,
-    GroupCommand, LinkCommand, ReassignCommand, TopicCommand, TransactionCommand, UserCommand, resolve_selector,
+    AclCommand, BrokerCommand, BrokerSelector, CertCommand, Command, DiskCommand, ElectCommand, GroupCommand,
+    LinkCommand, ReassignCommand, ScramUserCommand, TopicCommand, TransactionCommand, UserCommand, resolve_selector,
 };
 use kafkarium_engine::time::format_duration;
 use kafkarium_protocol::ids::BrokerId;
@@ -26,7 +26,7 @@ const PLANNED_MAX: usize = 5_000;
 
 /// The effects of the loss of some brokers.
 #[derive(Debug, Clone, Default)]
-pub(super) struct OutageImpact {
+pub(super) struct OutageForecast {
     /// Partitions that get another leader.
     pub(super) moved: usize,
     /// Partitions without a possible leader.
@@ -107,7 +107,7 @@ impl Observer {
             Command::Disk(DiskCommand::Slow { who: selector, by }) => self.predict_slow_disk(selector, *by),
             Command::Disk(DiskCommand::Full { who: selector }) => self.predict_outage(selector, "dead"),
             Command::Disk(DiskCommand::Fail { who: selector }) => self.predict_outage(selector, "dead"),
-            Command::User(UserCommand::Scram(CredentialCommand::Remove { .. })) => {
+            Command::User(UserCommand::Scram(ScramUserCommand::Remove { .. })) => {
                 predicted_effect(EffectSeverity::Severe, "The user cannot log in any more. Open connections stay.")
             }
             Command::User(UserCommand::Scram(_)) => None,
@@ -241,12 +241,12 @@ impl Observer {
     }
 
     fn is_up(&self, broker: BrokerId) -> bool {
-        matches!(liveness_of(&self.liveness, broker), BrokerUpState::Up { .. })
+        matches!(liveness_of(&self.liveness, broker), BrokerAvailability::Up { .. })
     }
 
     /// The effects if these brokers were lost.
-    pub(super) fn outage_impact(&self, down: &[BrokerId]) -> OutageImpact {
-        let mut impact = OutageImpact::default();
+    pub(super) fn outage_impact(&self, down: &[BrokerId]) -> OutageForecast {
+        let mut impact = OutageForecast::default();
         let stays = |broker: &&BrokerId| !down.contains(broker) && self.is_up(**broker);
         for partition in self.partitions.iter() {
             let state = &partition.state;
@@ -510,7 +510,7 @@ impl Observer {
         if let Some(after) = self.predict_controller_isolation(is_cut) {
             return Some(after);
         }
-        let mut impact = OutageImpact::default();
+        let mut impact = OutageForecast::default();
         for partition in self.partitions.iter() {
             let Some(leader) = partition.reachable_leader(&self.liveness) else { continue };
             let lost = partition.state.isr.iter().filter(|broker| is_cut(leader, **broker)).count();

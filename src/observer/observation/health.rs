@@ -6,7 +6,7 @@
 use super::Observer;
 use crate::view::{BrokerCatchUp, BrokerState, HealthSummary, LostRecords, PartitionName};
 use kafkarium_command::Acks;
-use kafkarium_engine::observe::ElectionReason;
+use kafkarium_engine::observe::PartitionElectionReason;
 
 /// How long a loss that is over still counts as recent, in milliseconds.
 const RECENT_MS: u64 = 30_000;
@@ -69,8 +69,8 @@ impl Observer {
             .values()
             .any(|broker| broker.outage.as_ref().is_some_and(|loss| loss.state == BrokerState::PowerLost));
         match (reason, loss.acks) {
-            (Some(ElectionReason::Unclean), _) => "a leader was elected out of sync",
-            (Some(ElectionReason::LastKnownLeader), _) => "the last known leader came back without them",
+            (Some(PartitionElectionReason::Unclean), _) => "a leader was elected out of sync",
+            (Some(PartitionElectionReason::LastKnownLeader), _) => "the last known leader came back without them",
             (_, Acks::Leader) => "acks=1 and the leader died",
             (_, Acks::All) if power_was_lost => "power was lost before they were synced",
             _ => "no rule allows it",

@@ -6,17 +6,17 @@
 //! Not here: the short prediction (`forecast`), and the display.
 
 use super::broker::ObservedBroker;
-use super::forecast::OutageImpact;
+use super::forecast::OutageForecast;
 use super::{HostEventDescription, Observer};
 use crate::meter::RateMeter;
 use crate::view::{
-    CommandImpact, EffectSeverity, FaultKind, FaultsView, FaultsViewRequest, ImpactItem, ImpactKind,
+    CommandForecast, EffectSeverity, FaultKind, FaultsView, FaultsViewRequest, ForecastItem, ForecastItemKind,
     LinkReplicationStats, LinkTraffic, NetworkLinkView,
 };
 use kafkarium_command::link_faults::{CLIENTS, Link, LinkFaults};
 use kafkarium_command::values::format_duration_arg;
 use kafkarium_command::{BrokerSelector, Command, DiskCommand, parse_line};
-use kafkarium_engine::observe::EventId;
+use kafkarium_engine::observe::CausalEventId;
 use kafkarium_protocol::ids::BrokerId;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -60,8 +60,8 @@ enum OutageKind {
     Suspended,
 }
 
-fn impact_item(kind: ImpactKind, count: impl Into<Option<u64>>, text: impl Into<String>) -> ImpactItem {
-    ImpactItem { kind, count: count.into(), text: text.into() }
+fn impact_item(kind: ForecastItemKind, count: impl Into<Option<u64>>, text: impl Into<String>) -> ForecastItem {
+    ForecastItem { kind, count: count.into(), text: text.into() }
 }
 
 /// `partition gets`, `partitions get`.
@@ -81,15 +81,17 @@ fn format_names_suffix(names: &[String]) -> String {
 impl Observer {
     /// The data of the Faults screen.
     pub(super) fn faults_view(&self, request: &FaultsViewRequest) -> FaultsView {
-        let impact = |line: &String| CommandImpact { line: line.clone(), points: self.command_impact_items(line) };
+        let impact = |line: &String| CommandForecast { line: line.clone(), points: self.command_impact_items(line) };
         FaultsView {
             link: request.link.filter(|(from, to)| from != to).map(|link| self.link_view(link)),
             impact: request.line.as_ref().map(impact),
         }
     }
 
-    fn command_impact_items(&self, line: &str) -> Vec<ImpactItem> {
-        let Ok(command) = parse_line(line) else { return vec![impact_item(ImpactKind::Unknown, None, "not known")] };
+    fn command_impact_items(&self, line: &str) -> Vec<ForecastItem> {
+        let Ok(command) = parse_line(line) else {
+            return vec![impact_item(ForecastItemKind::Unknown, None, "not known")];
+        };
         let effect = self.predict_effect(&command);
         let is_refused = effect.as_ref().is_some_and(|effect| effect.severity == EffectSeverity::Refused);
         let kind = match &command {
@@ -106,8 +108,8 @@ impl Observer {
         let down = kind.and_then(|(selector, kind)| Some((self.resolve_live_brokers(selector)?, kind)));
         match (down, effect) {
             (Some((down, kind)), _) if !is_refused => self.outage_impact_items(&down, kind),
-            (_, Some(effect)) => vec![impact_item(ImpactKind::Other(effect.severity), None, effect.text)],
-            (_, None) => vec![impact_item(ImpactKind::Unknown, None, "not known")],
+            (_, Some(effect)) => vec![impact_item(ForecastItemKind::Other(effect.severity), None, effect.text)],
+            (_, None) => vec![impact_item(ForecastItemKind::Unknown, None, "not known")],
         }
     }
 
@@ -118,14 +120,14 @@ impl Observer {
         (!brokers.iter().any(is_down)).then_some(brokers)
     }
 
-    fn outage_impact_items(&self, down: &[BrokerId], kind: OutageKind) -> Vec<ImpactItem> {
+    fn outage_impact_items(&self, down: &[BrokerId], kind: OutageKind) -> Vec<ForecastItem> {
         let impact = self.outage_impact(down);
         let mut points = partition_impact_items(&impact, kind);
         points.extend(self.quorum_impact_item(down));
         match kind {
             OutageKind::PowerLoss => {
                 points.push(impact_item(
-                    ImpactKind::Unknown,
+                    ForecastItemKind::Unknown,
                     None,
                     "data that it has not synced is lost; the amount is unknown",
                 ));
@@ -133,32 +135,34 @@ impl Observer {
             OutageKind::Suspended => {
                 let session = Duration::from_millis(self.setup.cluster.broker_session_timeout_ms);
                 let text = format!("no broker notices: it is fenced after {}", format_duration_arg(session));
-                points.push(impact_item(ImpactKind::Other(EffectSeverity::Notice), None, text));
+                points.push(impact_item(ForecastItemKind::Other(EffectSeverity::Notice), None, text));
             }
             OutageKind::Killed | OutageKind::ControlledShutdown => {}
         }
         points.extend(self.missing_data_items(down, &impact));
         if points.is_empty() {
-            points.push(impact_item(ImpactKind::Other(EffectSeverity::Harmless), None, "no partition needs it"));
+            points.push(impact_item(ForecastItemKind::Other(EffectSeverity::Harmless), None, "no partition needs it"));
         }
         points
     }
 
-    fn quorum_impact_item(&self, down: &[BrokerId]) -> Option<ImpactItem> {
+    fn quorum_impact_item(&self, down: &[BrokerId]) -> Option<ForecastItem> {
         let (up, voters, needed) = self.voter_counts_without(down);
         let had_quorum = self.voter_counts_without(&[]).0 >= needed;
         if had_quorum && up < needed && voters > 0 {
             let text = format!("no controller: quorum keeps {up} of {voters}");
-            return Some(impact_item(ImpactKind::NoQuorum, None, text));
+            return Some(impact_item(ForecastItemKind::NoQuorum, None, text));
         }
         let moves = self.controller.is_some_and(|controller| down.contains(&controller));
-        moves.then(|| impact_item(ImpactKind::Quorum, None, format!("controller moves; {up} of {voters} voters up")))
+        moves.then(|| {
+            impact_item(ForecastItemKind::Quorum, None, format!("controller moves; {up} of {voters} voters up"))
+        })
     }
 
     /// What is not known, and why.
-    fn missing_data_items(&self, down: &[BrokerId], impact: &OutageImpact) -> Vec<ImpactItem> {
+    fn missing_data_items(&self, down: &[BrokerId], impact: &OutageForecast) -> Vec<ForecastItem> {
         if self.image_from.is_none() {
-            return vec![impact_item(ImpactKind::Unknown, None, "not known: no broker has reported yet")];
+            return vec![impact_item(ForecastItemKind::Unknown, None, "not known: no broker has reported yet")];
         }
         let mut points = Vec::new();
         if impact.unreported > 0 {
@@ -166,7 +170,7 @@ impl Observer {
                 "{} of which it has reported nothing: not known",
                 format_partition_phrase(impact.unreported, "", "").trim_end()
             );
-            points.push(impact_item(ImpactKind::Unknown, impact.unreported as u64, text));
+            points.push(impact_item(ForecastItemKind::Unknown, impact.unreported as u64, text));
         }
         for broker in down.iter().filter_map(|id| self.brokers.get(id)) {
             let age_ms = self.time.at_ms.saturating_sub(broker.snapshot_at_ms);
@@ -176,7 +180,7 @@ impl Observer {
                     broker.id,
                     format_duration_arg(Duration::from_secs(age_ms / 1_000))
                 );
-                points.push(impact_item(ImpactKind::Unknown, None, text));
+                points.push(impact_item(ForecastItemKind::Unknown, None, text));
             }
         }
         points
@@ -250,7 +254,7 @@ impl Observer {
     }
 
     /// Adds an event about faults of links, which are a problem of the brokers at both ends.
-    pub fn record_link_event(&mut self, ends: &[BrokerId], note: HostEventDescription) -> EventId {
+    pub fn record_link_event(&mut self, ends: &[BrokerId], note: HostEventDescription) -> CausalEventId {
         let event = self.record_host_event(note);
         self.events
             .set_network_link_ends(self.events.last_id(), ends.iter().copied().filter(|end| *end != CLIENTS).collect());
@@ -279,7 +283,7 @@ impl Observer {
     }
 }
 
-fn partition_impact_items(impact: &OutageImpact, kind: OutageKind) -> Vec<ImpactItem> {
+fn partition_impact_items(impact: &OutageForecast, kind: OutageKind) -> Vec<ForecastItem> {
     let mut points = Vec::new();
     let until = if kind == OutageKind::ControlledShutdown { " until it is back" } else { "" };
     if impact.moved > 0 {
@@ -289,13 +293,13 @@ fn partition_impact_items(impact: &OutageImpact, kind: OutageKind) -> Vec<Impact
             }
             _ => format_partition_phrase(impact.moved, "gets a new leader", "get a new leader"),
         };
-        points.push(impact_item(ImpactKind::NewLeader, impact.moved as u64, text));
+        points.push(impact_item(ForecastItemKind::NewLeader, impact.moved as u64, text));
     }
     if !impact.leaderless.is_empty() {
         let count = impact.leaderless.len();
         let text = format_partition_phrase(count, "loses its last in-sync replica", "lose their last in-sync replica");
         points.push(impact_item(
-            ImpactKind::Offline,
+            ForecastItemKind::Offline,
             count as u64,
             format!("{text}{}", format_names_suffix(&impact.leaderless)),
         ));
@@ -303,12 +307,12 @@ fn partition_impact_items(impact: &OutageImpact, kind: OutageKind) -> Vec<Impact
     if !impact.below_min_isr.is_empty() {
         let count = impact.below_min_isr.len();
         let text = format_partition_phrase(count, "drops below min ISR", "drop below min ISR");
-        points.push(impact_item(ImpactKind::BelowMin, count as u64, format!("{text}: writes refused{until}")));
+        points.push(impact_item(ForecastItemKind::BelowMin, count as u64, format!("{text}: writes refused{until}")));
     }
     if impact.fewer_in_sync > 0 {
         let text = format_partition_phrase(impact.fewer_in_sync, "is", "are");
         points.push(impact_item(
-            ImpactKind::FewerReplicas,
+            ForecastItemKind::FewerReplicas,
             impact.fewer_in_sync as u64,
             format!("{text} under-replicated{until}"),
         ));
@@ -319,7 +323,7 @@ fn partition_impact_items(impact: &OutageImpact, kind: OutageKind) -> Vec<Impact
         } else {
             "records not replicated yet: at risk"
         };
-        points.push(impact_item(ImpactKind::AtRisk, impact.at_risk, text));
+        points.push(impact_item(ForecastItemKind::AtRisk, impact.at_risk, text));
     }
     points
 }

@@ -3,7 +3,7 @@
 use super::super::rules;
 use super::super::view::{PartitionName, TimelineEventKind};
 use super::Observer;
-use super::partition::{BrokerUpState, ObservedPartition};
+use super::partition::{BrokerAvailability, ObservedPartition};
 use kafkarium_engine::controller::configs;
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::observe::BrokerSnapshot;
@@ -16,7 +16,8 @@ impl Observer {
         let newer = (snapshot.image.epoch, snapshot.image.end_offset) > (self.image.epoch, self.image.end_offset);
         // Images of one broker share what has not changed, which makes the comparison cheap. Another broker's image is only used if that
         // one is not available.
-        let from = self.image_from.filter(|from| matches!(self.liveness.get(from), Some(BrokerUpState::Up { .. })));
+        let from =
+            self.image_from.filter(|from| matches!(self.liveness.get(from), Some(BrokerAvailability::Up { .. })));
         let is_due = from.is_none_or(|from| {
             from == snapshot.broker
                 || self.controller == Some(snapshot.broker)

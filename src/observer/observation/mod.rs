@@ -46,10 +46,10 @@ pub use broker::DiskUsage;
 pub use impact::NetworkLinkReport;
 
 use super::ledger::LedgerReport;
-use super::rules::RuleChecker;
+use super::rules::InvariantChecker;
 use super::view::{
-    ActiveFault, BrokenRule, BrokerCard, BrokerState, ClusterView, FaultBadge, HostCapabilities, LedgerView,
-    PartitionSeverity, PartitionTotals, TimelineEventKind, ViewChange, ViewRequest,
+    ActiveFault, BrokerCard, BrokerState, ClusterView, FaultBadge, HostCapabilities, LedgerView,
+    ObservedInvariantViolation, PartitionSeverity, PartitionTotals, TimelineEventKind, ViewRequest, ViewUpdateKind,
 };
 use crate::meter::TimeSeriesRing;
 use broker::ObservedBroker;
@@ -60,9 +60,9 @@ use impact::ObservedLink;
 use kafkarium_command::link_faults::Link;
 use kafkarium_engine::config::ClusterConfig;
 use kafkarium_engine::controller::image::MetadataImage;
-use kafkarium_engine::observe::{BrokerSnapshotScope, EventId};
+use kafkarium_engine::observe::{BrokerSnapshotScope, CausalEventId};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
-use partition::{BrokerUpState, LivenessByBroker, ObservedPartition};
+use partition::{BrokerAvailability, LivenessByBroker, ObservedPartition};
 use partitions::{ObservedPartitions, SeverityChange};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -111,7 +111,7 @@ pub struct HostEventDescription {
     /// One line: `link 1 ⇄ 3 cut`.
     pub text: String,
     pub broker: Option<BrokerId>,
-    pub cause: Option<EventId>,
+    pub cause: Option<CausalEventId>,
     /// It lasts until [`Observer::end_event`] (a cut, a slow disk).
     pub is_ongoing: bool,
 }
@@ -140,7 +140,7 @@ impl groups::GroupDataSource for ObserverGroupSource<'_> {
 
     fn coordinator(&self, partition: i32) -> Option<BrokerId> {
         if let Some(broker) = attached::pseudo_partition_broker(partition) {
-            return matches!(self.liveness.get(&broker), Some(BrokerUpState::Up { .. })).then_some(broker);
+            return matches!(self.liveness.get(&broker), Some(BrokerAvailability::Up { .. })).then_some(broker);
         }
         self.partitions.by_name(GROUPS_TOPIC, partition)?.reachable_leader(self.liveness)
     }
@@ -189,13 +189,13 @@ pub struct Observer {
     settings: Option<PathBuf>,
     unknown_since_ms: Option<u64>,
     #[serde(skip)]
-    rules: RuleChecker,
+    rules: InvariantChecker,
     /// The first violation of a rule that was seen, and its event.
-    broken: Option<(EventId, BrokenRule)>,
+    broken: Option<(CausalEventId, ObservedInvariantViolation)>,
     controller: Option<BrokerId>,
     no_controller_since_ms: Option<u64>,
     /// The event that there is no controller, while there is none.
-    controller_lost: Option<EventId>,
+    controller_lost: Option<CausalEventId>,
     /// Partitions with an event that is newer than the metadata, and since when.
     #[serde(skip)]
     ahead: BTreeMap<PartitionId, u64>,
@@ -252,7 +252,7 @@ impl Observer {
             http_url: None,
             settings: None,
             unknown_since_ms: None,
-            rules: RuleChecker::default(),
+            rules: InvariantChecker::default(),
             broken: None,
             controller: None,
             no_controller_since_ms: Some(0),
@@ -376,7 +376,12 @@ impl Observer {
 
     /// The host changed the state of a broker's process, or the process ended by itself. The returned id is the cause in the broker's
     /// steps and messages that follow.
-    pub fn set_broker_state(&mut self, id: BrokerId, state: BrokerState, cause: Option<EventId>) -> EventId {
+    pub fn set_broker_state(
+        &mut self,
+        id: BrokerId,
+        state: BrokerState,
+        cause: Option<CausalEventId>,
+    ) -> CausalEventId {
         let at_ms = self.time.at_ms;
         let event = self.events.allocate_host_event_id();
         let Some(broker) =
@@ -425,7 +430,7 @@ impl Observer {
     }
 
     /// Adds an event of the host. The returned id is the cause of what follows.
-    pub fn record_host_event(&mut self, note: HostEventDescription) -> EventId {
+    pub fn record_host_event(&mut self, note: HostEventDescription) -> CausalEventId {
         let event = self.events.allocate_host_event_id();
         let HostEventDescription { kind, text, broker, cause, is_ongoing } = note;
         let at_ms = self.time.at_ms;
@@ -434,7 +439,7 @@ impl Observer {
     }
 
     /// Ends an ongoing event of the host.
-    pub fn end_event(&mut self, event: EventId) {
+    pub fn end_event(&mut self, event: CausalEventId) {
         self.events.end(event, self.time.at_ms);
     }
 
@@ -623,13 +628,13 @@ impl Observer {
     }
 
     /// What has changed since the last view.
-    pub fn change_since_last_view(&self) -> ViewChange {
+    pub fn change_since_last_view(&self) -> ViewUpdateKind {
         if self.shown.0 != self.revision + self.events.revision {
-            ViewChange::State
+            ViewUpdateKind::State
         } else if self.shown.1 != self.progress {
-            ViewChange::Progress
+            ViewUpdateKind::Progress
         } else {
-            ViewChange::Nothing
+            ViewUpdateKind::Nothing
         }
     }
 

@@ -9,9 +9,9 @@ use super::Observer;
 use super::attached::GroupLag;
 use super::partition::ObservedPartition;
 use crate::partition_name::is_internal;
-use crate::view::{BrokerState, GroupState, PartitionName, PartitionSeverity, PartitionView, TopicSummary};
+use crate::view::{BrokerState, GroupState, PartitionCommitsView, PartitionName, PartitionSeverity, TopicSummary};
 use kafkarium_command::predicate::{
-    ClusterMetric, ClusterStateSource, GroupMetrics, PartitionMetric, ReplicaListKind, TopicAccessKind,
+    ClusterMetric, GroupMetrics, PartitionMetric, PredicateValueSource, ReplicaListKind, TopicAccessKind,
 };
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_command::{BrokerSelector, CompletionCandidate, CompletionSource, PartitionArg, TopicCommand};
@@ -30,9 +30,9 @@ const READERS_MAX: usize = 100;
 
 impl Observer {
     /// A partition with its replicas, and the groups that read it.
-    pub(super) fn partition_view(&self, name: &PartitionName) -> Option<PartitionView> {
+    pub(super) fn partition_view(&self, name: &PartitionName) -> Option<PartitionCommitsView> {
         let row = self.partitions.by_name(&name.topic, name.partition)?.row(&self.liveness);
-        Some(PartitionView { row, groups: self.groups.committed_offsets_in(name, READERS_MAX) })
+        Some(PartitionCommitsView { row, groups: self.groups.committed_offsets_in(name, READERS_MAX) })
     }
 
     pub fn partition_id(&self, named: &PartitionArg) -> Option<PartitionId> {
@@ -112,7 +112,7 @@ impl Observer {
     }
 }
 
-impl ClusterStateSource for Observer {
+impl PredicateValueSource for Observer {
     fn leader(&self, partition: &PartitionArg) -> Option<Option<BrokerId>> {
         Some(self.find_partition(partition)?.reachable_leader(&self.liveness))
     }

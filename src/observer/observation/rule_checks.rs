@@ -4,8 +4,8 @@
 //! stays broken.
 
 use super::{HostEventDescription, Observer};
-use crate::rules::RuleViolation;
-use crate::view::{BrokenRule, RulesVerdict, TimelineEventKind};
+use crate::rules::InvariantViolation;
+use crate::view::{InvariantVerdict, ObservedInvariantViolation, TimelineEventKind};
 
 impl Observer {
     /// Events are missing: from here on, losses and violations may have gone unseen.
@@ -24,8 +24,8 @@ impl Observer {
     }
 
     /// Stores the result of a rule. Only the first violation counts: most of the others follow from it.
-    pub fn record_rule_result(&mut self, result: Result<(), RuleViolation>) {
-        let Err(RuleViolation { rule, what: description }) = result else { return };
+    pub fn record_rule_result(&mut self, result: Result<(), InvariantViolation>) {
+        let Err(InvariantViolation { rule, what: description }) = result else { return };
         if self.broken.is_some() {
             return;
         }
@@ -36,12 +36,12 @@ impl Observer {
             cause: None,
             is_ongoing: false,
         });
-        self.broken = Some((event, BrokenRule { rule, what: description, at_ms: self.time.at_ms }));
+        self.broken = Some((event, ObservedInvariantViolation { rule, what: description, at_ms: self.time.at_ms }));
     }
 
     /// The result of the rules.
-    pub(super) fn rules_verdict(&self) -> RulesVerdict {
-        RulesVerdict {
+    pub(super) fn rules_verdict(&self) -> InvariantVerdict {
+        InvariantVerdict {
             broken: self.broken.as_ref().map(|(_, broken)| broken.clone()),
             unknown_since_ms: self.unknown_since_ms,
         }

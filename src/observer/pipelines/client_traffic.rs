@@ -6,7 +6,7 @@
 //!
 //! Not here: how clients become applications (`graph`).
 
-use crate::client_counters::{ConnectionIdentity, ConnectionTrafficReport, TrafficDirection, TransferCounts};
+use crate::client_counters::{ConnectionIdentity, ConnectionTrafficReport, TopicTrafficDirection, TransferCounts};
 use crate::meter::{RateMeter, TimeSeriesRing};
 use crate::view::ClusterTime;
 pub use crate::view::LocalProcess;
@@ -47,7 +47,7 @@ pub struct ObservedClient {
     /// The time of its last report.
     pub seen_ms: u64,
     /// The topics that it writes and reads.
-    pub streams: BTreeMap<(TopicId, TrafficDirection), ClientTopicTraffic>,
+    pub streams: BTreeMap<(TopicId, TopicTrafficDirection), ClientTopicTraffic>,
     /// The time of the longest pause between a response with records and the next fetch, and its length.
     pause: Option<(u64, u64)>,
     /// The time of the longest throttling because of a quota, and its length.

@@ -13,7 +13,7 @@ use super::client_traffic::{
     CLIENT_EXPIRY_MS, ClientTopicTraffic, LocalProcess, ObservedClient, ObservedClientKey, ObservedClients,
 };
 use super::names::{self, DetectedApplication};
-use crate::client_counters::TrafficDirection;
+use crate::client_counters::TopicTrafficDirection;
 use crate::view::{
     ApplicationFramework, ClusterTime, PipelineApplication, PipelineBottleneck, PipelineEdge, PipelineGraph,
     PipelineTopic,
@@ -34,7 +34,7 @@ const BOTTLENECK_LAG_MS: u64 = 6_000;
 
 /// The lag of a group in a topic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct TopicLag {
+pub struct GroupTopicLag {
     /// Records; `None` if it has no committed offset there.
     pub records: Option<u64>,
     /// Records a second by which its committed offsets move, if that is known.
@@ -50,7 +50,7 @@ pub struct PipelineGroupInput {
     /// The topics that its members read or subscribe to.
     pub topics: BTreeSet<Arc<str>>,
     /// Its lag in the topics that it has committed offsets for.
-    pub waiting: BTreeMap<Arc<str>, TopicLag>,
+    pub waiting: BTreeMap<Arc<str>, GroupTopicLag>,
 }
 
 impl PipelineGroupInput {
@@ -64,7 +64,7 @@ impl PipelineGroupInput {
                 Some(lag(committed.offset, high_watermark(topic, *partition)?))
             });
             let records = behind.reduce(|one, other| one + other);
-            (Arc::clone(topic), TopicLag { records, commits_per_s: None })
+            (Arc::clone(topic), GroupTopicLag { records, commits_per_s: None })
         };
         let owned =
             snapshot.members.iter().flat_map(|member| member.owns.iter().map(|(topic, _)| Arc::from(topic.as_str())));
@@ -94,7 +94,7 @@ pub struct PipelineGraphInput<'a> {
 
 /// An application while the graph is built.
 #[derive(Default)]
-struct ApplicationBuilder<'a> {
+struct PipelineApplicationBuilder<'a> {
     kind: ApplicationFramework,
     groups: BTreeSet<Arc<str>>,
     members: usize,
@@ -113,19 +113,19 @@ struct ApplicationBuilder<'a> {
 }
 
 /// The application of a client.
-struct ClientApplication {
+struct ApplicationIdentity {
     name: Arc<str>,
     kind: ApplicationFramework,
     guessed: Option<String>,
 }
 
-impl ClientApplication {
-    fn from_known_name(name: &Arc<str>) -> ClientApplication {
-        ClientApplication { name: Arc::clone(name), kind: ApplicationFramework::Clients, guessed: None }
+impl ApplicationIdentity {
+    fn from_known_name(name: &Arc<str>) -> ApplicationIdentity {
+        ApplicationIdentity { name: Arc::clone(name), kind: ApplicationFramework::Clients, guessed: None }
     }
 
-    fn from_detected_application(named: DetectedApplication) -> ClientApplication {
-        ClientApplication { name: Arc::from(named.name), kind: named.kind, guessed: None }
+    fn from_detected_application(named: DetectedApplication) -> ApplicationIdentity {
+        ApplicationIdentity { name: Arc::from(named.name), kind: named.kind, guessed: None }
     }
 }
 
@@ -141,7 +141,7 @@ struct PipelineGraphBuilder<'a> {
     workers: BTreeSet<&'a str>,
     /// The internal topics of Connect's workers and connectors.
     connect_topics: BTreeSet<Arc<str>>,
-    applications: BTreeMap<Arc<str>, ApplicationBuilder<'a>>,
+    applications: BTreeMap<Arc<str>, PipelineApplicationBuilder<'a>>,
 }
 
 /// Builds the graph.
@@ -245,7 +245,7 @@ impl<'a> PipelineGraphBuilder<'a> {
         let reads = client
             .streams
             .keys()
-            .filter(|(_, direction)| *direction == TrafficDirection::Reads)
+            .filter(|(_, direction)| *direction == TopicTrafficDirection::Reads)
             .filter_map(|(id, _)| self.user_topic_name(*id));
         client.groups.contains(name)
             || reads.into_iter().any(|topic| group.is_some_and(|group| group.topics.contains(&topic)))
@@ -273,13 +273,13 @@ impl<'a> PipelineGraphBuilder<'a> {
             let is_recent =
                 stream.last_transfer_ms().is_some_and(|at_ms| at_ms + CLIENT_EXPIRY_MS >= self.input.moment.at_ms);
             match direction {
-                TrafficDirection::Writes if is_recent => {
+                TopicTrafficDirection::Writes if is_recent => {
                     let owner = self.application_of_producer(key, client, &groups);
                     let samples = self.input.samples;
                     self.builder_for(owner, key, client).add_write(&topic, stream, samples);
                 }
-                TrafficDirection::Writes => {}
-                TrafficDirection::Reads => self.add_reads(key, client, &groups, &topic, stream),
+                TopicTrafficDirection::Writes => {}
+                TopicTrafficDirection::Reads => self.add_reads(key, client, &groups, &topic, stream),
             }
         }
     }
@@ -303,7 +303,7 @@ impl<'a> PipelineGraphBuilder<'a> {
         }
         let (share, samples) = (readers.len().max(1) as u64, self.input.samples);
         for group in &readers {
-            let owner = ClientApplication::from_known_name(&self.application_of_group[group]);
+            let owner = ApplicationIdentity::from_known_name(&self.application_of_group[group]);
             self.builder_for(owner, key, client).add_read(topic, stream, share, samples);
         }
         if readers.is_empty() && !names::is_observer_client(&key.client_id) {
@@ -319,23 +319,23 @@ impl<'a> PipelineGraphBuilder<'a> {
     }
 
     /// The application of a client by a client id that its framework generated.
-    fn application_from_generated_id(&self, key: &'a ObservedClientKey) -> Option<ClientApplication> {
+    fn application_from_generated_id(&self, key: &'a ObservedClientKey) -> Option<ApplicationIdentity> {
         if let Some(instance) = names::streams_instance(&key.client_id) {
             let name = self.instances.get(instance).cloned();
             if let Some(name) = name {
-                return Some(ClientApplication {
+                return Some(ApplicationIdentity {
                     kind: ApplicationFramework::Streams,
-                    ..ClientApplication::from_known_name(&name)
+                    ..ApplicationIdentity::from_known_name(&name)
                 });
             }
         }
         if let Some(worker) = self.connect_worker_of(key) {
-            return Some(ClientApplication {
+            return Some(ApplicationIdentity {
                 kind: ApplicationFramework::Connect,
-                ..ClientApplication::from_known_name(&Arc::from(worker))
+                ..ApplicationIdentity::from_known_name(&Arc::from(worker))
             });
         }
-        names::application_of_client(&key.client_id).map(ClientApplication::from_detected_application)
+        names::application_of_client(&key.client_id).map(ApplicationIdentity::from_detected_application)
     }
 
     /// The application of a client that writes.
@@ -344,10 +344,10 @@ impl<'a> PipelineGraphBuilder<'a> {
         key: &'a ObservedClientKey,
         client: &ObservedClient,
         groups: &BTreeSet<Arc<str>>,
-    ) -> ClientApplication {
+    ) -> ApplicationIdentity {
         let named = self.application_from_generated_id(key).or_else(|| {
             names::application_of_transactional_id(&key.transactional_id)
-                .map(ClientApplication::from_detected_application)
+                .map(ApplicationIdentity::from_detected_application)
         });
         if let Some(owner) = named {
             return owner;
@@ -361,21 +361,21 @@ impl<'a> PipelineGraphBuilder<'a> {
         if let Some(name) =
             only(&read_for).filter(|_| !key.transactional_id.is_empty() || !names::is_shared_client_id(&key.client_id))
         {
-            return ClientApplication::from_known_name(&name);
+            return ApplicationIdentity::from_known_name(&name);
         }
         let beside =
             key.process.as_ref().and_then(|process| Some((process, only(self.of_process.get(&process.pid)?)?)));
         match beside {
-            Some((process, name)) => ClientApplication {
+            Some((process, name)) => ApplicationIdentity {
                 guessed: Some(format!("it reads and writes in one process, {} ({})", process.name, process.pid)),
-                ..ClientApplication::from_known_name(&name)
+                ..ApplicationIdentity::from_known_name(&name)
             },
             None => self.application_from_client_id(key, client),
         }
     }
 
     /// The application of a client that only its name identifies.
-    fn application_from_client_id(&self, key: &'a ObservedClientKey, client: &ObservedClient) -> ClientApplication {
+    fn application_from_client_id(&self, key: &'a ObservedClientKey, client: &ObservedClient) -> ApplicationIdentity {
         if let Some(owner) = self.application_from_generated_id(key) {
             return owner;
         }
@@ -383,27 +383,27 @@ impl<'a> PipelineGraphBuilder<'a> {
         // A Java producer without a client id gets one from its transactional id.
         let is_unnamed = default.is_some() || key.client_id.strip_prefix("producer-") == Some(&*key.transactional_id);
         if is_unnamed && !key.transactional_id.is_empty() {
-            return ClientApplication::from_known_name(&Arc::from(names::strip_counters(&key.transactional_id)));
+            return ApplicationIdentity::from_known_name(&Arc::from(names::strip_counters(&key.transactional_id)));
         }
-        let Some(default) = default else { return ClientApplication::from_known_name(&key.client_id) };
+        let Some(default) = default else { return ApplicationIdentity::from_known_name(&key.client_id) };
         let name = match &key.process {
             Some(process) => Arc::clone(&process.name),
             None if default.is_empty() && !client.software.is_empty() => Arc::clone(&client.software),
             None if default.is_empty() => Arc::from("unnamed"),
             None => Arc::from(default),
         };
-        ClientApplication {
+        ApplicationIdentity {
             guessed: Some("its clients have no name of their own".to_owned()),
-            ..ClientApplication::from_known_name(&name)
+            ..ApplicationIdentity::from_known_name(&name)
         }
     }
 
     fn builder_for(
         &mut self,
-        owner: ClientApplication,
+        owner: ApplicationIdentity,
         key: &ObservedClientKey,
         client: &ObservedClient,
-    ) -> &mut ApplicationBuilder<'a> {
+    ) -> &mut PipelineApplicationBuilder<'a> {
         let measured = self.input.flows.client_metrics(&key.client_id, &key.host);
         let draft = self.applications.entry(owner.name).or_default();
         if owner.kind != ApplicationFramework::Clients {
@@ -469,7 +469,7 @@ impl<'a> PipelineGraphBuilder<'a> {
     }
 }
 
-impl<'a> ApplicationBuilder<'a> {
+impl<'a> PipelineApplicationBuilder<'a> {
     fn add_read(&mut self, topic: &Arc<str>, stream: &'a ClientTopicTraffic, share: u64, samples: usize) {
         add_to_edge(&mut self.reads, topic, stream, share);
         accumulate_rate_history(&mut self.histories[0], stream, share, samples);
@@ -484,7 +484,7 @@ impl<'a> ApplicationBuilder<'a> {
     }
 
     fn finish(self, name: Arc<str>, input: &PipelineGraphInput) -> PipelineApplication {
-        let ApplicationBuilder { inputs, written_ms, .. } = self;
+        let PipelineApplicationBuilder { inputs, written_ms, .. } = self;
         let is_counted = input.flows.counted_since_ms().is_some();
         let read = |edge: PipelineEdge| {
             let rate = edge.records_per_s.or(if is_counted { Some(0) } else { edge.commits_per_s });

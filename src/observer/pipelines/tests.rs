@@ -1,8 +1,8 @@
 //! Tests of the graph that follows from the traffic of clients.
 
 use super::client_traffic::{LocalProcess, ObservedClients};
-use super::{PipelineGraphInput, PipelineGroupInput, TopicLag, build_pipelines};
-use crate::client_counters::{ConnectionIdentity, ConnectionTrafficReport, TrafficDirection, TransferCounts};
+use super::{GroupTopicLag, PipelineGraphInput, PipelineGroupInput, build_pipelines};
+use crate::client_counters::{ConnectionIdentity, ConnectionTrafficReport, TopicTrafficDirection, TransferCounts};
 use crate::view::{ApplicationFramework, ClusterTime, PipelineApplication, PipelineEdge, PipelineGraph};
 use kafkarium_command::predicate::TopicAccessKind;
 use kafkarium_engine::controller::image::{MetadataImage, TopicImage};
@@ -69,8 +69,8 @@ fn graph_of(clients: &[FakeClient], groups: &[PipelineGroupInput]) -> PipelineGr
             };
             // Records are read half a second after they are written.
             let wall_ms = START_MS + i64::try_from(tick * 100).expect("small");
-            let reads = client.reads.iter().map(|read| flow(read, TrafficDirection::Reads, wall_ms - 500));
-            let writes = client.writes.iter().map(|written| flow(written, TrafficDirection::Writes, wall_ms));
+            let reads = client.reads.iter().map(|read| flow(read, TopicTrafficDirection::Reads, wall_ms - 500));
+            let writes = client.writes.iter().map(|written| flow(written, TopicTrafficDirection::Writes, wall_ms));
             let caller = ConnectionIdentity {
                 client_id: Arc::from(client.id),
                 software: Arc::from("librdkafka 2"),
@@ -108,8 +108,9 @@ fn graph_of(clients: &[FakeClient], groups: &[PipelineGroupInput]) -> PipelineGr
 
 fn group(name: &str, clients: &[&str], topics: &[(&str, u64)]) -> PipelineGroupInput {
     let member = |client: &&str| (Arc::from(*client), Arc::from("/127.0.0.1"));
-    let waiting =
-        |(topic, records): &(&str, u64)| (Arc::from(*topic), TopicLag { records: Some(*records), commits_per_s: None });
+    let waiting = |(topic, records): &(&str, u64)| {
+        (Arc::from(*topic), GroupTopicLag { records: Some(*records), commits_per_s: None })
+    };
     PipelineGroupInput {
         name: Arc::from(name),
         members: clients.iter().map(member).collect(),

@@ -1,7 +1,7 @@
 //! ElectionSafety: an epoch has at most one leader, in the metadata quorum and in every partition (Raft, figure 3;
 //! `NeverTwoLeadersInSameEpoch` of the KRaft models).
 
-use super::{RuleViolation, forget_old_epochs};
+use super::{InvariantViolation, forget_old_epochs};
 use kafkarium_engine::observe::{EventKind, QuorumRole};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use std::collections::BTreeMap;
@@ -19,7 +19,7 @@ impl ElectionSafetyChecker {
     ///
     /// # Errors
     /// If another broker leads in the same epoch.
-    pub fn check_event(&mut self, broker: BrokerId, kind: &EventKind) -> Result<(), RuleViolation> {
+    pub fn check_event(&mut self, broker: BrokerId, kind: &EventKind) -> Result<(), InvariantViolation> {
         let (partition, epoch) = match *kind {
             EventKind::QuorumRole { to: QuorumRole::Leader, epoch, .. } => (PartitionId::METADATA, epoch),
             EventKind::BecameLeader { partition, leader_epoch, .. } => (partition, leader_epoch),
@@ -31,7 +31,7 @@ impl ElectionSafetyChecker {
             return Ok(());
         }
         let what = format!("{leader} and {broker} both lead {partition} in epoch {epoch}");
-        Err(RuleViolation { rule: RULE, what })
+        Err(InvariantViolation { rule: RULE, what })
     }
 }
 

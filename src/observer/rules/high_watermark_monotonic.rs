@@ -1,7 +1,7 @@
 //! HighWatermarkMonotonic: within a leader epoch the high watermark never decreases, and it never exceeds the log end
 //! offset, on a leader or on a follower.
 
-use super::{RuleViolation, forget_old_epochs};
+use super::{InvariantViolation, forget_old_epochs};
 use kafkarium_engine::observe::{EventKind, ReplicaRole, ReplicaSnapshot};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use std::collections::BTreeMap;
@@ -25,11 +25,11 @@ impl HighWatermarkChecker {
         partition: PartitionId,
         leader_epoch: i32,
         offset: i64,
-    ) -> Result<(), RuleViolation> {
+    ) -> Result<(), InvariantViolation> {
         let last = self.last.entry((partition, leader_epoch)).or_insert(offset);
         if offset < *last {
             let what = format!("{partition} in epoch {leader_epoch} on broker {leader}: from {last} back to {offset}");
-            return Err(RuleViolation { rule: RULE, what });
+            return Err(InvariantViolation { rule: RULE, what });
         }
         *last = offset;
         forget_old_epochs(&mut self.last, (partition, leader_epoch));
@@ -40,7 +40,7 @@ impl HighWatermarkChecker {
     ///
     /// # Errors
     /// If its high watermark is beyond its log end, or lower than before in the same epoch.
-    pub fn check_replica(&mut self, broker: BrokerId, replica: &ReplicaSnapshot) -> Result<(), RuleViolation> {
+    pub fn check_replica(&mut self, broker: BrokerId, replica: &ReplicaSnapshot) -> Result<(), InvariantViolation> {
         check_within_log(broker, replica)?;
         if replica.role != ReplicaRole::Leader {
             return Ok(());
@@ -53,26 +53,26 @@ impl HighWatermarkChecker {
 ///
 /// # Errors
 /// If it is.
-pub fn check_within_log(broker: BrokerId, replica: &ReplicaSnapshot) -> Result<(), RuleViolation> {
+pub fn check_within_log(broker: BrokerId, replica: &ReplicaSnapshot) -> Result<(), InvariantViolation> {
     let (partition, offset, end) = (replica.partition, replica.high_watermark, replica.log_end);
     if offset <= end {
         return Ok(());
     }
     let what = format!("{partition} on broker {broker}: {offset} is beyond the log end {end}");
-    Err(RuleViolation { rule: RULE, what })
+    Err(InvariantViolation { rule: RULE, what })
 }
 
 /// Checks that a leader epoch does not begin with a high watermark beyond the log end.
 ///
 /// # Errors
 /// If it does.
-pub fn check_epoch_start(broker: BrokerId, kind: &EventKind) -> Result<(), RuleViolation> {
+pub fn check_epoch_start(broker: BrokerId, kind: &EventKind) -> Result<(), InvariantViolation> {
     match kind {
         EventKind::BecameLeader { partition, leader_epoch, log_end, high_watermark } if high_watermark > log_end => {
             let what = format!(
                 "{partition} in epoch {leader_epoch} on broker {broker}: begins at {high_watermark}, beyond the log end {log_end}"
             );
-            Err(RuleViolation { rule: RULE, what })
+            Err(InvariantViolation { rule: RULE, what })
         }
         _ => Ok(()),
     }

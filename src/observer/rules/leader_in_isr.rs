@@ -1,7 +1,7 @@
 //! LeaderInIsr: the leader of a partition is in its ISR (`LeaderInIsr` of the Kafka replication model), and neither its
 //! leader epoch nor its partition epoch ever decreases.
 
-use super::RuleViolation;
+use super::InvariantViolation;
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_protocol::ids::PartitionId;
 
@@ -16,8 +16,9 @@ pub fn check(
     id: PartitionId,
     before: Option<&PartitionState>,
     state: &PartitionState,
-) -> Result<(), RuleViolation> {
-    let wrong = |what: String| Err(RuleViolation { rule: RULE, what: format!("{topic}-{}: {what}", id.partition) });
+) -> Result<(), InvariantViolation> {
+    let wrong =
+        |what: String| Err(InvariantViolation { rule: RULE, what: format!("{topic}-{}: {what}", id.partition) });
     if let Some(leader) = state.leader.filter(|leader| !state.isr.contains(leader)) {
         return wrong(format!("broker {leader} leads and is not in the ISR {:?}", state.isr));
     }

@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// The rules that [`RuleChecker`] checks.
+/// The rules that [`InvariantChecker`] checks.
 pub const RULE_NAMES: [&str; 4] =
     [election_safety::RULE, high_watermark_monotonic::RULE, leader_in_isr::RULE, valid_isr_and_elr::RULE];
 
@@ -32,31 +32,31 @@ const EPOCHS_RETAINED: i32 = 64;
 
 /// A rule was broken.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct RuleViolation {
+pub struct InvariantViolation {
     pub rule: &'static str,
     pub what: String,
 }
 
-impl fmt::Display for RuleViolation {
+impl fmt::Display for InvariantViolation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.rule, self.what)
     }
 }
 
-impl std::error::Error for RuleViolation {}
+impl std::error::Error for InvariantViolation {}
 
 /// The result of the rules that every Kafka cluster keeps, as far as the reports of brokers show it.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct RulesVerdict {
+pub struct InvariantVerdict {
     /// The first violation that was seen.
-    pub broken: Option<BrokenRule>,
+    pub broken: Option<ObservedInvariantViolation>,
     /// Since when events are missing, so that violations may have gone unseen.
     pub unknown_since_ms: Option<u64>,
 }
 
 /// A rule that is broken, by a bug of the brokers or by more damage than Kafka survives.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct BrokenRule {
+pub struct ObservedInvariantViolation {
     /// Its name in the literature.
     #[serde(deserialize_with = "deserialize_static_str")]
     pub rule: StaticStr,
@@ -68,17 +68,17 @@ pub struct BrokenRule {
 
 /// All of these rules, with their state, for a cluster that is seen from outside.
 #[derive(Debug, Clone, Default)]
-pub struct RuleChecker {
+pub struct InvariantChecker {
     leaders: ElectionSafetyChecker,
     high_watermarks: HighWatermarkChecker,
 }
 
-impl RuleChecker {
+impl InvariantChecker {
     /// Checks an event of a broker.
     ///
     /// # Errors
     /// The rule that is broken.
-    pub fn check_event(&mut self, event: &BrokerEvent) -> Result<(), RuleViolation> {
+    pub fn check_event(&mut self, event: &BrokerEvent) -> Result<(), InvariantViolation> {
         self.leaders.check_event(event.id.broker, &event.kind)?;
         high_watermark_monotonic::check_epoch_start(event.id.broker, &event.kind)
     }
@@ -87,7 +87,7 @@ impl RuleChecker {
     ///
     /// # Errors
     /// The first rule that is broken.
-    pub(crate) fn check_snapshot(&mut self, snapshot: &BrokerSnapshot) -> Result<(), RuleViolation> {
+    pub(crate) fn check_snapshot(&mut self, snapshot: &BrokerSnapshot) -> Result<(), InvariantViolation> {
         let mut replicas = snapshot.replicas.iter();
         replicas.try_for_each(|replica| self.high_watermarks.check_replica(snapshot.broker, replica))
     }
@@ -102,7 +102,7 @@ pub(crate) fn check_metadata_change(
     before: &MetadataImage,
     image: &MetadataImage,
     delta: &MetadataDelta,
-) -> Result<(), RuleViolation> {
+) -> Result<(), InvariantViolation> {
     let check = |id: PartitionId| {
         let Some(topic) = image.topics.get(&id.topic) else { return Ok(()) };
         let Some(state) = topic.partitions.get(&id.partition) else { return Ok(()) };

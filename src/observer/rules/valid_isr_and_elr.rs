@@ -1,7 +1,7 @@
 //! ValidIsrAndElr: ISR and ELR are disjoint and have only replicas; the ELR is empty while the ISR is large enough; no
 //! fenced broker is in an ISR (`ValidControllerIsrAndElr` and `ValidControllerState` of the KIP-966 model, KIP-841).
 
-use super::RuleViolation;
+use super::InvariantViolation;
 use kafkarium_engine::config::ClusterConfig;
 use kafkarium_engine::controller::configs::min_insync_replicas;
 use kafkarium_engine::controller::image::MetadataImage;
@@ -20,7 +20,7 @@ pub fn check(
     topic: &str,
     id: PartitionId,
     state: &PartitionState,
-) -> Result<(), RuleViolation> {
+) -> Result<(), InvariantViolation> {
     let needed = || state.effective_min_isr(min_insync_replicas(image, cluster, topic));
     match describe_malformed(state, needed).or_else(|| describe_fenced_member(image, state)) {
         Some(wrong) => Err(build_violation(topic, id, state, &wrong)),
@@ -29,9 +29,9 @@ pub fn check(
 }
 
 /// The violation of this rule by a partition.
-pub fn build_violation(topic: &str, id: PartitionId, state: &PartitionState, wrong: &str) -> RuleViolation {
+pub fn build_violation(topic: &str, id: PartitionId, state: &PartitionState, wrong: &str) -> InvariantViolation {
     let (isr, elr) = (&state.isr, &state.elr);
-    RuleViolation { rule: RULE, what: format!("{topic}-{}: {wrong}, ISR {isr:?}, ELR {elr:?}", id.partition) }
+    InvariantViolation { rule: RULE, what: format!("{topic}-{}: {wrong}, ISR {isr:?}, ELR {elr:?}", id.partition) }
 }
 
 fn describe_malformed(state: &PartitionState, needed: impl Fn() -> usize) -> Option<String> {

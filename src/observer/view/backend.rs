@@ -11,7 +11,7 @@ use crate::command_history::CommandHistory;
 use kafkarium_client::sasl::SaslMechanism;
 use kafkarium_client::secret::Secret;
 use kafkarium_command::record_filter::RecordFilter;
-use kafkarium_command::{CommandDoc, CommandOutcome, DisplayRecord, LineCompletion, ProduceFormInput, Reply};
+use kafkarium_command::{CommandDoc, ConsoleCommandOutcome, DisplayRecord, LineCompletion, ProduceFormInput, Reply};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ pub trait ConsoleBackend {
     fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView>;
 
     /// What has changed since the last `view`. Cheap: called every few milliseconds.
-    fn poll_change(&mut self) -> ViewChange;
+    fn poll_change(&mut self) -> ViewUpdateKind;
 
     /// Runs a line of the command language. Syntax errors come back as a reply too.
     fn submit(&mut self, line: &str) -> CommandId;
@@ -78,15 +78,15 @@ pub trait ConsoleBackend {
     fn produce(&mut self, draft: &ProduceFormInput) -> CommandId;
 
     /// Starts reading a topic as a consumer without a group would.
-    fn open_reader(&mut self, request: &TopicReadRequest) -> TailId;
+    fn open_reader(&mut self, request: &TailRequest) -> TailId;
 
     /// Starts reading all partitions of a topic.
     fn open_tail(&mut self, topic: &str, from: TailStart) -> TailId {
-        self.open_reader(&TopicReadRequest { topic: topic.to_owned(), from, ..TopicReadRequest::default() })
+        self.open_reader(&TailRequest { topic: topic.to_owned(), from, ..TailRequest::default() })
     }
 
     /// Records that arrived since the last call, at most `limit`.
-    fn poll_tail(&mut self, tail: TailId, limit: usize) -> TailBatch;
+    fn poll_tail(&mut self, tail: TailId, limit: usize) -> TailUpdate;
 
     /// Ends a tail. Unknown ids are ignored.
     fn close_tail(&mut self, tail: TailId);
@@ -102,7 +102,7 @@ pub trait ConsoleBackend {
 
     /// Lets a user log in with a password. It is not in the command language, because lines are shown and kept. The result arrives through
     /// [`ConsoleBackend::take_replies`]. `None`: this cluster keeps no passwords.
-    fn set_password(&mut self, _new: &NewPassword) -> Option<CommandId> {
+    fn set_password(&mut self, _new: &NewScramCredential) -> Option<CommandId> {
         None
     }
 
@@ -122,7 +122,7 @@ pub trait ConsoleBackend {
 
 /// A user's password, new or changed.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct NewPassword {
+pub struct NewScramCredential {
     pub user: String,
     /// How the user logs in: `SCRAM-SHA-256` or `SCRAM-SHA-512`.
     pub mechanism: SaslMechanism,
@@ -131,7 +131,7 @@ pub struct NewPassword {
 
 /// What has changed since the last view, which decides how often to draw.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum ViewChange {
+pub enum ViewUpdateKind {
     Nothing,
     /// Offsets, rates and clocks only.
     Progress,
@@ -150,7 +150,7 @@ pub struct CommandReply {
     /// The line as it was run.
     pub line: String,
     /// Its result.
-    pub outcome: CommandOutcome,
+    pub outcome: ConsoleCommandOutcome,
 }
 
 /// What a command would send, shown before it deletes something in an attached cluster.
@@ -226,7 +226,7 @@ impl TailStart {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct TopicReadRequest {
+pub struct TailRequest {
     pub topic: String,
     /// Where to begin.
     pub from: TailStart,
@@ -242,7 +242,7 @@ pub struct TailId(pub u64);
 
 /// New records of a tail, and its state.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct TailBatch {
+pub struct TailUpdate {
     /// New records in the order of their arrival.
     pub records: Vec<DisplayRecord>,
     /// Why no records arrive: `orders-0 has no leader`. Empty if there is no problem.

@@ -1,6 +1,6 @@
 //! The data of the Faults screen: the details of a link, and the effects of a command.
 //!
-//! Invariant: an unknown value is `None` or a [`ImpactKind::Unknown`], never zero.
+//! Invariant: an unknown value is `None` or a [`ForecastItemKind::Unknown`], never zero.
 //!
 //! Not here: the list of active faults, which every screen needs ([`super::ActiveFault`]).
 
@@ -22,7 +22,7 @@ pub struct FaultsView {
     /// The requested link.
     pub link: Option<NetworkLinkView>,
     /// The effects of the requested line.
-    pub impact: Option<CommandImpact>,
+    pub impact: Option<CommandForecast>,
 }
 
 /// One direction of a link.
@@ -77,18 +77,18 @@ pub struct LinkReplicationStats {
 
 /// The effects of a command, the worst last.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct CommandImpact {
+pub struct CommandForecast {
     /// The requested line.
     pub line: String,
     /// Never empty.
-    pub points: Vec<ImpactItem>,
+    pub points: Vec<ForecastItem>,
 }
 
 /// One effect of a command.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ImpactItem {
+pub struct ForecastItem {
     /// What kind of thing.
-    pub kind: ImpactKind,
+    pub kind: ForecastItemKind,
     /// How many, where it counts something.
     pub count: Option<u64>,
     /// The rest of the sentence: `partitions elect a new leader`.
@@ -97,7 +97,7 @@ pub struct ImpactItem {
 
 /// Kinds of effect, for their glyph.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ImpactKind {
+pub enum ForecastItemKind {
     /// Partitions get another leader.
     NewLeader,
     /// Partitions are left without a leader.

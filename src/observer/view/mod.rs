@@ -24,13 +24,13 @@ mod sql;
 mod topics;
 
 pub use crate::partition_name::PartitionName;
-pub use crate::rules::{BrokenRule, RulesVerdict};
+pub use crate::rules::{InvariantVerdict, ObservedInvariantViolation};
 pub use attached::{AttachedClusterStatus, ClusterDataKind, UnavailableClusterData};
 pub use backend::*;
 pub use brokers::{BrokerCard, BrokerState, FaultBadge, FaultKind, NextBrokerTimer, QuorumRoleView};
 pub use clock::{ClockMode, ClusterTime, SimulationInfo, to_wall_ms};
 pub use faults::{
-    CommandImpact, FaultsView, FaultsViewRequest, ImpactItem, ImpactKind, LinkReplicationStats, LinkTraffic,
+    CommandForecast, FaultsView, FaultsViewRequest, ForecastItem, ForecastItemKind, LinkReplicationStats, LinkTraffic,
     NetworkLinkView,
 };
 pub use groups::{
@@ -53,14 +53,14 @@ pub use pipelines::{
     PipelineTopic, format_client_metrics,
 };
 pub use quorum::{
-    CandidateVotes, ElectionStatus, InFlightQuorumRequest, LeaderTerm, MetadataRecordRow, QuorumMemberView,
-    QuorumReachability, QuorumState, QuorumView, VoteHistoryEntry, VoteState,
+    CandidateVotes, InFlightQuorumRequest, LeaderTerm, MetadataRecordRow, QuorumMemberView, QuorumOutage,
+    QuorumReachability, QuorumState, QuorumView, VoteHistoryEntry, VoterAnswer,
 };
 pub use recorded::RecordedTimeRange;
 pub use sql::{SqlCell, SqlQueryState, SqlResult};
 pub use topics::{
-    PartitionView, PlacementPreview, PlacementPreviewRequest, SettingSource, TopicDetail, TopicRow, TopicSetting,
-    TopicSort, TopicTotals, TopicsView, TopicsViewRequest,
+    AllTopicsTotals, PartitionCommitsView, PlacementPreview, PlacementPreviewRequest, SettingSource, TopicDetail,
+    TopicRow, TopicSetting, TopicSort, TopicsView, TopicsViewRequest,
 };
 
 use serde::{Deserialize, Serialize};
@@ -86,7 +86,7 @@ pub struct ViewRequest {
     /// The selected partition: the host returns its index ([`PartitionRows::selected_index`]), in the window or not.
     pub selected: Option<PartitionName>,
     /// Return the causes of this in [`ClusterView::explanation`].
-    pub explain: Option<ExplainSubject>,
+    pub explain: Option<ExplanationSubject>,
     /// View this time in the recording instead of the present. Hosts that do not record ([`HostCapabilities::recall`]) ignore it.
     pub at_ms: Option<u64>,
     /// Where the timeline ends; `None`: at the viewed time.
@@ -183,7 +183,7 @@ pub struct ClusterView {
     /// The causes requested in [`ViewRequest::explain`].
     pub explanation: Option<Explanation>,
     /// The result of the rules for the cluster itself.
-    pub verdict: RulesVerdict,
+    pub verdict: InvariantVerdict,
     /// The result for the records of the host's own producers and consumers. `None`: the host has run no load.
     pub ledger: Option<LedgerView>,
     /// Every active fault, newest first: `undo` and `heal` end them.
@@ -205,7 +205,7 @@ pub struct ClusterView {
     /// Messages, if they were requested and the host records them.
     pub wire: Option<NetworkMessagesView>,
     /// The partition requested in [`ViewRequest::partition`].
-    pub partition: Option<PartitionView>,
+    pub partition: Option<PartitionCommitsView>,
     /// The details of a partition, if they were requested and it exists.
     pub partition_detail: Option<Box<PartitionDetailView>>,
     /// The link and the forecast requested in [`ViewRequest::faults`].
@@ -586,7 +586,7 @@ pub struct HealthSummary {
     /// Since when there is no active controller.
     pub no_controller_since_ms: Option<u64>,
     /// Why the quorum cannot decide, and which voters may be elected.
-    pub election: Option<ElectionStatus>,
+    pub election: Option<QuorumOutage>,
     /// The group that has made no progress for longest.
     pub stuck: Option<StuckGroup>,
     /// Records that were lost according to the ledger, with the rule that lost them.
@@ -687,7 +687,7 @@ pub struct LedgerView {
 
 /// The subject of an explanation.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum ExplainSubject {
+pub enum ExplanationSubject {
     /// The worst problem; without one, the course of the latest loss.
     Headline,
     /// The active faults.
@@ -712,7 +712,7 @@ pub enum ExplainSubject {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Explanation {
     /// The subject, as in the request.
-    pub about: ExplainSubject,
+    pub about: ExplanationSubject,
     /// As a question: `Why does payments-2's high watermark stand at 40,418?`
     pub question: String,
     pub steps: Vec<ExplanationStep>,

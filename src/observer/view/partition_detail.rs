@@ -6,7 +6,7 @@
 //! Not here: the display, and records.
 
 use super::{BrokerId, PartitionName, ReplicaStatus};
-use kafkarium_engine::observe::{BatchSummary, ProducerDetail};
+use kafkarium_engine::observe::{BatchSummary, ProducerStateDetail};
 use std::sync::Arc;
 
 /// The part of a partition's logs that the console requests.
@@ -141,7 +141,7 @@ pub fn epoch_at(epochs: &[(i32, i64)], offset: i64) -> Option<i32> {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProducerDetailView {
     /// Its state in the leader's log.
-    pub state: ProducerDetail,
+    pub state: ProducerStateDetail,
     /// Its transactional id, if its coordinator reports one.
     pub transactional_id: Option<Arc<str>>,
 }

@@ -155,19 +155,19 @@ pub struct CandidateVotes {
     /// It has won.
     pub is_won: bool,
     /// The voters by id, with the candidate.
-    pub votes: Vec<(BrokerId, VoteState)>,
+    pub votes: Vec<(BrokerId, VoterAnswer)>,
 }
 
 impl CandidateVotes {
     /// How many votes it has.
     pub fn granted_count(&self) -> usize {
-        self.votes.iter().filter(|(_, vote)| *vote == VoteState::Granted).count()
+        self.votes.iter().filter(|(_, vote)| *vote == VoterAnswer::Granted).count()
     }
 }
 
 /// A voter's response to a candidate.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum VoteState {
+pub enum VoterAnswer {
     Granted,
     /// The request is in flight.
     Requested,
@@ -198,7 +198,7 @@ pub struct VoteHistoryEntry {
 pub struct InFlightQuorumRequest {
     pub from: BrokerId,
     pub to: BrokerId,
-    /// Its name: `VoteState`.
+    /// Its name: `VoterAnswer`.
     pub name: &'static str,
     /// Its contents: `epoch 12, log end 4,417`.
     pub detail: String,
@@ -232,7 +232,7 @@ pub struct MetadataRecordRow {
 
 /// Why the quorum cannot decide: there is no leader, or the leader cannot reach a majority.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct ElectionStatus {
+pub struct QuorumOutage {
     /// The epoch that is contested.
     pub epoch: i32,
     pub voters: usize,

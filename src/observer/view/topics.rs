@@ -48,9 +48,9 @@ pub struct TopicsView {
     /// How many topics match the filter.
     pub total: usize,
     /// How many topics users have, their partitions, and the bytes of one replica of each.
-    pub own: TopicTotals,
+    pub own: AllTopicsTotals,
     /// The same for internal topics.
-    pub internal: TopicTotals,
+    pub internal: AllTopicsTotals,
     /// Index of the topic in detail.
     pub selected_index: usize,
     pub detail: Option<Box<TopicDetail>>,
@@ -58,7 +58,7 @@ pub struct TopicsView {
 
 /// Sums over topics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct TopicTotals {
+pub struct AllTopicsTotals {
     pub topics: u32,
     pub partitions: u32,
     /// Bytes in their leaders' logs; `None` if some are not known.
@@ -140,7 +140,7 @@ pub enum SettingSource {
 
 /// A partition with the committed offsets of the groups that read it.
 #[derive(Debug, Clone, PartialEq)]
-pub struct PartitionView {
+pub struct PartitionCommitsView {
     /// The partition with its replicas.
     pub row: PartitionRow,
     /// Groups with a committed offset in it, by name, each with that offset: it has read all records below. At most 100.

@@ -5,12 +5,12 @@ use super::{AvroSchema, full_name, namespace_of, primitive_type};
 use std::collections::BTreeMap;
 
 /// Types that other schemas declare, by their full names, each with the enclosing namespace.
-struct NamedTypeIndex<'a>(BTreeMap<String, (&'a Json, String)>);
+struct ReferencedAvroTypes<'a>(BTreeMap<String, (&'a Json, String)>);
 
 impl AvroSchema {
     /// The canonical text of a parsed schema, with its references included.
     pub fn inline_references(schema: &Json, others: &[&Json], normalize: bool) -> String {
-        let mut declared = NamedTypeIndex(BTreeMap::new());
+        let mut declared = ReferencedAvroTypes(BTreeMap::new());
         others.iter().for_each(|other| declared.collect(other, ""));
         AvroSchema::canonical_text(&declared.inline(schema, ""), normalize)
     }
@@ -27,7 +27,7 @@ fn may_contain_types(name: &str) -> bool {
     matches!(name, "type" | "fields" | "items" | "values")
 }
 
-impl<'a> NamedTypeIndex<'a> {
+impl<'a> ReferencedAvroTypes<'a> {
     fn collect(&mut self, json: &'a Json, enclosing: &str) {
         let name = declared_name(json, enclosing);
         if let Some(name) = &name {

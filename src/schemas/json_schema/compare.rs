@@ -29,7 +29,7 @@ fn numeric_keyword<'j>(schema: &'j Json, name: &str) -> Option<&'j Decimal> {
 
 /// The form of a schema.
 #[derive(Debug, Clone, PartialEq)]
-enum JsonSchemaForm {
+enum JsonSchemaShape {
     /// Every value is valid.
     Any,
     /// No value is valid.
@@ -84,11 +84,11 @@ const VALIDATION_KEYWORDS: [&str; 36] = [
     "exclusiveMaximum",
 ];
 
-fn classify_schema(schema: &Json) -> JsonSchemaForm {
+fn classify_schema(schema: &Json) -> JsonSchemaShape {
     const COMBINED: [&str; 4] = ["allOf", "anyOf", "oneOf", "not"];
     match schema {
-        Json::Bool(true) => return JsonSchemaForm::Any,
-        Json::Bool(false) => return JsonSchemaForm::Never,
+        Json::Bool(true) => return JsonSchemaShape::Any,
+        Json::Bool(false) => return JsonSchemaShape::Never,
         _ => {}
     }
     let keywords: Vec<&(String, Json)> =
@@ -100,10 +100,10 @@ fn classify_schema(schema: &Json) -> JsonSchemaForm {
     let combined: Vec<&str> = COMBINED.into_iter().filter(|name| schema.get(name).is_some()).collect();
     let rest = without(&COMBINED);
     match (combined.as_slice(), rest.fields().is_empty()) {
-        ([], true) => JsonSchemaForm::Any,
-        (["anyOf"], true) => JsonSchemaForm::Sum(parts("anyOf"), false),
-        (["oneOf"], true) => JsonSchemaForm::Sum(parts("oneOf"), true),
-        (["not"], true) => JsonSchemaForm::Not(schema.get("not").cloned().expect("there is one")),
+        ([], true) => JsonSchemaShape::Any,
+        (["anyOf"], true) => JsonSchemaShape::Sum(parts("anyOf"), false),
+        (["oneOf"], true) => JsonSchemaShape::Sum(parts("oneOf"), true),
+        (["not"], true) => JsonSchemaShape::Not(schema.get("not").cloned().expect("there is one")),
         ([], false) => match schema.get("type") {
             Some(Json::List(types)) => {
                 let of = |one: &Json| {
@@ -111,10 +111,10 @@ fn classify_schema(schema: &Json) -> JsonSchemaForm {
                     fields.insert(0, ("type".to_owned(), one.clone()));
                     Json::Object(fields)
                 };
-                JsonSchemaForm::Sum(types.iter().map(of).collect(), false)
+                JsonSchemaShape::Sum(types.iter().map(of).collect(), false)
             }
-            Some(one) => JsonSchemaForm::Plain(one.as_str().unwrap_or_default().to_owned()),
-            None => JsonSchemaForm::Plain(implied_type(schema).to_owned()),
+            Some(one) => JsonSchemaShape::Plain(one.as_str().unwrap_or_default().to_owned()),
+            None => JsonSchemaShape::Plain(implied_type(schema).to_owned()),
         },
         _ => {
             let mut all = parts("allOf");
@@ -123,7 +123,7 @@ fn classify_schema(schema: &Json) -> JsonSchemaForm {
                 all.push(Json::from_fields([(name, part)]));
             }
             all.extend((!rest.fields().is_empty()).then_some(rest));
-            JsonSchemaForm::Product(all)
+            JsonSchemaShape::Product(all)
         }
     }
 }
@@ -231,14 +231,14 @@ impl JsonCompatChecker<'_> {
     fn compare_by_form(&mut self, old: &Json, new: &Json, documents: DocumentIndexes, at: &str) {
         let CompatibilityOptions { reader, writer, .. } = self.context;
         match (classify_schema(old), classify_schema(new)) {
-            (_, JsonSchemaForm::Any) | (JsonSchemaForm::Never, _) => {}
-            (JsonSchemaForm::Sum(one, _) | JsonSchemaForm::Product(one), _) if one.len() == 1 => {
+            (_, JsonSchemaShape::Any) | (JsonSchemaShape::Never, _) => {}
+            (JsonSchemaShape::Sum(one, _) | JsonSchemaShape::Product(one), _) if one.len() == 1 => {
                 self.compare_subschemas(&one[0], new, documents, at)
             }
-            (_, JsonSchemaForm::Sum(one, _) | JsonSchemaForm::Product(one)) if one.len() == 1 => {
+            (_, JsonSchemaShape::Sum(one, _) | JsonSchemaShape::Product(one)) if one.len() == 1 => {
                 self.compare_subschemas(old, &one[0], documents, at)
             }
-            (JsonSchemaForm::Sum(before, was_one), JsonSchemaForm::Sum(after, is_one)) => {
+            (JsonSchemaShape::Sum(before, was_one), JsonSchemaShape::Sum(after, is_one)) => {
                 if is_one && !was_one {
                     self.add_incompatibility(
                         "COMBINED_TYPE_CHANGED",
@@ -259,7 +259,7 @@ impl JsonCompatChecker<'_> {
                     );
                 }
             }
-            (JsonSchemaForm::Product(before), JsonSchemaForm::Product(after)) => {
+            (JsonSchemaShape::Product(before), JsonSchemaShape::Product(after)) => {
                 if after.len() > before.len() {
                     self.add_incompatibility(
                         "PRODUCT_TYPE_EXTENDED",
@@ -274,11 +274,11 @@ impl JsonCompatChecker<'_> {
                     );
                 }
             }
-            (_, JsonSchemaForm::Sum(after, _))
+            (_, JsonSchemaShape::Sum(after, _))
                 if after.iter().any(|after| self.is_compatible(old, after, documents)) => {}
-            (JsonSchemaForm::Product(before), _)
+            (JsonSchemaShape::Product(before), _)
                 if before.iter().any(|before| self.is_compatible(before, new, documents)) => {}
-            (JsonSchemaForm::Not(before), JsonSchemaForm::Not(after)) => {
+            (JsonSchemaShape::Not(before), JsonSchemaShape::Not(after)) => {
                 // Any change of a forbidden schema is incompatible.
                 if before != after {
                     self.add_incompatibility(
@@ -288,7 +288,7 @@ impl JsonCompatChecker<'_> {
                     );
                 }
             }
-            (JsonSchemaForm::Plain(before), JsonSchemaForm::Plain(after)) => {
+            (JsonSchemaShape::Plain(before), JsonSchemaShape::Plain(after)) => {
                 self.compare_typed((old, &before), (new, &after), documents, at)
             }
             _ => self.add_incompatibility(
@@ -445,7 +445,7 @@ impl JsonCompatChecker<'_> {
                 continue;
             }
             match undeclared_property_rule(old, name) {
-                AdditionalProperties::Any if classify_schema(after) == JsonSchemaForm::Any => {}
+                AdditionalProperties::Any if classify_schema(after) == JsonSchemaShape::Any => {}
                 AdditionalProperties::Any => {
                     let reason =
                         format!("{writer} may have a field {name} of any kind, because it lets in others than its own");
@@ -469,7 +469,7 @@ impl JsonCompatChecker<'_> {
             match undeclared_property_rule(new, name) {
                 AdditionalProperties::Any => {}
                 AdditionalProperties::Some(after) => self.compare_subschemas(before, &after, documents, &at),
-                AdditionalProperties::None if classify_schema(before) == JsonSchemaForm::Never => {}
+                AdditionalProperties::None if classify_schema(before) == JsonSchemaShape::Never => {}
                 AdditionalProperties::None => {
                     let reason = format!("{writer} has the field {name}, and {reader} lets in no others than its own");
                     self.add_incompatibility("PROPERTY_REMOVED_FROM_CLOSED_CONTENT_MODEL", &at, reason);
@@ -478,7 +478,7 @@ impl JsonCompatChecker<'_> {
         }
         let others = |schema: &Json| schema.get("additionalProperties").cloned().unwrap_or(Json::Bool(true));
         let (before, after) = (others(old), others(new));
-        if classify_schema(&after) == JsonSchemaForm::Never && classify_schema(&before) != JsonSchemaForm::Never {
+        if classify_schema(&after) == JsonSchemaShape::Never && classify_schema(&before) != JsonSchemaShape::Never {
             let reason = format!("{writer} lets in other fields than its own, and {reader} does not");
             self.add_incompatibility("ADDITIONAL_PROPERTIES_REMOVED", at, reason);
         } else {

@@ -35,7 +35,7 @@ impl ProtobufSchema {
 
 /// Types with the same encoding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum WireTypeGroup {
+enum ProtobufEncodingClass {
     Number,
     Signed,
     Text,
@@ -46,16 +46,18 @@ enum WireTypeGroup {
     Message,
 }
 
-fn wire_type_group(kind: &Kind) -> WireTypeGroup {
+fn wire_type_group(kind: &Kind) -> ProtobufEncodingClass {
     match kind {
-        Kind::Int32 | Kind::Int64 | Kind::Uint32 | Kind::Uint64 | Kind::Bool | Kind::Enum(_) => WireTypeGroup::Number,
-        Kind::Sint32 | Kind::Sint64 => WireTypeGroup::Signed,
-        Kind::String | Kind::Bytes => WireTypeGroup::Text,
-        Kind::Fixed32 | Kind::Sfixed32 => WireTypeGroup::Fixed32,
-        Kind::Fixed64 | Kind::Sfixed64 => WireTypeGroup::Fixed64,
-        Kind::Float => WireTypeGroup::Float,
-        Kind::Double => WireTypeGroup::Double,
-        Kind::Message(_) => WireTypeGroup::Message,
+        Kind::Int32 | Kind::Int64 | Kind::Uint32 | Kind::Uint64 | Kind::Bool | Kind::Enum(_) => {
+            ProtobufEncodingClass::Number
+        }
+        Kind::Sint32 | Kind::Sint64 => ProtobufEncodingClass::Signed,
+        Kind::String | Kind::Bytes => ProtobufEncodingClass::Text,
+        Kind::Fixed32 | Kind::Sfixed32 => ProtobufEncodingClass::Fixed32,
+        Kind::Fixed64 | Kind::Sfixed64 => ProtobufEncodingClass::Fixed64,
+        Kind::Float => ProtobufEncodingClass::Float,
+        Kind::Double => ProtobufEncodingClass::Double,
+        Kind::Message(_) => ProtobufEncodingClass::Message,
     }
 }
 
@@ -172,8 +174,8 @@ impl ProtoCompatChecker<'_> {
         let name = new.name();
         let (before, after) = (old.kind(), new.kind());
         if old.is_map() != new.is_map()
-            || (wire_type_group(&before) == WireTypeGroup::Message)
-                != (wire_type_group(&after) == WireTypeGroup::Message)
+            || (wire_type_group(&before) == ProtobufEncodingClass::Message)
+                != (wire_type_group(&after) == ProtobufEncodingClass::Message)
         {
             return self.add_incompatibility(
                 "FIELD_KIND_CHANGED",
@@ -203,7 +205,7 @@ impl ProtoCompatChecker<'_> {
             return self.add_incompatibility("FIELD_SCALAR_KIND_CHANGED", at, reason);
         }
         let labels = (explicit_label(old), explicit_label(new));
-        if wire_type_group(&after) != WireTypeGroup::Text
+        if wire_type_group(&after) != ProtobufEncodingClass::Text
             && labels.0.is_some()
             && labels.1.is_some()
             && labels.0 != labels.1

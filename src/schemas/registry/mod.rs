@@ -16,7 +16,7 @@ mod topic_client;
 pub use error::RegistryError;
 pub use records::{SchemaVersion, SchemasTopicKey, SchemasTopicRecord};
 pub use request::{RegisterSchemaRequest, SoftDeleteFilter};
-pub use state::{LENIENT, RegistryMode, RegistryState, RegistryUpdate, SubjectConfig, compatibility_policy_name};
+pub use state::{LENIENT, PlannedRegistryWrite, RegistryMode, RegistryState, SubjectConfig, compatibility_policy_name};
 
 use error::registry_error;
 use std::io;
@@ -114,10 +114,10 @@ impl SchemaRegistry {
     /// The error of the decision, or that it may not be written.
     pub fn update<T>(
         &self,
-        decide: impl FnOnce(&RegistryState) -> Result<RegistryUpdate<T>, RegistryError>,
+        decide: impl FnOnce(&RegistryState) -> Result<PlannedRegistryWrite<T>, RegistryError>,
     ) -> Result<T, RegistryError> {
         let _guard = self.write_lock.lock().unwrap_or_else(PoisonError::into_inner);
-        let RegistryUpdate { records, response } = self.query(decide)?;
+        let PlannedRegistryWrite { records, response } = self.query(decide)?;
         if !records.is_empty() {
             let (done, written) = std::sync::mpsc::channel();
             self.store.submit(RegistryWrite { entries: records, done });

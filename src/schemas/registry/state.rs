@@ -75,7 +75,7 @@ pub const LENIENT: &str = "LENIENT";
 
 /// A change: the records to write, and the response after that.
 #[derive(Debug, Clone, PartialEq)]
-pub struct RegistryUpdate<T> {
+pub struct PlannedRegistryWrite<T> {
     /// The records, in their order.
     pub records: Vec<SchemasTopicRecord>,
     pub response: T,
@@ -346,7 +346,7 @@ impl RegistryState {
         &self,
         subject: &str,
         requested: RegisterSchemaRequest,
-    ) -> Result<RegistryUpdate<(i32, SchemaVersion)>, RegistryError> {
+    ) -> Result<PlannedRegistryWrite<(i32, SchemaVersion)>, RegistryError> {
         let mode = self.check_writable(subject)?;
         if requested.id.is_some() && mode != RegistryMode::Import {
             let reason = format!("{subject} gives its own numbers to schemas: others are taken in mode IMPORT alone");
@@ -359,7 +359,7 @@ impl RegistryState {
             && let Some((version, known)) =
                 self.version_with_schema(subject, &source, false).filter(|(_, it)| id.is_none_or(|id| id == it.id))
         {
-            return Ok(RegistryUpdate { records: Vec::new(), response: (version, known.clone()) });
+            return Ok(PlannedRegistryWrite { records: Vec::new(), response: (version, known.clone()) });
         }
         if let Some(error) = schema.registration_error().filter(|_| id.is_none()) {
             return Err(registry_error(42201, format!("this is no {} schema: {error}", source.kind.name())));
@@ -403,7 +403,7 @@ impl RegistryState {
                 value: None,
             }),
         );
-        Ok(RegistryUpdate { records, response: (number, new) })
+        Ok(PlannedRegistryWrite { records, response: (number, new) })
     }
 
     fn check_unreferenced(&self, subject: &str, version: i32, deleted: bool) -> Result<(), RegistryError> {
@@ -419,7 +419,7 @@ impl RegistryState {
         subject: &str,
         version: Option<i32>,
         is_permanent: bool,
-    ) -> Result<RegistryUpdate<i32>, RegistryError> {
+    ) -> Result<PlannedRegistryWrite<i32>, RegistryError> {
         self.check_writable(subject)?;
         let (version, found) = self.version(subject, version, version.is_some())?;
         match (found.is_deleted, is_permanent) {
@@ -442,7 +442,7 @@ impl RegistryState {
         } else {
             vec![SchemaVersion { is_deleted: true, ..found.clone() }.to_record(subject, version)]
         };
-        Ok(RegistryUpdate { records, response: version })
+        Ok(PlannedRegistryWrite { records, response: version })
     }
 
     /// The settings that are removed with the last version of a subject.
@@ -457,7 +457,7 @@ impl RegistryState {
         &self,
         subject: &str,
         is_permanent: bool,
-    ) -> Result<RegistryUpdate<Vec<i32>>, RegistryError> {
+    ) -> Result<PlannedRegistryWrite<Vec<i32>>, RegistryError> {
         self.check_writable(subject)?;
         let all = self.versions(subject, SoftDeleteFilter::Include)?;
         let live: Vec<i32> = all.iter().filter(|(_, it)| !it.is_deleted).map(|(version, _)| *version).collect();
@@ -483,11 +483,11 @@ impl RegistryState {
             let value = Some(Json::Object(vec![new_json_field("subject", subject), until]));
             vec![SchemasTopicRecord { key: SchemasTopicKey::DeleteSubject(subject.to_owned()), value }]
         };
-        Ok(RegistryUpdate { records, response: versions })
+        Ok(PlannedRegistryWrite { records, response: versions })
     }
 
     /// Changes the given settings, and keeps the others.
-    pub fn plan_set_config(&self, subject: &str, requested: SubjectConfig) -> RegistryUpdate<SubjectConfig> {
+    pub fn plan_set_config(&self, subject: &str, requested: SubjectConfig) -> PlannedRegistryWrite<SubjectConfig> {
         let old = self.config(subject).unwrap_or_default();
         let config = SubjectConfig {
             compatibility: requested.compatibility.or(old.compatibility),
@@ -505,16 +505,16 @@ impl RegistryState {
         );
         let entry =
             SchemasTopicRecord { key: SchemasTopicKey::Config(subject.to_owned()), value: Some(Json::Object(fields)) };
-        RegistryUpdate { records: vec![entry], response: requested }
+        PlannedRegistryWrite { records: vec![entry], response: requested }
     }
 
     /// Removes the settings of a subject, or of all. Returns the old ones.
-    pub fn plan_delete_config(&self, subject: &str) -> Result<RegistryUpdate<SubjectConfig>, RegistryError> {
+    pub fn plan_delete_config(&self, subject: &str) -> Result<PlannedRegistryWrite<SubjectConfig>, RegistryError> {
         let old = match self.config(subject) {
             None if !subject.is_empty() => return Err(registry_error(40401, format!("nothing is set for {subject}"))),
             old => old.unwrap_or_default(),
         };
-        Ok(RegistryUpdate {
+        Ok(PlannedRegistryWrite {
             records: vec![SchemasTopicRecord { key: SchemasTopicKey::Config(subject.to_owned()), value: None }],
             response: old,
         })
@@ -526,7 +526,7 @@ impl RegistryState {
         subject: &str,
         name: &str,
         is_forced: bool,
-    ) -> Result<RegistryUpdate<RegistryMode>, RegistryError> {
+    ) -> Result<PlannedRegistryWrite<RegistryMode>, RegistryError> {
         let names = RegistryMode::ALL.map(|(_, name)| name).join(", ");
         let mode = RegistryMode::from_name(name)
             .ok_or_else(|| registry_error(42204, format!("{name} is no mode: {names}")))?;
@@ -544,18 +544,18 @@ impl RegistryState {
         fields.push(new_json_field("mode", mode.name()));
         let entry =
             SchemasTopicRecord { key: SchemasTopicKey::Mode(subject.to_owned()), value: Some(Json::Object(fields)) };
-        Ok(RegistryUpdate { records: vec![entry], response: mode })
+        Ok(PlannedRegistryWrite { records: vec![entry], response: mode })
     }
 
     /// Removes the mode of a subject, or of all. Returns the old one.
-    pub fn plan_delete_mode(&self, subject: &str) -> Result<RegistryUpdate<RegistryMode>, RegistryError> {
+    pub fn plan_delete_mode(&self, subject: &str) -> Result<PlannedRegistryWrite<RegistryMode>, RegistryError> {
         let old = match self.mode(subject) {
             None if !subject.is_empty() => {
                 return Err(registry_error(40409, format!("{subject} has no mode of its own")));
             }
             old => old.unwrap_or(RegistryMode::ReadWrite),
         };
-        Ok(RegistryUpdate {
+        Ok(PlannedRegistryWrite {
             records: vec![SchemasTopicRecord { key: SchemasTopicKey::Mode(subject.to_owned()), value: None }],
             response: old,
         })

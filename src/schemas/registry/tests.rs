@@ -13,7 +13,10 @@ fn order(fields: &[&str]) -> Json {
 }
 
 /// Writes and reads back a change, as another registry on the same topic would.
-fn apply_update<T>(state: &mut RegistryState, change: Result<RegistryUpdate<T>, RegistryError>) -> Result<T, u32> {
+fn apply_update<T>(
+    state: &mut RegistryState,
+    change: Result<PlannedRegistryWrite<T>, RegistryError>,
+) -> Result<T, u32> {
     let change = change.map_err(|error| error.code)?;
     for entry in &change.records {
         let value = entry.value.as_ref().map(ToString::to_string);

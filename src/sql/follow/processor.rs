@@ -37,7 +37,7 @@ const POLL_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// The group membership and the offsets of the open transaction.
 #[derive(Debug)]
-struct InFlightTransaction {
+struct ProcessorTransaction {
     member: String,
     generation: i32,
     positions: BTreeMap<TopicPartition, OffsetAndEpoch>,
@@ -64,7 +64,7 @@ pub struct TransactionalProcessor {
     waiting_bytes: usize,
     /// Processed, and not committed yet.
     batch: Vec<ConsumerRecord>,
-    attempt: Option<InFlightTransaction>,
+    attempt: Option<ProcessorTransaction>,
     /// Whether partitions of the open transaction were revoked since it began.
     has_lost_partitions: bool,
 }
@@ -257,7 +257,7 @@ impl TransactionalProcessor {
             let position = OffsetAndEpoch { offset: read.record.offset + 1, leader_epoch: read.leader_epoch };
             (read.partition.clone(), position)
         };
-        self.attempt = Some(InFlightTransaction {
+        self.attempt = Some(ProcessorTransaction {
             member: member.id().to_owned(),
             generation,
             positions: self.batch.iter().map(next_position).collect(),

@@ -1,11 +1,11 @@
 //! Reads a segment without the bodies of its batches: enough to find everything, in a hundredth of the time.
 //!
-//! Invariants: if anything is unexpected, the whole segment is read instead ([`ParsedSegment::read`]), which finds the reason.
+//! Invariants: if anything is unexpected, the whole segment is read instead ([`ParsedJournalSegment::read`]), which finds the reason.
 
 use super::locations::read_exact_at;
 use super::op::{self, APPEND};
 use super::replay::{JournalFormat, parse_header};
-use super::{END_MARK, FIXED_BYTES, JournalRecord, PREFIX_BYTES, ParsedSegment, SEGMENT_HEADER};
+use super::{END_MARK, FIXED_BYTES, JournalRecord, PREFIX_BYTES, ParsedJournalSegment, SEGMENT_HEADER};
 use bytes::{Buf, Bytes};
 use kafkarium_engine::io::StorageOp;
 use kafkarium_protocol::batch::{Batch, BatchHeader, HEADER_SIZE};
@@ -18,7 +18,7 @@ use std::path::Path;
 /// How much of each record is read at once: all but a batch's body.
 const RECORD_HEAD_BYTES: usize = PREFIX_BYTES + FIXED_BYTES + HEADER_SIZE;
 
-impl ParsedSegment {
+impl ParsedJournalSegment {
     /// Reads a segment, with the bodies of those batches only that `needs_body` selects; these are not checked. `None` if
     /// all of it has to be read: something is missing or damaged, or compaction has rewritten batches there.
     ///
@@ -27,7 +27,7 @@ impl ParsedSegment {
     pub fn read_sparse(
         path: &Path,
         needs_body: &dyn Fn(LogId, &BatchHeader) -> bool,
-    ) -> io::Result<Option<ParsedSegment>> {
+    ) -> io::Result<Option<ParsedJournalSegment>> {
         let file = File::open(path)?;
         let length = file.metadata()?.len();
         let mut head = [0; SEGMENT_HEADER];
@@ -86,6 +86,6 @@ impl ParsedSegment {
             at = next;
         }
         let end = usize::try_from(at).map_err(io::Error::other)?;
-        Ok(Some(ParsedSegment { path: path.to_owned(), first_op, records, damage: Vec::new(), end, seed }))
+        Ok(Some(ParsedJournalSegment { path: path.to_owned(), first_op, records, damage: Vec::new(), end, seed }))
     }
 }

@@ -3,7 +3,7 @@
 //! Invariants: a position is known from the write to the journal until its flush has ended. Data is not returned if its
 //! position was removed during the read.
 
-use super::SegmentFile;
+use super::JournalSegmentFile;
 use crate::WriteSeq;
 use bytes::Bytes;
 use rustix::buffer::spare_capacity;
@@ -20,14 +20,14 @@ pub struct JournalIndex {
 
 #[derive(Debug)]
 struct JournalSegmentIndex {
-    file: Arc<SegmentFile>,
+    file: Arc<JournalSegmentFile>,
     /// Where the payload of each write begins, in bytes from the file's beginning.
     payload_positions: Vec<u64>,
 }
 
 impl JournalIndex {
     /// Adds the next writes of a segment.
-    pub fn add(&self, first_op: WriteSeq, file: &Arc<SegmentFile>, payload_positions: &[u64]) {
+    pub fn add(&self, first_op: WriteSeq, file: &Arc<JournalSegmentFile>, payload_positions: &[u64]) {
         let mut segments = self.segments.write().unwrap_or_else(PoisonError::into_inner);
         let segment = segments
             .entry(first_op)
@@ -54,7 +54,7 @@ impl JournalIndex {
         read.map(|bytes| Some(bytes.into()))
     }
 
-    fn locate_payload(&self, op: WriteSeq) -> Option<(Arc<SegmentFile>, u64)> {
+    fn locate_payload(&self, op: WriteSeq) -> Option<(Arc<JournalSegmentFile>, u64)> {
         let segments = self.segments.read().unwrap_or_else(PoisonError::into_inner);
         let (first_op, segment) = segments.range(..=op).next_back()?;
         let at = segment.payload_positions.get(usize::try_from(op - first_op).ok()?)?;

@@ -27,8 +27,8 @@ mod replay;
 mod segment_file;
 
 pub use locations::JournalIndex;
-pub use replay::{JournalRecord, ParsedSegment, SegmentHeader, SegmentReadError};
-pub use segment_file::SegmentFile;
+pub use replay::{JournalReadError, JournalRecord, JournalSegmentHeader, ParsedJournalSegment};
+pub use segment_file::JournalSegmentFile;
 
 use crate::WriteSeq;
 use crate::files::{self, DataFile};
@@ -91,7 +91,7 @@ impl CrcSeed {
 /// A file being written to.
 #[derive(Debug)]
 pub struct JournalSegment {
-    file: Arc<SegmentFile>,
+    file: Arc<JournalSegmentFile>,
     seed: CrcSeed,
     first_op: WriteSeq,
     /// The number of the next write.
@@ -101,13 +101,13 @@ pub struct JournalSegment {
     /// The file's length.
     length: u64,
     /// The end of the synced records.
-    synced: SyncedPosition,
+    synced: SyncedJournalPosition,
     /// Whether other records are votes, metadata or deletions of logs.
     has_votes: bool,
 }
 
 #[derive(Debug, Clone, Copy)]
-struct SyncedPosition {
+struct SyncedJournalPosition {
     position: u64,
     next_op: WriteSeq,
 }
@@ -116,7 +116,7 @@ struct SyncedPosition {
 #[derive(Debug, Default)]
 pub struct JournalEncoder {
     arena: BytesMut,
-    chunks: Vec<WriteChunk>,
+    chunks: Vec<JournalWriteChunk>,
     last_ops: HashMap<LogId, WriteSeq>,
     /// Where the payload of each write of the last group begins in its file.
     payload_positions: Vec<u64>,
@@ -125,7 +125,7 @@ pub struct JournalEncoder {
 }
 
 #[derive(Debug)]
-enum WriteChunk {
+enum JournalWriteChunk {
     Arena(Range<usize>),
     Shared(Bytes),
 }
@@ -171,7 +171,7 @@ impl JournalEncoder {
             match body {
                 Some(body) if body.len() > COPY_LIMIT => {
                     self.push_arena_chunk(from);
-                    self.chunks.push(WriteChunk::Shared(body.clone()));
+                    self.chunks.push(JournalWriteChunk::Shared(body.clone()));
                 }
                 Some(body) => {
                     self.arena.put_slice(body);
@@ -189,15 +189,15 @@ impl JournalEncoder {
     fn push_arena_chunk(&mut self, from: usize) {
         let to = self.arena.len();
         match self.chunks.last_mut() {
-            Some(WriteChunk::Arena(range)) if range.end == from => range.end = to,
-            _ => self.chunks.push(WriteChunk::Arena(from..to)),
+            Some(JournalWriteChunk::Arena(range)) if range.end == from => range.end = to,
+            _ => self.chunks.push(JournalWriteChunk::Arena(from..to)),
         }
     }
 
     /// Writes what was encoded, `bytes` long, at a position: all of it or, if the process ends meanwhile, nothing that counts.
     fn write_to(&mut self, file: &DataFile, position: u64, bytes: u64) -> io::Result<()> {
         // The first piece is a record's beginning or an end mark: longer than what is held back.
-        let Some(WriteChunk::Arena(first)) = self.chunks.first_mut() else { return Ok(()) };
+        let Some(JournalWriteChunk::Arena(first)) = self.chunks.first_mut() else { return Ok(()) };
         let is_at_once = position / PAGE == (position + bytes - 1) / PAGE;
         let held_back = if is_at_once { 0 } else { END_MARK };
         let (start, rest) = (first.start, first.start + held_back);
@@ -220,8 +220,8 @@ impl JournalEncoder {
             let mut slices: Vec<IoSlice> = group
                 .iter()
                 .map(|chunk| match chunk {
-                    WriteChunk::Arena(range) => IoSlice::new(&self.arena[range.clone()]),
-                    WriteChunk::Shared(bytes) => IoSlice::new(bytes),
+                    JournalWriteChunk::Arena(range) => IoSlice::new(&self.arena[range.clone()]),
+                    JournalWriteChunk::Shared(bytes) => IoSlice::new(bytes),
                 })
                 .collect();
             let mut rest = slices.as_mut_slice();
@@ -276,8 +276,8 @@ impl JournalSegment {
         // A power loss may undo this. The header has all that a start needs.
         files::rename(&former_path, &path)?;
         let position = SEGMENT_HEADER as u64;
-        let synced = SyncedPosition { position: 0, next_op: first_op };
-        let file = Arc::new(SegmentFile::new(path, file));
+        let synced = SyncedJournalPosition { position: 0, next_op: first_op };
+        let file = Arc::new(JournalSegmentFile::new(path, file));
         Ok(JournalSegment { file, seed, first_op, next_op: first_op, position, length, synced, has_votes: false })
     }
 
@@ -286,7 +286,7 @@ impl JournalSegment {
     ///
     /// # Errors
     /// The disk's error.
-    pub fn from_replay(replay: &ParsedSegment, all: bool) -> io::Result<JournalSegment> {
+    pub fn from_replay(replay: &ParsedJournalSegment, all: bool) -> io::Result<JournalSegment> {
         let file = DataFile::open(&replay.path)?;
         let has_votes = replay.records.iter().any(|record| record.log == LogId::METADATA);
         let (position, next_op) = (replay.end as u64, replay.next_op());
@@ -296,12 +296,15 @@ impl JournalSegment {
         }
         Ok(JournalSegment {
             length: file.as_file().metadata()?.len(),
-            file: Arc::new(SegmentFile::new(replay.path.clone(), file)),
+            file: Arc::new(JournalSegmentFile::new(replay.path.clone(), file)),
             seed: replay.seed,
             first_op: replay.first_op,
             next_op,
             position,
-            synced: SyncedPosition { position: if is_synced { position } else { SEGMENT_HEADER as u64 }, next_op },
+            synced: SyncedJournalPosition {
+                position: if is_synced { position } else { SEGMENT_HEADER as u64 },
+                next_op,
+            },
             has_votes: false,
         })
     }
@@ -338,7 +341,7 @@ impl JournalSegment {
 
     /// Records that another thread has synced everything appended.
     pub fn mark_synced(&mut self) {
-        self.synced = SyncedPosition { position: self.position, next_op: self.next_op };
+        self.synced = SyncedJournalPosition { position: self.position, next_op: self.next_op };
         self.has_votes = false;
     }
 
@@ -378,7 +381,7 @@ impl JournalSegment {
     }
 
     /// Its file, to read in.
-    pub fn file(&self) -> &Arc<SegmentFile> {
+    pub fn file(&self) -> &Arc<JournalSegmentFile> {
         &self.file
     }
 

@@ -31,7 +31,7 @@ const LARGEST_OP: WriteSeq = 1 << 56;
 
 /// Why a segment cannot be read.
 #[derive(Debug, thiserror::Error)]
-pub enum SegmentReadError {
+pub enum JournalReadError {
     /// The disk's error.
     #[error(transparent)]
     Io(#[from] io::Error),
@@ -55,7 +55,7 @@ pub struct JournalRecord {
 
 /// A position in a segment where writes are missing.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SegmentGap {
+pub struct JournalSegmentGap {
     /// Where in the file.
     pub at: usize,
     /// The numbers of the writes; ends with [`WriteSeq::MAX`] if it is unknown how many there were.
@@ -66,14 +66,14 @@ pub struct SegmentGap {
 
 /// The contents of a segment's file: its valid writes, and the gaps between them.
 #[derive(Debug)]
-pub struct ParsedSegment {
+pub struct ParsedJournalSegment {
     pub path: PathBuf,
     /// The number of its first write.
     pub first_op: WriteSeq,
     /// Its valid writes, in order.
     pub records: Vec<JournalRecord>,
     /// What is missing, in order.
-    pub damage: Vec<SegmentGap>,
+    pub damage: Vec<JournalSegmentGap>,
     /// Where the records end.
     pub end: usize,
     pub(super) seed: CrcSeed,
@@ -81,7 +81,7 @@ pub struct ParsedSegment {
 
 /// The generation and the first write of a segment, from its header.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SegmentHeader {
+pub struct JournalSegmentHeader {
     pub path: PathBuf,
     /// Its place among the segments.
     pub generation: u64,
@@ -89,20 +89,20 @@ pub struct SegmentHeader {
     pub first_op: WriteSeq,
 }
 
-impl SegmentHeader {
+impl JournalSegmentHeader {
     /// Reads the beginning of a segment's file, and the rest only if that is damaged. `None` if the file is empty or retired.
     ///
     /// # Errors
     /// The disk's error, or that a newer program has written it.
-    pub fn read(path: &Path) -> Result<Option<SegmentHeader>, SegmentReadError> {
+    pub fn read(path: &Path) -> Result<Option<JournalSegmentHeader>, JournalReadError> {
         let mut head = Vec::with_capacity(SEGMENT_HEADER);
         File::open(path)?.take(SEGMENT_HEADER as u64).read_to_end(&mut head)?;
         let known = parse_header(&head).map(|(_, seed, first_op)| (seed.generation, first_op));
         let known = match known {
             Some(known) => Some(known),
-            None => ParsedSegment::read(path)?.map(|replay| (replay.generation(), replay.first_op)),
+            None => ParsedJournalSegment::read(path)?.map(|replay| (replay.generation(), replay.first_op)),
         };
-        Ok(known.map(|(generation, first_op)| SegmentHeader { path: path.to_owned(), generation, first_op }))
+        Ok(known.map(|(generation, first_op)| JournalSegmentHeader { path: path.to_owned(), generation, first_op }))
     }
 }
 
@@ -124,7 +124,7 @@ pub(super) enum JournalFormat {
     Current,
 }
 
-struct SegmentParser<'a> {
+struct JournalSegmentParser<'a> {
     bytes: &'a Bytes,
     format: JournalFormat,
     seed: CrcSeed,
@@ -134,32 +134,36 @@ struct SegmentParser<'a> {
     checks_batches: bool,
 }
 
-impl ParsedSegment {
+impl ParsedJournalSegment {
     /// Reads a segment's file; `None` if it was never used, or is retired.
     ///
     /// # Errors
     /// The disk's error, or that a newer program has written it.
-    pub fn read(path: &Path) -> Result<Option<ParsedSegment>, SegmentReadError> {
-        ParsedSegment::parse(path, &Bytes::from(std::fs::read(path)?))
+    pub fn read(path: &Path) -> Result<Option<ParsedJournalSegment>, JournalReadError> {
+        ParsedJournalSegment::parse(path, &Bytes::from(std::fs::read(path)?))
     }
 
     /// Reads back a segment that this process has written. Batches are not checked here: each reader of a batch checks it.
     ///
     /// # Errors
     /// The disk's error.
-    pub fn read_unchecked(path: &Path) -> Result<Option<ParsedSegment>, SegmentReadError> {
-        ParsedSegment::parse_with(path, &Bytes::from(std::fs::read(path)?), false)
+    pub fn read_unchecked(path: &Path) -> Result<Option<ParsedJournalSegment>, JournalReadError> {
+        ParsedJournalSegment::parse_with(path, &Bytes::from(std::fs::read(path)?), false)
     }
 
     /// Parses a segment.
     ///
     /// # Errors
     /// If a newer program has written it.
-    pub fn parse(path: &Path, bytes: &Bytes) -> Result<Option<ParsedSegment>, SegmentReadError> {
-        ParsedSegment::parse_with(path, bytes, true)
+    pub fn parse(path: &Path, bytes: &Bytes) -> Result<Option<ParsedJournalSegment>, JournalReadError> {
+        ParsedJournalSegment::parse_with(path, bytes, true)
     }
 
-    fn parse_with(path: &Path, bytes: &Bytes, checks_batches: bool) -> Result<Option<ParsedSegment>, SegmentReadError> {
+    fn parse_with(
+        path: &Path,
+        bytes: &Bytes,
+        checks_batches: bool,
+    ) -> Result<Option<ParsedJournalSegment>, JournalReadError> {
         let (generation, salt) = parse_file_name(path);
         let head = bytes.get(..SEGMENT_HEADER).unwrap_or_default();
         if head.starts_with(RETIRED_MAGIC) || (!bytes.is_empty() && bytes.iter().all(|byte| *byte == 0)) {
@@ -172,11 +176,14 @@ impl ParsedSegment {
             // The name has no salt: the file is new and has no header yet, or the first format has retired it by zeros.
             None if format == JournalFormat::V1 && head.iter().all(|byte| *byte == 0) => return Ok(None),
             None => match detect_unknown_version(head) {
-                Some(unknown) => return Err(SegmentReadError::UnknownFormat(unknown)),
+                Some(unknown) => return Err(JournalReadError::UnknownFormat(unknown)),
                 None => (format, from_name, None),
             },
         };
-        Ok(Some(SegmentParser { bytes, format, seed, expected: first_op, checks_batches }.parse_frames(path, first_op)))
+        Ok(Some(
+            JournalSegmentParser { bytes, format, seed, expected: first_op, checks_batches }
+                .parse_frames(path, first_op),
+        ))
     }
 
     /// Whether nothing was ever written to it.
@@ -196,14 +203,14 @@ impl ParsedSegment {
     }
 }
 
-impl SegmentParser<'_> {
-    fn parse_frames(mut self, path: &Path, first_op: Option<WriteSeq>) -> ParsedSegment {
+impl JournalSegmentParser<'_> {
+    fn parse_frames(mut self, path: &Path, first_op: Option<WriteSeq>) -> ParsedJournalSegment {
         let mut at = SEGMENT_HEADER.min(self.bytes.len());
         let (mut records, mut damage) = (Vec::new(), Vec::new());
         loop {
             let frame = self.frame_at(at).or_else(|| self.parse_torn_end_mark(at)).or_else(|| {
                 let found = self.next_valid_frame(at)?;
-                damage.extend(self.skip_to_op(at, SegmentParser::op_number(&found.1)));
+                damage.extend(self.skip_to_op(at, JournalSegmentParser::op_number(&found.1)));
                 at = found.0;
                 Some(found.1)
             });
@@ -216,7 +223,7 @@ impl SegmentParser<'_> {
                 }
                 Some(JournalFrame::BadBody { number, log, next }) => {
                     damage.extend(self.skip_to_op(at, number));
-                    damage.push(SegmentGap { at, missing: number..number + 1, log: Some(log) });
+                    damage.push(JournalSegmentGap { at, missing: number..number + 1, log: Some(log) });
                     self.expected = Some(number + 1);
                     at = next;
                 }
@@ -227,7 +234,7 @@ impl SegmentParser<'_> {
                 None => {
                     if self.format == JournalFormat::Current {
                         let from = self.expected.unwrap_or(0);
-                        damage.push(SegmentGap { at, missing: from..WriteSeq::MAX, log: None });
+                        damage.push(JournalSegmentGap { at, missing: from..WriteSeq::MAX, log: None });
                     }
                     break;
                 }
@@ -235,7 +242,7 @@ impl SegmentParser<'_> {
         }
         let first = records.first().map(|record: &JournalRecord| record.number);
         let first_op = first_op.or(first).unwrap_or(0);
-        ParsedSegment { path: path.to_owned(), first_op, records, damage, end: at, seed: self.seed }
+        ParsedJournalSegment { path: path.to_owned(), first_op, records, damage, end: at, seed: self.seed }
     }
 
     /// An end mark that lies in two pages, of which a kill has left the first replaced by the length and the checksum of a
@@ -256,9 +263,9 @@ impl SegmentParser<'_> {
     }
 
     /// What is missing before a write.
-    fn skip_to_op(&mut self, at: usize, number: WriteSeq) -> Option<SegmentGap> {
+    fn skip_to_op(&mut self, at: usize, number: WriteSeq) -> Option<JournalSegmentGap> {
         let expected = self.expected.replace(number)?;
-        (expected < number).then_some(SegmentGap { at, missing: expected..number, log: None })
+        (expected < number).then_some(JournalSegmentGap { at, missing: expected..number, log: None })
     }
 
     fn op_number(frame: &JournalFrame) -> WriteSeq {

@@ -11,15 +11,15 @@ use crate::lock_unpoisoned;
 
 /// The file of a journal segment, which can be closed and is then opened for each use.
 #[derive(Debug)]
-pub struct SegmentFile {
+pub struct JournalSegmentFile {
     path: PathBuf,
     open: Mutex<Option<Arc<DataFile>>>,
 }
 
-impl SegmentFile {
+impl JournalSegmentFile {
     /// A file that is open.
-    pub fn new(path: PathBuf, file: DataFile) -> SegmentFile {
-        SegmentFile { path, open: Mutex::new(Some(Arc::new(file))) }
+    pub fn new(path: PathBuf, file: DataFile) -> JournalSegmentFile {
+        JournalSegmentFile { path, open: Mutex::new(Some(Arc::new(file))) }
     }
 
     pub fn path(&self) -> &Path {

@@ -1,6 +1,6 @@
 //! Tests the journal with damaged files: only written data is read back, missing data is reported, and nothing panics.
 
-use super::replay::{SegmentGap, SegmentReadError};
+use super::replay::{JournalReadError, JournalSegmentGap};
 use super::*;
 use kafkarium_engine::io::StorageOp;
 use kafkarium_protocol::batch::{Batch, BatchHeader, HEADER_SIZE};
@@ -44,15 +44,15 @@ fn write_segment(ops: &[StorageOp]) -> (tempfile::TempDir, JournalSegment) {
     (directory, segment)
 }
 
-fn read(path: &Path) -> ParsedSegment {
-    ParsedSegment::read(path).expect("readable").expect("a segment")
+fn read(path: &Path) -> ParsedJournalSegment {
+    ParsedJournalSegment::read(path).expect("readable").expect("a segment")
 }
 
 fn debug_texts<'a>(ops: impl IntoIterator<Item = &'a StorageOp>) -> Vec<String> {
     ops.into_iter().map(|op| format!("{op:?}")).collect()
 }
 
-fn read_ops(replay: &ParsedSegment) -> Vec<String> {
+fn read_ops(replay: &ParsedJournalSegment) -> Vec<String> {
     debug_texts(replay.records.iter().map(|record| &record.op))
 }
 
@@ -72,7 +72,7 @@ fn reading_heads_matches_a_full_read_and_rejects_damage() {
     let (_directory, segment) = write_segment(&ops);
     let (full, heads) = (
         read(segment.path()),
-        ParsedSegment::read_sparse(segment.path(), &|_, _| false).expect("readable").expect("sound"),
+        ParsedJournalSegment::read_sparse(segment.path(), &|_, _| false).expect("readable").expect("sound"),
     );
     assert_eq!((heads.first_op, heads.next_op(), heads.end), (full.first_op, full.next_op(), full.end));
     for (head, full) in heads.records.iter().zip(&full.records) {
@@ -102,7 +102,7 @@ fn reading_heads_matches_a_full_read_and_rejects_damage() {
         .collect();
     for at in 0..full.end + END_MARK {
         file.write_all_at(&[bytes[at] ^ 0x10], at as u64).expect("written");
-        let is_taken = ParsedSegment::read_sparse(segment.path(), &|_, _| false).expect("readable").is_some();
+        let is_taken = ParsedJournalSegment::read_sparse(segment.path(), &|_, _| false).expect("readable").is_some();
         file.write_all_at(&bytes[at..=at], at as u64).expect("written");
         // The checksum identifies the mark.
         assert_eq!(is_taken, at < MAGIC.len() || bodies.iter().any(|body| body.contains(&at)), "byte {at}");
@@ -113,7 +113,7 @@ fn reading_heads_matches_a_full_read_and_rejects_damage() {
 fn old_records_in_a_reused_file_are_ignored() {
     let (directory, segment) = write_segment(&ops());
     let old = segment.mark_spare().expect("retired");
-    assert!(ParsedSegment::read(&old).expect("readable").is_none());
+    assert!(ParsedJournalSegment::read(&old).expect("readable").is_none());
     let mut segment = JournalSegment::create(directory.path(), 4, 29, Some(&old)).expect("reused");
     segment.append(&ops()[..2], &mut JournalEncoder::default()).expect("written");
     let replay = read(segment.path());
@@ -154,10 +154,11 @@ fn only_the_damaged_record_is_lost_and_it_is_reported() {
     for at in 0..*bounds.last().expect("an end") + END_MARK {
         let mut bytes = bytes.clone();
         bytes[at] ^= 0x10;
-        let replay = ParsedSegment::parse(segment.path(), &Bytes::from(bytes)).expect("known").expect("a segment");
+        let replay =
+            ParsedJournalSegment::parse(segment.path(), &Bytes::from(bytes)).expect("known").expect("a segment");
         let hit = bounds.windows(2).position(|record| (record[0]..record[1]).contains(&at));
         let mut expected = debug_texts(&ops());
-        let missing: Vec<_> = replay.damage.iter().map(|damage: &SegmentGap| damage.missing.clone()).collect();
+        let missing: Vec<_> = replay.damage.iter().map(|damage: &JournalSegmentGap| damage.missing.clone()).collect();
         match hit {
             Some(hit) => {
                 expected.remove(hit);
@@ -178,7 +179,7 @@ fn a_truncated_file_is_detected() {
     let bytes = std::fs::read(segment.path()).expect("readable");
     let bounds = bounds(&bytes);
     for cut in [0, 20, bounds[2], bounds[2] + 5, bounds[11] + 1, bounds[12] + 3] {
-        let replay = ParsedSegment::parse(segment.path(), &Bytes::copy_from_slice(&bytes[..cut]));
+        let replay = ParsedJournalSegment::parse(segment.path(), &Bytes::copy_from_slice(&bytes[..cut]));
         let replay = replay.expect("known").expect("a segment");
         assert!(replay.damage.last().is_some_and(|damage| damage.missing.end == WriteSeq::MAX), "cut at {cut}");
         assert!(debug_texts(&ops()).starts_with(&read_ops(&replay)), "cut at {cut}");
@@ -199,7 +200,8 @@ fn an_end_mark_that_a_kill_has_replaced_in_part_ends_the_segment() {
         let second_page = page..page - replaced + END_MARK;
         let is_torn = bytes[second_page.clone()] != before[second_page.clone()];
         bytes[second_page.clone()].copy_from_slice(&before[second_page]);
-        let parse = |bytes: &[u8]| ParsedSegment::parse(segment.path(), &Bytes::copy_from_slice(bytes)).ok().flatten();
+        let parse =
+            |bytes: &[u8]| ParsedJournalSegment::parse(segment.path(), &Bytes::copy_from_slice(bytes)).ok().flatten();
         let replay = parse(&bytes).expect("a segment");
         assert_eq!((replay.records.len(), replay.damage), (if is_torn { 1 } else { 3 }, Vec::new()), "{replaced}");
         bytes[page] ^= 1;
@@ -212,11 +214,12 @@ fn another_format_is_refused_and_a_damaged_mark_is_not_one() {
     let (_directory, segment) = write_segment(&ops());
     let mut bytes = std::fs::read(segment.path()).expect("readable");
     bytes[7] = b'7';
-    let replay = ParsedSegment::parse(segment.path(), &Bytes::from(bytes.clone())).expect("known").expect("a segment");
+    let replay =
+        ParsedJournalSegment::parse(segment.path(), &Bytes::from(bytes.clone())).expect("known").expect("a segment");
     assert_eq!(read_ops(&replay), debug_texts(&ops()), "the checksum identifies the format");
     bytes[28] ^= 1;
-    let refused = ParsedSegment::parse(segment.path(), &Bytes::from(bytes)).expect_err("an unknown format");
-    assert!(matches!(refused, SegmentReadError::UnknownFormat(format) if format == "07"));
+    let refused = ParsedJournalSegment::parse(segment.path(), &Bytes::from(bytes)).expect_err("an unknown format");
+    assert!(matches!(refused, JournalReadError::UnknownFormat(format) if format == "07"));
 }
 
 proptest! {
@@ -231,7 +234,7 @@ proptest! {
         bytes[range.clone()].fill(with);
         let touches = |record: &[usize]| before[record[0]..record[1]] != bytes[record[0]..record[1]];
         let touched: Vec<bool> = bounds.windows(2).map(touches).collect();
-        let replay = ParsedSegment::parse(segment.path(), &Bytes::from(bytes.clone())).expect("known").expect("a segment");
+        let replay = ParsedJournalSegment::parse(segment.path(), &Bytes::from(bytes.clone())).expect("known").expect("a segment");
         let expected: Vec<String> = debug_texts(&ops()).into_iter().zip(&touched).filter(|(_, touched)| !**touched).map(|(op, _)| op).collect();
         prop_assert_eq!(read_ops(&replay), expected);
         let is_reported = |number: WriteSeq| replay.damage.iter().any(|damage| damage.missing.contains(&number));
@@ -249,7 +252,7 @@ proptest! {
         all.extend(bytes);
         let old = Path::new("journal-0000000003");
         for path in [segment.path(), old] {
-            drop(ParsedSegment::parse(path, &Bytes::from(all.clone())));
+            drop(ParsedJournalSegment::parse(path, &Bytes::from(all.clone())));
         }
     }
 }

@@ -13,14 +13,14 @@ mod repair;
 
 use crate::backlog::limit_open_files;
 use crate::flush::{FlushChanges, StoredLogInfo};
-use crate::full_segment::SealedSegment;
-use crate::journal::{JournalIndex, JournalSegment, ParsedSegment, SegmentHeader, SegmentReadError};
+use crate::full_segment::SealedJournalSegment;
+use crate::journal::{JournalIndex, JournalReadError, JournalSegment, JournalSegmentHeader, ParsedJournalSegment};
 use crate::redb::{self, DatabaseError, DatabaseMetadata, LogDatabase, OpenedDatabase};
 use crate::start_offsets::SyncedLogStarts;
 use crate::tail::{CachedLog, StoreCache};
 use crate::{Durability, StoreError, StoreOptions, WriteSeq, durable_file, files};
 use kafkarium_protocol::ids::LogId;
-use repair::JournalRepair;
+use repair::JournalReplayer;
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -56,7 +56,7 @@ pub struct RecoveredStore {
     /// Memory, with everything recovered in it.
     pub cache: StoreCache,
     /// The segments whose writes are not in the database, oldest first.
-    pub waiting: VecDeque<SealedSegment>,
+    pub waiting: VecDeque<SealedJournalSegment>,
     /// Where each of these writes lies.
     pub locations: JournalIndex,
     /// The last of them to each log.
@@ -85,6 +85,7 @@ pub fn recover(directory: &Path, options: &StoreOptions) -> Result<RecoveredStor
     let OpenedDatabase { tables, contents, lost } =
         redb::open_or_repair(&database, options.cache_bytes).map_err(in_database)?;
     let clean_mark = read_clean_marker(directory).map_err(io_error_at(directory))?;
+
     let generation = heads.last().map_or(0, |head| head.generation) + 1;
     // A clean stop has synced everything, so a reboot after it loses nothing.
     let older = match clean_mark.is_some() || boot::is_same_boot(directory) {
@@ -94,22 +95,23 @@ pub fn recover(directory: &Path, options: &StoreOptions) -> Result<RecoveredStor
     let DatabaseMetadata { mut rows, meta, flushed: mut flushed_op } = contents;
     let begin = |meta| {
         let logs = rows.iter().map(|(id, row)| (*id, CachedLog::new_uncached(row.partition, &row.topic, row.bounds)));
-        let mut repair = JournalRepair::new(StoreCache::new_evicting(logs.collect(), meta), flushed_op, lost.clone());
+        let mut repair = JournalReplayer::new(StoreCache::new_evicting(logs.collect(), meta), flushed_op, lost.clone());
         repair.record_holes(&tables.first_holes());
         repair
     };
     let spare = if older > 0 { meta.clone() } else { BTreeMap::new() };
-    let (mut repair, mut journal) = match RecoveredSegments::from_headers(options, begin(meta), &heads[..older])? {
+    let (mut repair, mut journal) = match RecoveredJournalSegments::from_headers(options, begin(meta), &heads[..older])?
+    {
         Some(replayed) => replayed,
-        None => (begin(spare), RecoveredSegments::new(options, flushed_op)),
+        None => (begin(spare), RecoveredJournalSegments::new(options, flushed_op)),
     };
     journal.add_remaining(&mut repair, &heads)?;
     obsolete.append(&mut journal.obsolete);
     let is_damaged = repair.finish(clean_mark.map(|mark| mark.last_op));
-    let RecoveredSegments { mut waiting, locations, damaged, after_damage, .. } = journal;
+    let RecoveredJournalSegments { mut waiting, locations, damaged, after_damage, .. } = journal;
     let is_rewritten = is_damaged || !repair.unflushed.is_empty();
     if is_rewritten {
-        for SealedSegment { segment, writes, last_op, .. } in waiting.drain(..) {
+        for SealedJournalSegment { segment, writes, last_op, .. } in waiting.drain(..) {
             let ops = writes.read(flushed_op, &SyncedLogStarts::default()).map_err(io_error_at(directory))?;
             tables.commit(&FlushChanges::from_ops(ops, last_op, &rows), &mut rows).map_err(in_database)?;
             flushed_op = last_op;
@@ -119,12 +121,9 @@ pub fn recover(directory: &Path, options: &StoreOptions) -> Result<RecoveredStor
         tables.commit(&FlushChanges::from_ops(ops, repair.last_op, &rows), &mut rows).map_err(in_database)?;
         flushed_op = repair.last_op;
         obsolete.extend(after_damage);
-        for path in damaged {
-            let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-            files::rename(&path, &directory.join(format!("{DAMAGED_PREFIX}{name}"))).map_err(io_error_at(&path))?;
-        }
+        rename_damaged_segments(directory, damaged)?;
     }
-    let JournalRepair { cache, last_op, last_op_by_log, .. } = repair;
+    let JournalReplayer { cache, last_op, last_op_by_log, .. } = repair;
     let current = JournalSegment::create(directory, generation, last_op + 1, None).map_err(io_error_at(directory))?;
     // After the new segment: a log directory without files counts as lost.
     for path in obsolete.into_iter().chain([directory.join(CLEAN_MARK_FILE)]) {
@@ -147,13 +146,22 @@ pub fn recover(directory: &Path, options: &StoreOptions) -> Result<RecoveredStor
     })
 }
 
+/// Keeps damaged segments for inspection, under names that no recovery reads.
+fn rename_damaged_segments(directory: &Path, damaged: Vec<PathBuf>) -> Result<(), StoreError> {
+    for path in damaged {
+        let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+        files::rename(&path, &directory.join(format!("{DAMAGED_PREFIX}{name}"))).map_err(io_error_at(&path))?;
+    }
+    Ok(())
+}
+
 /// The journal's segments at recovery, sorted into unflushed, damaged and obsolete ones.
-struct RecoveredSegments<'a> {
+struct RecoveredJournalSegments<'a> {
     options: &'a StoreOptions,
     /// The last write in the database.
     flushed: WriteSeq,
     /// Complete segments without missing writes before them.
-    waiting: VecDeque<SealedSegment>,
+    waiting: VecDeque<SealedJournalSegment>,
     locations: JournalIndex,
     /// The files in which something is missing.
     damaged: Vec<PathBuf>,
@@ -163,22 +171,23 @@ struct RecoveredSegments<'a> {
     obsolete: Vec<PathBuf>,
 }
 
-impl RecoveredSegments<'_> {
-    fn new(options: &StoreOptions, flushed: WriteSeq) -> RecoveredSegments<'_> {
+impl RecoveredJournalSegments<'_> {
+    fn new(options: &StoreOptions, flushed: WriteSeq) -> RecoveredJournalSegments<'_> {
         let (damaged, after_damage, obsolete) = (Vec::new(), Vec::new(), Vec::new());
         let (waiting, locations) = (VecDeque::new(), JournalIndex::default());
-        RecoveredSegments { options, flushed, waiting, locations, damaged, after_damage, obsolete }
+        RecoveredJournalSegments { options, flushed, waiting, locations, damaged, after_damage, obsolete }
     }
 
     /// Adds the oldest segments without the bodies of their batches. `None` if the bodies are needed too.
     fn from_headers<'a>(
         options: &'a StoreOptions,
-        mut repair: JournalRepair,
-        heads: &[SegmentHeader],
-    ) -> Result<Option<(JournalRepair, RecoveredSegments<'a>)>, StoreError> {
-        let mut journal = RecoveredSegments::new(options, repair.last_op);
+        mut repair: JournalReplayer,
+        heads: &[JournalSegmentHeader],
+    ) -> Result<Option<(JournalReplayer, RecoveredJournalSegments<'a>)>, StoreError> {
+        let mut journal = RecoveredJournalSegments::new(options, repair.last_op);
         for head in heads {
-            let replay = ParsedSegment::read_sparse(&head.path, &|_, _| false).map_err(io_error_at(&head.path))?;
+            let replay =
+                ParsedJournalSegment::read_sparse(&head.path, &|_, _| false).map_err(io_error_at(&head.path))?;
             let Some(replay) = replay else { return Ok(None) };
             let next = replay.next_op();
             journal.add_segment(&mut repair, replay, Some(next))?;
@@ -192,7 +201,11 @@ impl RecoveredSegments<'_> {
     }
 
     /// Adds all segments that were not added yet.
-    fn add_remaining(&mut self, repair: &mut JournalRepair, heads: &[SegmentHeader]) -> Result<(), StoreError> {
+    fn add_remaining(
+        &mut self,
+        repair: &mut JournalReplayer,
+        heads: &[JournalSegmentHeader],
+    ) -> Result<(), StoreError> {
         let taken = self.waiting.len() + self.obsolete.len();
         for (n, head) in heads.iter().enumerate().skip(taken) {
             // A segment ends where the next one begins, whatever is left of it.
@@ -208,8 +221,8 @@ impl RecoveredSegments<'_> {
     /// Adds a segment that ends before the write `next`, if that is known.
     fn add_segment(
         &mut self,
-        repair: &mut JournalRepair,
-        replay: ParsedSegment,
+        repair: &mut JournalReplayer,
+        replay: ParsedJournalSegment,
         next: Option<WriteSeq>,
     ) -> Result<(), StoreError> {
         let path = replay.path.clone();
@@ -226,7 +239,7 @@ impl RecoveredSegments<'_> {
         } else if repair.is_intact() {
             self.locations.add(segment.first_op(), segment.file(), &payloads);
             let ops = std::mem::take(&mut repair.unflushed);
-            self.waiting.push_back(SealedSegment::new(segment, &ops, repair.last_op, Instant::now()));
+            self.waiting.push_back(SealedJournalSegment::new(segment, &ops, repair.last_op, Instant::now()));
             limit_open_files(&self.waiting);
             repair.cache.evict(self.options.hot_bytes, self.flushed, repair.last_op);
         } else {
@@ -237,7 +250,7 @@ impl RecoveredSegments<'_> {
 }
 
 /// How many segments are older than the newest ones that have so many bytes together.
-fn count_older_segments(heads: &[SegmentHeader], newest_bytes: u64) -> io::Result<usize> {
+fn count_older_segments(heads: &[JournalSegmentHeader], newest_bytes: u64) -> io::Result<usize> {
     let mut bytes = 0;
     for (n, head) in heads.iter().enumerate().rev() {
         if bytes >= newest_bytes {
@@ -249,22 +262,22 @@ fn count_older_segments(heads: &[SegmentHeader], newest_bytes: u64) -> io::Resul
 }
 
 /// Reads a segment; `None` if it holds nothing.
-fn read_segment(path: &Path) -> Result<Option<ParsedSegment>, StoreError> {
-    ParsedSegment::read(path).map_err(|error| to_store_error(path, error))
+fn read_segment(path: &Path) -> Result<Option<ParsedJournalSegment>, StoreError> {
+    ParsedJournalSegment::read(path).map_err(|error| to_store_error(path, error))
 }
 
-fn to_store_error(path: &Path, error: SegmentReadError) -> StoreError {
+fn to_store_error(path: &Path, error: JournalReadError) -> StoreError {
     match error {
-        SegmentReadError::Io(error) => io_error_at(path)(error),
-        SegmentReadError::UnknownFormat(format) => StoreError::NewerFormat { path: path.to_owned(), format },
+        JournalReadError::Io(error) => io_error_at(path)(error),
+        JournalReadError::UnknownFormat(format) => StoreError::NewerFormat { path: path.to_owned(), format },
     }
 }
 
 /// The journal's files: those that hold something, in order, and the paths of the others.
-fn find_segments(directory: &Path) -> Result<(Vec<SegmentHeader>, Vec<PathBuf>), StoreError> {
+fn find_segments(directory: &Path) -> Result<(Vec<JournalSegmentHeader>, Vec<PathBuf>), StoreError> {
     let (mut heads, mut obsolete) = (Vec::new(), Vec::new());
     for path in segment_paths(directory).map_err(io_error_at(directory))? {
-        match SegmentHeader::read(&path).map_err(|error| to_store_error(&path, error))? {
+        match JournalSegmentHeader::read(&path).map_err(|error| to_store_error(&path, error))? {
             Some(head) => heads.push(head),
             None => obsolete.push(path),
         }

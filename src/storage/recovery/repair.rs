@@ -9,7 +9,7 @@
 //! ([`StoreDataLoss`]) in the same flush.
 
 use crate::WriteSeq;
-use crate::journal::{JournalRecord, ParsedSegment};
+use crate::journal::{JournalRecord, ParsedJournalSegment};
 use crate::tail::StoreCache;
 use kafkarium_engine::data_loss::{LostLogRange, StoreDataLoss};
 use kafkarium_engine::io::StorageOp;
@@ -26,7 +26,7 @@ struct JournalGap {
 
 /// Applies the journal's writes at recovery, and records the losses of logs with missing writes.
 #[derive(Debug)]
-pub struct JournalRepair {
+pub struct JournalReplayer {
     /// The recovered state.
     pub cache: StoreCache,
     /// The writes of the journal that count and are not in the database, in order. They are flushed before newer ones.
@@ -44,10 +44,10 @@ pub struct JournalRepair {
     lost: StoreDataLoss,
 }
 
-impl JournalRepair {
+impl JournalReplayer {
     /// Begins with what the database holds, and what is missing there.
-    pub fn new(cache: StoreCache, flushed: WriteSeq, lost: StoreDataLoss) -> JournalRepair {
-        JournalRepair {
+    pub fn new(cache: StoreCache, flushed: WriteSeq, lost: StoreDataLoss) -> JournalReplayer {
+        JournalReplayer {
             cache,
             unflushed: Vec::new(),
             last_op: flushed,
@@ -79,7 +79,7 @@ impl JournalRepair {
     }
 
     /// Adds a segment that ends before the write `next`. Returns whether nothing was missing in it or before it.
-    pub fn add_segment(&mut self, replay: ParsedSegment, next: WriteSeq) -> bool {
+    pub fn add_segment(&mut self, replay: ParsedJournalSegment, next: WriteSeq) -> bool {
         let name = replay.path.file_name().unwrap_or_default().to_string_lossy().into_owned();
         let before = self.gaps.len();
         if replay.first_op > self.last_op + 1 {
@@ -87,7 +87,7 @@ impl JournalRepair {
             self.gaps.push(JournalGap { missing, reason: format!("a part of the journal before {name} is missing") });
         }
         let mut damage = replay.damage.into_iter().peekable();
-        let mut record_damage = |repair: &mut JournalRepair, up_to: WriteSeq| {
+        let mut record_damage = |repair: &mut JournalReplayer, up_to: WriteSeq| {
             while let Some(found) = damage.next_if(|found| found.missing.start < up_to) {
                 // A file without a header does not know its first write. The numbers must not go back: memory finds batches by them.
                 let missing = found.missing.start.max(repair.last_op + 1)..found.missing.end.min(next);

@@ -358,7 +358,7 @@ impl LogDatabase {
             Ok(ControlFlow::Continue(())) if !is_all => self.scan_headers(log, intact.end..within.end, visit),
             Err(DatabaseError::Damaged(reason)) => {
                 assert!(!is_visiting, "{reason}");
-                self.scan_damaged_headers(log, next..within.end, visit)
+                self.scan_damaged_log(log, next..within.end, visit)
             }
             scanned => scanned,
         }

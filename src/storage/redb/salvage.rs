@@ -101,7 +101,7 @@ impl LogDatabase {
     }
 
     /// [`LogDatabase::scan_headers`] for a damaged log.
-    pub(super) fn scan_damaged_headers(
+    pub(super) fn scan_damaged_log(
         &self,
         log: LogId,
         within: Range<i64>,

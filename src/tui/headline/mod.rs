@@ -18,8 +18,8 @@ use super::screens::groups::headline as groups;
 use super::screens::quorum::headline as quorum;
 use super::screens::wire::headline as wire;
 use kafkarium_observer::view::{
-    BrokerCard, BrokerCatchUp, BrokerId, BrokerState, ClusterView, ExplainSubject, OutageSummary, PartitionSeverity,
-    UnhealthyPartition,
+    BrokerCard, BrokerCatchUp, BrokerId, BrokerState, ClusterView, ExplanationSubject, OutageSummary,
+    PartitionSeverity, UnhealthyPartition,
 };
 use sentence::{
     HeadlineSeverity, StatusHeadline, StyledSentence, TextEmphasis, error_span, key_hint_span, new_headline,
@@ -40,16 +40,16 @@ pub fn cluster_headline(view: &ClusterView) -> StatusHeadline {
 }
 
 fn select_headline(view: &ClusterView) -> StatusHeadline {
-    let with_subject = |candidate: Option<StatusHeadline>, about: ExplainSubject| {
+    let with_subject = |candidate: Option<StatusHeadline>, about: ExplanationSubject| {
         candidate.map(|candidate| candidate.with_subject(about))
     };
-    let of_quorum = |candidate| with_subject(candidate, ExplainSubject::Quorum);
+    let of_quorum = |candidate| with_subject(candidate, ExplanationSubject::Quorum);
     attached::unreachable_headline(view)
         .or_else(|| all_down_headline(view))
         .or_else(|| violation_headline(view))
         .or_else(|| records_lost_headline(view))
         .or_else(|| disk::permanent_loss_headline(view))
-        .or_else(|| with_subject(wire::paused_headline(view), ExplainSubject::Clock))
+        .or_else(|| with_subject(wire::paused_headline(view), ExplanationSubject::Clock))
         .or_else(|| groups::for_selected_group(view))
         .or_else(|| of_quorum(quorum::problem_headline(view)))
         .or_else(|| of_quorum(quorum::new_controller_headline(view)))
@@ -74,9 +74,9 @@ fn select_headline(view: &ClusterView) -> StatusHeadline {
 }
 
 /// The worst partition of this severity, which the headline names.
-fn worst_partition_subject(view: &ClusterView, severity: PartitionSeverity) -> ExplainSubject {
+fn worst_partition_subject(view: &ClusterView, severity: PartitionSeverity) -> ExplanationSubject {
     let worst = view.health.worst.iter().find(|worst| worst.severity == severity);
-    worst.map_or(ExplainSubject::Headline, |worst| ExplainSubject::Partition(worst.name.clone()))
+    worst.map_or(ExplanationSubject::Headline, |worst| ExplanationSubject::Partition(worst.name.clone()))
 }
 
 /// The key that brings a broker back. It cannot start while its disk accepts no writes.
@@ -113,7 +113,7 @@ fn all_down_headline(view: &ClusterView) -> Option<StatusHeadline> {
                 ],
             ],
         )
-        .with_subject(ExplainSubject::Broker(starting.id)));
+        .with_subject(ExplanationSubject::Broker(starting.id)));
     }
     let frozen = view.brokers.iter().filter(|card| card.state == BrokerState::Suspended).count();
     let key = match frozen {
@@ -142,7 +142,7 @@ fn all_down_headline(view: &ClusterView) -> Option<StatusHeadline> {
                 ],
             ],
         )
-        .with_subject(last.map_or(ExplainSubject::Headline, |card| ExplainSubject::Broker(card.id))),
+        .with_subject(last.map_or(ExplanationSubject::Headline, |card| ExplanationSubject::Broker(card.id))),
     )
 }
 
@@ -208,7 +208,7 @@ fn broker_down_headline(view: &ClusterView) -> Option<StatusHeadline> {
         _ if ago_ms < RECENT_MS && (outage.elected > 0 || view.totals.no_leader > 0) => failover_headline(view, outage),
         _ => still_down_headline(view, outage),
     };
-    Some(selected.with_subject(ExplainSubject::Broker(outage.broker)))
+    Some(selected.with_subject(ExplanationSubject::Broker(outage.broker)))
 }
 
 fn awaiting_fencing_headline(view: &ClusterView, outage: &OutageSummary, fence_at: u64) -> StatusHeadline {

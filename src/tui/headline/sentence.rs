@@ -1,6 +1,6 @@
 //! [`StatusHeadline`]: a sentence in three lengths, and the parts from which screens build one.
 
-use kafkarium_observer::view::ExplainSubject;
+use kafkarium_observer::view::ExplanationSubject;
 
 /// The tone of a part of a headline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -43,12 +43,12 @@ pub struct StatusHeadline {
     /// The sentence in three lengths, the shortest first.
     pub variants: [StyledSentence; 3],
     /// What `w` explains.
-    pub subject: ExplainSubject,
+    pub subject: ExplanationSubject,
 }
 
 impl StatusHeadline {
     /// The same headline with another subject for `w`.
-    pub(crate) fn with_subject(self, subject: ExplainSubject) -> StatusHeadline {
+    pub(crate) fn with_subject(self, subject: ExplanationSubject) -> StatusHeadline {
         StatusHeadline { subject, ..self }
     }
 
@@ -88,5 +88,5 @@ pub(crate) fn new_headline(
     level: HeadlineSeverity,
     variants: [StyledSentence; 3],
 ) -> StatusHeadline {
-    StatusHeadline { chip: chip.into(), level, variants, subject: ExplainSubject::Headline }
+    StatusHeadline { chip: chip.into(), level, variants, subject: ExplanationSubject::Headline }
 }

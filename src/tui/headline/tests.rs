@@ -2,9 +2,9 @@
 
 use super::*;
 use kafkarium_observer::view::{
-    AttachedClusterStatus, BrokerCard, BrokerId, DiskLoss, ElectionStatus, GroupsView, HealthSummary, LeaderTerm,
-    LostRecords, OpenTransaction, PartitionName, PartitionTotals, QuorumMemberView, QuorumReachability, QuorumRoleView,
-    QuorumView, StuckGroup, TransactionRow,
+    AttachedClusterStatus, BrokerCard, BrokerId, DiskLoss, GroupsView, HealthSummary, LeaderTerm, LostRecords,
+    OpenTransaction, PartitionName, PartitionTotals, QuorumMemberView, QuorumOutage, QuorumReachability,
+    QuorumRoleView, QuorumView, StuckGroup, TransactionRow,
 };
 
 fn card(id: i32, state: BrokerState) -> BrokerCard {
@@ -84,7 +84,7 @@ fn open_transaction_view() -> ClusterView {
 /// The same for headlines about the quorum.
 fn quorum_cases() -> Vec<(&'static str, ClusterView)> {
     let contest =
-        || ElectionStatus { epoch: 1_012, voters: 3, needed: 2, up: 3, reachable: 3, ..ElectionStatus::default() };
+        || QuorumOutage { epoch: 1_012, voters: 3, needed: 2, up: 3, reachable: 3, ..QuorumOutage::default() };
     let no_controller_since_ms = Some(3_595_800);
     let contested =
         |contest| HealthSummary { no_controller_since_ms, election: Some(contest), ..HealthSummary::default() };
@@ -97,7 +97,7 @@ fn quorum_cases() -> Vec<(&'static str, ClusterView)> {
         quorum.terms[0].until_ms = Some(3_599_900);
     }
     let lost = ClusterView {
-        health: contested(ElectionStatus { up: 1, reachable: 1, ..contest() }),
+        health: contested(QuorumOutage { up: 1, reachable: 1, ..contest() }),
         ..view([BrokerState::Running, BrokerState::Killed, BrokerState::Killed])
     };
     let leaderless =
@@ -105,11 +105,11 @@ fn quorum_cases() -> Vec<(&'static str, ClusterView)> {
     vec![
         ("NO CONTROLLER", lost),
         ("NO CONTROLLER", leaderless),
-        ("NO CONTROLLER", with(ElectionStatus { reachable: 1, ..contest() })),
-        ("CUT OFF", with(ElectionStatus { cut_off, ..contest() })),
-        ("ELECTION", with(ElectionStatus { cut_off, candidates: standing(), ..contest() })),
-        ("SPLIT VOTE", with(ElectionStatus { split, next, ..contest() })),
-        ("ELECTION", with(ElectionStatus { candidates: standing(), ..contest() })),
+        ("NO CONTROLLER", with(QuorumOutage { reachable: 1, ..contest() })),
+        ("CUT OFF", with(QuorumOutage { cut_off, ..contest() })),
+        ("ELECTION", with(QuorumOutage { cut_off, candidates: standing(), ..contest() })),
+        ("SPLIT VOTE", with(QuorumOutage { split, next, ..contest() })),
+        ("ELECTION", with(QuorumOutage { candidates: standing(), ..contest() })),
         ("ELECTED", quorum(QuorumReachability::Down, 3_599_900)),
         ("ELECTED", after_a_cut),
         ("NO SPARE VOTER", quorum(QuorumReachability::Down, 3_000_000)),
@@ -238,7 +238,7 @@ fn a_broker_that_was_down_at_attach_has_no_failure_time() {
     let headline = cluster_headline(&view);
     assert_eq!(
         (headline.chip.as_str(), headline.subject.clone()),
-        ("BROKER 2 DOWN", ExplainSubject::Broker(BrokerId(2)))
+        ("BROKER 2 DOWN", ExplanationSubject::Broker(BrokerId(2)))
     );
     assert!(
         headline.to_text().starts_with("Broker 2 does not answer. No response since this console connected"),
@@ -270,20 +270,20 @@ fn the_longest_that_fits_is_shown() {
 
 #[test]
 fn w_explains_the_subject_of_the_headline() {
-    let quorum = ExplainSubject::Quorum;
-    let broker = |id| ExplainSubject::Broker(BrokerId(id));
-    let partition = || ExplainSubject::Partition(PartitionName::new("payments", 2));
+    let quorum = ExplanationSubject::Quorum;
+    let broker = |id| ExplanationSubject::Broker(BrokerId(id));
+    let partition = || ExplanationSubject::Partition(PartitionName::new("payments", 2));
     for (chip, view) in headline_cases().into_iter().chain(quorum_cases()) {
         let about = cluster_headline(&view).subject;
         let expected = match chip {
             "NO BROKER" | "STARTING" => broker(broker_id_of(&about)),
             "BROKER 2 DOWN" | "FAILOVER" => broker(2),
             "NO LEADER" | "HW STALLED" => partition(),
-            "COMMITS NOTHING" => ExplainSubject::Group("orders-app".into()),
-            "OPEN TRANSACTION" => ExplainSubject::Transaction("payments-1".into()),
+            "COMMITS NOTHING" => ExplanationSubject::Group("orders-app".into()),
+            "OPEN TRANSACTION" => ExplanationSubject::Transaction("payments-1".into()),
             "NO SPARE VOTER" => broker(3),
             "ELECTION" | "SPLIT VOTE" | "NO CONTROLLER" | "CUT OFF" | "ELECTED" | "QUORUM" => quorum.clone(),
-            _ => ExplainSubject::Headline,
+            _ => ExplanationSubject::Headline,
         };
         assert_eq!(about, expected, "{chip}");
     }
@@ -296,12 +296,12 @@ fn w_explains_the_subject_of_the_headline() {
     };
     assert_eq!(
         cluster_headline(&ClusterView { faults: vec![fault], ..healthy_view() }).subject,
-        ExplainSubject::Faults
+        ExplanationSubject::Faults
     );
 }
 
-fn broker_id_of(about: &ExplainSubject) -> i32 {
-    if let ExplainSubject::Broker(id) = about { id.0 } else { -1 }
+fn broker_id_of(about: &ExplanationSubject) -> i32 {
+    if let ExplanationSubject::Broker(id) = about { id.0 } else { -1 }
 }
 
 /// The broker would stop at once.

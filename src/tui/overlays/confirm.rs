@@ -26,14 +26,14 @@ pub struct ConfirmDialog {
     pub verb: &'static str,
     pub cmd: Cmd,
     /// It belongs to an attached cluster: the user types its name.
-    pub confirmation: Option<TypeNameToConfirm>,
+    pub confirmation: Option<DeletionConfirmation>,
     /// `Esc` opened it; a second one confirms.
     pub is_exit_prompt: bool,
 }
 
 /// The confirmation before something of an attached cluster is destroyed.
 #[derive(Debug, Clone, Default)]
-pub struct TypeNameToConfirm {
+pub struct DeletionConfirmation {
     /// The request; without a name it cannot be confirmed.
     pub preview: DeletionPreview,
     /// The time of the last preview, in real time.
@@ -41,7 +41,7 @@ pub struct TypeNameToConfirm {
     input: Input,
 }
 
-impl TypeNameToConfirm {
+impl DeletionConfirmation {
     fn is_confirmed(&self) -> bool {
         !self.preview.name.is_empty() && self.input.value() == self.preview.name
     }
@@ -145,7 +145,7 @@ impl ConfirmDialog {
 
 impl ConfirmDialog {
     /// Draws the dialog with a field in which the user types the name to confirm.
-    fn draw_with_name_prompt(&self, pen: &mut Pen<'_>, area: Rect, confirmation: &TypeNameToConfirm) {
+    fn draw_with_name_prompt(&self, pen: &mut Pen<'_>, area: Rect, confirmation: &DeletionConfirmation) {
         /// The column of the text, after its label.
         const LABEL: u16 = 9;
         let theme = pen.theme;

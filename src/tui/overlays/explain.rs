@@ -8,11 +8,11 @@ use crate::numbers::format_duration;
 use crate::pen::{Pen, StyledText, styled, wrap};
 use crate::theme::{ColorRole, Theme};
 use crate::widgets::mark;
-use kafkarium_observer::view::{ClusterView, ExplainSubject};
+use kafkarium_observer::view::{ClusterView, ExplanationSubject};
 use ratatui::layout::Rect;
 
 pub fn on_key(
-    subject: &ExplainSubject,
+    subject: &ExplanationSubject,
     scroll: &mut usize,
     key: &KeyEvent,
     context: DialogContext<'_>,
@@ -42,7 +42,7 @@ fn visible_row_count(lines: usize, area: Rect) -> usize {
 }
 
 /// Draws the chain.
-pub fn draw(pen: &mut Pen<'_>, subject: &ExplainSubject, scroll: usize, view: &ClusterView, area: Rect) {
+pub fn draw(pen: &mut Pen<'_>, subject: &ExplanationSubject, scroll: usize, view: &ClusterView, area: Rect) {
     let theme = pen.theme;
     let mut keys = Vec::new();
     if !view.faults.is_empty() && view.host.can.faults {
@@ -52,14 +52,16 @@ pub fn draw(pen: &mut Pen<'_>, subject: &ExplainSubject, scroll: usize, view: &C
     let explanation = view.explanation.as_ref().filter(|explanation| explanation.about == *subject);
     let question = match (explanation, subject) {
         (Some(explanation), _) => explanation.question.clone(),
-        (None, ExplainSubject::Headline) => "Why is it like this?".into(),
-        (None, ExplainSubject::Faults) => "What do the active faults do?".into(),
-        (None, ExplainSubject::Clock) => "Why is time paused?".into(),
-        (None, ExplainSubject::Transaction(id)) => format!("Why is a transaction of {id} still open?"),
-        (None, ExplainSubject::Partition(name)) => format!("Why is {name} like this?"),
-        (None, ExplainSubject::Broker(broker)) => format!("Why is broker {broker} like this?"),
-        (None, ExplainSubject::Quorum) => "Why is the quorum like this?".into(),
-        (None, ExplainSubject::Group(name) | ExplainSubject::Application(name)) => format!("Why is {name} like this?"),
+        (None, ExplanationSubject::Headline) => "Why is it like this?".into(),
+        (None, ExplanationSubject::Faults) => "What do the active faults do?".into(),
+        (None, ExplanationSubject::Clock) => "Why is time paused?".into(),
+        (None, ExplanationSubject::Transaction(id)) => format!("Why is a transaction of {id} still open?"),
+        (None, ExplanationSubject::Partition(name)) => format!("Why is {name} like this?"),
+        (None, ExplanationSubject::Broker(broker)) => format!("Why is broker {broker} like this?"),
+        (None, ExplanationSubject::Quorum) => "Why is the quorum like this?".into(),
+        (None, ExplanationSubject::Group(name) | ExplanationSubject::Application(name)) => {
+            format!("Why is {name} like this?")
+        }
     };
     let lines = build_lines(theme, subject, view, page_width(area));
     let height = u16::try_from(lines.len()).unwrap_or(u16::MAX).saturating_add(6);
@@ -76,7 +78,7 @@ pub fn draw(pen: &mut Pen<'_>, subject: &ExplainSubject, scroll: usize, view: &C
 /// The chain of causes, or that there is none.
 fn build_lines(
     theme: &Theme,
-    subject: &ExplainSubject,
+    subject: &ExplanationSubject,
     view: &ClusterView,
     width: u16,
 ) -> Vec<Vec<StyledText<'static>>> {

@@ -30,7 +30,7 @@ pub(super) struct FormField {
 
 /// The validation of a field's value.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum FieldValidation {
+pub enum FieldValidationResult {
     Valid,
     /// It is valid, and means this.
     Info(String),
@@ -40,14 +40,14 @@ pub enum FieldValidation {
     Invalid(String),
 }
 
-impl FieldValidation {
+impl FieldValidationResult {
     /// The glyph, the message and the colour role of the result.
     pub(super) fn glyph_message_color(&self) -> (&'static str, &str, ColorRole) {
         match self {
-            FieldValidation::Valid => (glyphs::DONE, "", ColorRole::Sync),
-            FieldValidation::Info(message) => (glyphs::DONE, message, ColorRole::Sync),
-            FieldValidation::Warning(message) => (glyphs::ATTENTION, message, ColorRole::Lag),
-            FieldValidation::Invalid(message) => (glyphs::DEAD, message, ColorRole::Dead),
+            FieldValidationResult::Valid => (glyphs::DONE, "", ColorRole::Sync),
+            FieldValidationResult::Info(message) => (glyphs::DONE, message, ColorRole::Sync),
+            FieldValidationResult::Warning(message) => (glyphs::ATTENTION, message, ColorRole::Lag),
+            FieldValidationResult::Invalid(message) => (glyphs::DEAD, message, ColorRole::Dead),
         }
     }
 }
@@ -84,7 +84,7 @@ impl FormField {
         pen: &mut Pen<'_>,
         row: Rect,
         [label_cells, cells]: [u16; 2],
-        validation: &FieldValidation,
+        validation: &FieldValidationResult,
         has_focus: bool,
     ) {
         let theme = *pen.theme;

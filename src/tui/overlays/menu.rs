@@ -7,7 +7,7 @@ use super::{draw_dialog_frame, letters_as_arrows, move_selection};
 use crate::glyphs;
 use crate::input::{KeyCode, KeyEvent};
 use crate::list::{ListState, visible_range};
-use crate::msg::{Cmd, CommandPreview, DialogResponse};
+use crate::msg::{Cmd, CommandEffectPreview, DialogResponse};
 use crate::overlays::palette::severity_color_and_glyph;
 use crate::pen::{Pen, styled, wrap};
 use crate::theme::{BackgroundRole, ColorRole};
@@ -45,7 +45,7 @@ pub struct ActionMenu {
     list: ListState<()>,
     /// `↵` has shown the effect of the selected entry: the next one runs it.
     is_effect_shown: bool,
-    forecast: Option<CommandPreview>,
+    forecast: Option<CommandEffectPreview>,
 }
 
 impl ActionMenu {
@@ -64,7 +64,7 @@ impl ActionMenu {
     }
 
     /// Takes the effect of a line.
-    pub fn set_preview(&mut self, forecast: CommandPreview) {
+    pub fn set_preview(&mut self, forecast: CommandEffectPreview) {
         self.forecast = Some(forecast);
     }
 

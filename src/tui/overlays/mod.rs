@@ -21,7 +21,7 @@ use super::msg::DialogResponse;
 use super::pen::{Pen, StyledText, styled};
 use super::theme::{BackgroundRole, ColorRole, Theme};
 use crate::input::{KeyCode, KeyEvent};
-use kafkarium_observer::view::{ClusterView, ExplainSubject};
+use kafkarium_observer::view::{ClusterView, ExplanationSubject};
 use ratatui::layout::Rect;
 use tui_input::Input;
 
@@ -51,9 +51,9 @@ pub enum Dialog {
     /// `?`
     Help(help::HelpDialog),
     /// `w`: its subject, and the scroll position.
-    Explain(ExplainSubject, usize),
+    Explain(ExplanationSubject, usize),
     /// Produce, consume, new topic.
-    Form(Box<form::TopicForm>),
+    Form(Box<form::TopicActionForm>),
     /// Faults of a link, a disk or a clock; an ACL, a quota, a password.
     Fault(Box<fault_form::CommandForm>),
     /// `x`, and the choice of a link to cut.

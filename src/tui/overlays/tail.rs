@@ -12,7 +12,7 @@ use crate::numbers::{format_count, format_offset, format_time_of_day, pluralize}
 use crate::pen::{Pen, styled, to_single_line};
 use crate::theme::{BackgroundRole, ColorRole};
 use kafkarium_command::DisplayRecord;
-use kafkarium_observer::view::{ClusterView, TailBatch};
+use kafkarium_observer::view::{ClusterView, TailUpdate};
 use ratatui::layout::Rect;
 use std::collections::VecDeque;
 
@@ -38,7 +38,7 @@ impl TopicTailDialog {
     }
 
     /// New records.
-    pub fn add_records(&mut self, batch: TailBatch) {
+    pub fn add_records(&mut self, batch: TailUpdate) {
         self.problem = batch.problem;
         self.skipped += batch.skipped;
         self.read += batch.records.len() as u64;
@@ -196,9 +196,9 @@ mod tests {
     use super::*;
     use crate::input::KeyModifiers;
 
-    fn batch(offsets: std::ops::Range<i64>) -> TailBatch {
+    fn batch(offsets: std::ops::Range<i64>) -> TailUpdate {
         let record = |offset| DisplayRecord { offset, value: Some(format!("v{offset}")), ..DisplayRecord::default() };
-        TailBatch { records: offsets.map(record).collect(), ..TailBatch::default() }
+        TailUpdate { records: offsets.map(record).collect(), ..TailUpdate::default() }
     }
 
     #[test]

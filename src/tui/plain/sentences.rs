@@ -8,7 +8,7 @@
 use super::super::headline;
 use super::super::numbers::{UNKNOWN, format_cluster_time, format_count, format_duration, format_offset, pluralize};
 use super::super::widgets::mark;
-use kafkarium_command::{CommandDoc, CommandOutcome};
+use kafkarium_command::{CommandDoc, ConsoleCommandOutcome};
 use kafkarium_observer::rules::RULE_NAMES;
 use kafkarium_observer::view::{
     BrokerCard, BrokerState, ClusterView, CommandReply, Explanation, GroupState, GroupsView, LedgerView, PartitionRow,
@@ -226,12 +226,12 @@ pub fn format_explanation(view: &ClusterView, explanation: Option<&Explanation>)
 /// The result of a command.
 pub fn format_reply(reply: &CommandReply) -> Vec<String> {
     match &reply.outcome {
-        CommandOutcome::Done { summary, output } => {
+        ConsoleCommandOutcome::Done { summary, output } => {
             let is_silent = summary.is_empty() && output.is_empty();
             let summary = if is_silent { format!("Done: {}", reply.line) } else { summary.clone() };
             Some(summary).filter(|summary| !summary.is_empty()).into_iter().chain(output.iter().cloned()).collect()
         }
-        CommandOutcome::Failed { reason, hint } => {
+        ConsoleCommandOutcome::Failed { reason, hint } => {
             let hint = Some(hint.clone()).filter(|hint| !hint.is_empty());
             std::iter::once(format!("Failed: {reason}")).chain(hint).collect()
         }

@@ -1,4 +1,4 @@
-//! The console in a terminal: reads events, shows the frames of a [`ConsoleDriver`], and runs the commands that need a terminal or a file.
+//! The console in a terminal: reads events, shows the frames of a [`ConsoleModelDriver`], and runs the commands that need a terminal or a file.
 //!
 //! Invariants: one thread, without async. All waiting events are processed before one frame is drawn. The terminal is
 //! restored however the loop ends.
@@ -9,7 +9,7 @@ use super::recording::{OutputCapture, ScreenRecording, TeeStdout};
 use super::saving::{self, LessonReplayFn};
 use super::{events, scores};
 use crate::draw::{downgrade_for_terminal, draw};
-use crate::driver::{ConsoleDriver, notice_from_result, render_screenshot, whole_millis};
+use crate::driver::{ConsoleModelDriver, notice_from_result, render_screenshot, whole_millis};
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::msg::{Cmd, Msg};
 use crate::pen::Pen;
@@ -210,7 +210,7 @@ impl TerminalRenderer {
 
 /// The console while it runs.
 struct ConsoleApp {
-    driver: ConsoleDriver,
+    driver: ConsoleModelDriver,
     screen: TerminalRenderer,
     started_at: Instant,
     late_filter: LateOscReplyFilter,
@@ -229,7 +229,7 @@ impl ConsoleApp {
     ) -> io::Result<ConsoleApp> {
         let screen = TerminalRenderer::new()?;
         let size = screen.terminal.size()?;
-        let mut driver = ConsoleDriver::new(backend, theme, size.width, size.height);
+        let mut driver = ConsoleModelDriver::new(backend, theme, size.width, size.height);
         // A terminal that takes 80 ms to respond is remote: fewer frames, so that keys are not delayed.
         if probe.latency_ms.is_some_and(|echo| echo > 80) {
             driver.frame_time = Duration::from_millis(100);

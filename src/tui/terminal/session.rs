@@ -9,18 +9,18 @@
 use super::asciicast::{self, AsciicastWriter};
 use super::saving::{self, LessonReplayFn};
 use crate::commands::{self, ConsoleOnlyCommand};
-use crate::driver::{ConsoleDriver, render_screenshot, whole_millis};
+use crate::driver::{ConsoleModelDriver, render_screenshot, whole_millis};
 use crate::headline;
 use crate::msg::Msg;
 use crate::plain::{PlainTextReporter, replace_symbols, sentences};
 use crate::theme::{Theme, ThemeName};
 use crate::update::update;
 use kafkarium_command::placement::format_kafka_reassign_flags;
-use kafkarium_command::{Command, CommandOutcome, TopicCommand, parse_line, redact_line};
+use kafkarium_command::{Command, ConsoleCommandOutcome, TopicCommand, parse_line, redact_line};
 use kafkarium_observer::observation::file::write_new_file;
 use kafkarium_observer::view::{
-    ClusterView, CommandId, ConsoleBackend, EffectSeverity, ExplainSubject, GroupsViewRequest, PartitionName,
-    SqlQueryState, ViewChange, ViewRequest,
+    ClusterView, CommandId, ConsoleBackend, EffectSeverity, ExplanationSubject, GroupsViewRequest, PartitionName,
+    SqlQueryState, ViewRequest, ViewUpdateKind,
 };
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -64,7 +64,7 @@ pub fn run(
     let mut session = PlainModeSession {
         backend,
         replay,
-        out: RecordingPrinter { out, recorder: None, started_at: Instant::now() },
+        out: PlainModeOutput { out, recorder: None, started_at: Instant::now() },
         reporter: PlainTextReporter::default(),
         pending_command: None,
         confirmation: None,
@@ -101,13 +101,13 @@ fn spawn_line_reader(mut input: impl BufRead + Send + 'static) -> io::Result<Rec
 }
 
 /// The output, with its recording.
-struct RecordingPrinter<W> {
+struct PlainModeOutput<W> {
     out: W,
     recorder: Option<(PathBuf, AsciicastWriter<File>)>,
     started_at: Instant,
 }
 
-impl<W: Write> RecordingPrinter<W> {
+impl<W: Write> PlainModeOutput<W> {
     fn now_ms(&self) -> u64 {
         whole_millis(self.started_at.elapsed())
     }
@@ -160,7 +160,7 @@ struct UnconfirmedCommand {
 struct PlainModeSession<'a, P, W> {
     backend: &'a mut P,
     replay: LessonReplayFn,
-    out: RecordingPrinter<W>,
+    out: PlainModeOutput<W>,
     reporter: PlainTextReporter,
     /// The command whose reply the next line waits for.
     pending_command: Option<CommandId>,
@@ -218,7 +218,7 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
         }
         self.reported_at = Some(Instant::now());
         // Countdowns and ages change the headline without an event.
-        if self.backend.poll_change() == ViewChange::Nothing && !self.reporter.has_suppressed() && !at_once {
+        if self.backend.poll_change() == ViewUpdateKind::Nothing && !self.reporter.has_suppressed() && !at_once {
             return Ok(());
         }
         let view = self.backend.view(&ViewRequest::default());
@@ -232,7 +232,7 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
             // Earlier changes are printed before the reply.
             self.print_changes(true)?;
             self.out.print_lines(&sentences::format_reply(&reply))?;
-            self.has_failed |= matches!(reply.outcome, CommandOutcome::Failed { .. });
+            self.has_failed |= matches!(reply.outcome, ConsoleCommandOutcome::Failed { .. });
             if self.pending_command == Some(reply.id) {
                 self.pending_command = None;
             }
@@ -415,7 +415,7 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
     fn save_screenshot(&mut self, path: &Path) -> io::Result<()> {
         let name = path.to_string_lossy();
         let mut model =
-            ConsoleDriver::new(self.backend, Theme::new(ThemeName::Dark), SCREEN_SIZE.0, SCREEN_SIZE.1).model;
+            ConsoleModelDriver::new(self.backend, Theme::new(ThemeName::Dark), SCREEN_SIZE.0, SCREEN_SIZE.1).model;
         for _ in 0..2 {
             let view = self.backend.view(&model.view_request());
             let _ = update(&mut model, Msg::View(view));
@@ -462,17 +462,17 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
 }
 
 /// The subject of a `why`: `2` and `broker 2`, `orders-0`, or a group's name.
-fn parse_explain_subject(text: &str) -> ExplainSubject {
+fn parse_explain_subject(text: &str) -> ExplanationSubject {
     let number = text.strip_prefix("broker ").unwrap_or(text).trim();
     if let Ok(broker) = number.parse() {
-        return ExplainSubject::Broker(kafkarium_observer::view::BrokerId(broker));
+        return ExplanationSubject::Broker(kafkarium_observer::view::BrokerId(broker));
     }
     if let Some(group) = text.strip_prefix("group ") {
-        return ExplainSubject::Group(group.trim().into());
+        return ExplanationSubject::Group(group.trim().into());
     }
     let partition = text.rsplit_once('-').and_then(|(topic, partition)| Some((topic, partition.parse().ok()?)));
     match partition {
-        Some((topic, partition)) => ExplainSubject::Partition(PartitionName::new(topic, partition)),
-        None => ExplainSubject::Group(text.into()),
+        Some((topic, partition)) => ExplanationSubject::Partition(PartitionName::new(topic, partition)),
+        None => ExplanationSubject::Group(text.into()),
     }
 }

@@ -2,11 +2,11 @@
 
 use super::{open_new_topic_form, show_refusal};
 use crate::model::{Model, PendingKeyConfirm};
-use crate::msg::{Cmd, CommandPreview};
+use crate::msg::{Cmd, CommandEffectPreview};
 use crate::overlays::fault_form::CommandForm;
 use crate::overlays::{Dialog, confirm, menu};
 use kafkarium_command::placement::format_kafka_reassign_flags;
-use kafkarium_command::values::StartPosition;
+use kafkarium_command::values::ConsumeStartPosition;
 use kafkarium_command::{Command, ConsumeCommand, ReassignCommand, TopicCommand, parse_line};
 use kafkarium_observer::view::{BrokerCard, BrokerState, EffectSeverity, TailStart};
 
@@ -147,7 +147,7 @@ fn run_after_preview(model: &mut Model, line: String) -> Vec<Cmd> {
 }
 
 /// The effect of a line: it goes to the open dialog, or into the hint row.
-pub(crate) fn on_forecast(model: &mut Model, forecast: CommandPreview) -> Vec<Cmd> {
+pub(crate) fn on_forecast(model: &mut Model, forecast: CommandEffectPreview) -> Vec<Cmd> {
     match model.overlays.last_mut() {
         Some(Dialog::Palette(palette)) => palette.set_preview(forecast),
         Some(Dialog::Menu(menu)) => menu.set_preview(forecast),
@@ -230,10 +230,12 @@ fn show_reassignment_plan(model: &mut Model, command: &Command) -> Vec<Cmd> {
 fn live_tail_cmd(command: &Command) -> Option<Cmd> {
     let Command::Consume(ConsumeCommand::Records(consume)) = command else { return None };
     let from = match consume.from {
-        StartPosition::Earliest => TailStart::Start,
-        StartPosition::Latest => TailStart::End,
-        StartPosition::Last(records) => TailStart::Last(records),
-        StartPosition::Offset(_) | StartPosition::Ago(_) | StartPosition::Timestamp(_) => return None,
+        ConsumeStartPosition::Earliest => TailStart::Start,
+        ConsumeStartPosition::Latest => TailStart::End,
+        ConsumeStartPosition::Last(records) => TailStart::Last(records),
+        ConsumeStartPosition::Offset(_) | ConsumeStartPosition::Ago(_) | ConsumeStartPosition::Timestamp(_) => {
+            return None;
+        }
     };
     let is_unconditional = consume.max.is_none() && consume.partition.is_empty() && consume.membership.group.is_none();
     is_unconditional.then(|| Cmd::OpenTail(consume.topic.clone(), from))
@@ -273,7 +275,7 @@ fn open_confirm_dialog(model: &mut Model, command: &Command) -> Vec<Cmd> {
         key: 'D',
         verb,
         cmd: Cmd::Submit(line.to_string()),
-        confirmation: has_name.then(confirm::TypeNameToConfirm::default),
+        confirmation: has_name.then(confirm::DeletionConfirmation::default),
         is_exit_prompt: false,
     }));
     vec![Cmd::RequestForecast(line.to_string())]

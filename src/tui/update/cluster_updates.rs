@@ -8,7 +8,7 @@ use crate::overlays::Dialog;
 use crate::overlays::confirm::CommandOutputDialog;
 use crate::overlays::toast::Toast;
 use crate::screens::Screen;
-use kafkarium_command::{Command, CommandOutcome, ConsumeCommand, RunLimit};
+use kafkarium_command::{ClockRunLimit, Command, ConsoleCommandOutcome, ConsumeCommand};
 use kafkarium_observer::view::{BrokerState, ClusterView, CommandReply, TimelineEvent, TimelineEventKind};
 use std::sync::Arc;
 
@@ -94,7 +94,7 @@ fn is_clock_command(line: &str) -> bool {
         Ok(Command::Pause
             | Command::Step { .. }
             | Command::Speed { .. }
-            | Command::Run { far: RunLimit::Unlimited | RunLimit::For(_) }
+            | Command::Run { far: ClockRunLimit::Unlimited | ClockRunLimit::For(_) }
             | Command::Rewind { violation: false, .. })
     )
 }
@@ -102,7 +102,7 @@ fn is_clock_command(line: &str) -> bool {
 /// The reply to a command.
 pub(super) fn on_reply(model: &mut Model, reply: CommandReply) {
     match reply.outcome {
-        CommandOutcome::Done { summary, output } => {
+        ConsoleCommandOutcome::Done { summary, output } => {
             model.toasts.retain(|old| old.title != reply.line);
             if model.view.host.world.is_some() && is_clock_command(&reply.line) {
                 return;
@@ -114,7 +114,7 @@ pub(super) fn on_reply(model: &mut Model, reply: CommandReply) {
                 model.overlays.push(Dialog::Output(CommandOutputDialog { line: reply.line, lines: output, scroll: 0 }));
             }
         }
-        CommandOutcome::Failed { reason, hint } => {
+        ConsoleCommandOutcome::Failed { reason, hint } => {
             model.toasts.retain(|old| old.title != reply.line);
             // The consumer was not paused, so the next key press must not resume it.
             if let Ok(Command::Consume(ConsumeCommand::Pause { name })) = reply.line.parse() {

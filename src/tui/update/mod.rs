@@ -14,17 +14,17 @@ pub(super) mod time;
 use super::attached;
 use super::commands::{self, ConsoleOnlyCommand};
 use super::headline::sentence::HeadlineSeverity;
-use super::keymap::{self, HostCapability, KeyBinding};
+use super::keymap::{self, KeyBinding, RequiredCapability};
 use super::model::{Model, PressedKeyLabel};
 use super::msg::{Cmd, DialogResponse, Msg};
-use super::overlays::form::{TopicForm, TopicFormKind};
+use super::overlays::form::{TopicActionForm, TopicActionKind};
 use super::overlays::toast::Toast;
 use super::overlays::{self, Dialog, confirm, help, palette, tail};
 use super::screens::{Screen, access, cluster, faults, learn, partition, pipelines, query, records};
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::text_input::INPUT_CHARS_MAX;
 use kafkarium_command::{ClientLibrary, Command, Reply, redact_line};
-use kafkarium_observer::view::ExplainSubject;
+use kafkarium_observer::view::ExplanationSubject;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -241,7 +241,7 @@ pub(super) fn press_key(model: &mut Model, name: &str) -> Vec<Cmd> {
 fn run_binding(model: &mut Model, row: &KeyBinding) -> Vec<Cmd> {
     if row.action.is_some() && !row.requirement.is_available(&model.view.host) {
         if let Some((title, reason)) =
-            attached::unavailable_reason(&model.view, row.requirement == HostCapability::Change)
+            attached::unavailable_reason(&model.view, row.requirement == RequiredCapability::Change)
         {
             show_toast(model, HeadlineSeverity::Notice, title, reason.to_owned());
         }
@@ -275,8 +275,8 @@ pub(super) fn open_help(model: &mut Model) -> Vec<Cmd> {
 pub(super) fn open_explanation(model: &mut Model) -> Vec<Cmd> {
     let event = model.cluster.event.and_then(|id| model.view.timeline.events.iter().find(|event| event.id == id));
     let about = match event.map(|event| (event.partition.clone(), event.broker)) {
-        Some((Some(partition), _)) => ExplainSubject::Partition(partition),
-        Some((None, Some(broker))) => ExplainSubject::Broker(broker),
+        Some((Some(partition), _)) => ExplanationSubject::Partition(partition),
+        Some((None, Some(broker))) => ExplanationSubject::Broker(broker),
         _ => model.subject_to_explain(),
     };
     model.overlays.push(Dialog::Explain(about, 0));
@@ -326,17 +326,17 @@ pub(super) fn open_palette(model: &mut Model, line: &str) -> Vec<Cmd> {
 
 /// Opens the form that produces to the visible topic.
 pub(super) fn open_produce_form(model: &mut Model) -> Vec<Cmd> {
-    open_form(model, TopicFormKind::Produce)
+    open_form(model, TopicActionKind::Produce)
 }
 
 /// Opens the form that consumes the visible topic.
 pub(super) fn open_consume_form(model: &mut Model) -> Vec<Cmd> {
-    open_form(model, TopicFormKind::Consume)
+    open_form(model, TopicActionKind::Consume)
 }
 
 /// Opens the form of a new topic.
 pub(super) fn open_new_topic_form(model: &mut Model) -> Vec<Cmd> {
-    open_form(model, TopicFormKind::NewTopic)
+    open_form(model, TopicActionKind::NewTopic)
 }
 
 /// Whether the cluster cannot be changed from here. Then a message gives the reason.
@@ -348,8 +348,8 @@ pub(super) fn reject_if_read_only(model: &mut Model) -> bool {
     rejection.is_some()
 }
 
-fn open_form(model: &mut Model, kind: TopicFormKind) -> Vec<Cmd> {
-    if kind != TopicFormKind::Consume && reject_if_read_only(model) {
+fn open_form(model: &mut Model, kind: TopicActionKind) -> Vec<Cmd> {
+    if kind != TopicActionKind::Consume && reject_if_read_only(model) {
         return Vec::new();
     }
     let here = match model.screen {
@@ -357,8 +357,8 @@ fn open_form(model: &mut Model, kind: TopicFormKind) -> Vec<Cmd> {
         Screen::Topics => model.topics.list.selected.as_deref(),
         _ => model.cluster.list.selected.as_ref().map(|name| &*name.topic),
     };
-    let topic = here.filter(|_| kind != TopicFormKind::NewTopic).unwrap_or_default().to_owned();
-    model.overlays.push(Dialog::Form(Box::new(TopicForm::new(kind, &topic, &model.view))));
+    let topic = here.filter(|_| kind != TopicActionKind::NewTopic).unwrap_or_default().to_owned();
+    model.overlays.push(Dialog::Form(Box::new(TopicActionForm::new(kind, &topic, &model.view))));
     vec![Cmd::RequestTopics(String::new())]
 }
 

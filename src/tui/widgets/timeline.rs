@@ -15,7 +15,7 @@
 use super::mark::{self, TimelineLane};
 use super::sparkline;
 use crate::glyphs;
-use crate::keymap::{HostCapability, pause_key_hint};
+use crate::keymap::{RequiredCapability, pause_key_hint};
 use crate::layout::{ScreenLayout, WidthBreakpoint};
 use crate::numbers::{format_duration, format_event_time, format_round_duration};
 use crate::pen::{Pen, StyledText, styled, styled_width, width};
@@ -137,10 +137,10 @@ fn draw_title(
     let recalled = view.host.can.recall && matches!(view.clock, ClockMode::Rewound { .. });
     let space = if recalled { "play" } else { pause_key_hint(view) };
     let keys = [
-        ("{ }", "event", HostCapability::Nothing, true),
-        ("Space", space, HostCapability::Pause, true),
-        ("- =", "speed", HostCapability::Slow, !recalled),
-        ("End", "live", HostCapability::Nothing, chosen.is_some() || !is_live(view)),
+        ("{ }", "event", RequiredCapability::Nothing, true),
+        ("Space", space, RequiredCapability::Pause, true),
+        ("- =", "speed", RequiredCapability::Slow, !recalled),
+        ("End", "live", RequiredCapability::Nothing, chosen.is_some() || !is_live(view)),
     ];
     for (key, word, need, means_something) in keys {
         if need.is_available(&view.host) && means_something {

@@ -8,7 +8,7 @@ use crate::any_consumer::{AnyConsumer, new_member_id};
 use crate::commands::{ConsumerControlAction, WorkloadClients};
 use crate::consumers::RateLimitedConsumer;
 use crate::one_shot::{ProduceJob, records_reply};
-use kafkarium_admin::reassignment::Reassigner;
+use kafkarium_admin::reassignment::ReassignmentStateMachine;
 use kafkarium_client::consumer::ConsumerOptions;
 use kafkarium_command::{BackgroundConsumerSpec, ConsumeOptions, ProduceOptions, Reply};
 use kafkarium_engine::time::Instant;
@@ -103,7 +103,7 @@ impl WorkloadClients for &Workload {
         }
     }
 
-    fn start_reassigner(&mut self, reassigner: Reassigner) {
+    fn start_reassigner(&mut self, reassigner: ReassignmentStateMachine) {
         let mut movers = lock(&self.reassigners);
         movers.retain(ReassignerTask::is_running);
         movers.push(ReassignerTask::spawn(

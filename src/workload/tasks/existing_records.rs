@@ -11,7 +11,7 @@ use kafkarium_client::consumer::{Consumer, ConsumerOptions};
 use kafkarium_command::DisplayRecord;
 use kafkarium_net::TcpDriver;
 use kafkarium_net::config::ConnectionConfig;
-use kafkarium_observer::view::TopicReadRequest;
+use kafkarium_observer::view::TailRequest;
 use kafkarium_schemas::cache::SchemaCache;
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,7 +30,7 @@ const FETCH_MAX_WAIT_MS: u32 = 1;
 /// Why nothing can be read.
 pub(super) async fn read_existing(
     config: ConnectionConfig,
-    request: TopicReadRequest,
+    request: TailRequest,
     max: usize,
     schemas: Option<Arc<SchemaCache>>,
 ) -> Result<Vec<DisplayRecord>, String> {

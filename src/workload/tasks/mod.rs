@@ -19,7 +19,7 @@ use kafkarium_net::address::BrokerAddress;
 use kafkarium_net::config::{ConnectionConfig, SchemaRegistryConfig};
 use kafkarium_net::wall_ms;
 use kafkarium_observer::ledger::{Ledger, LedgerReport, WorkloadId};
-use kafkarium_observer::view::{TailBatch, TailId, TopicReadRequest};
+use kafkarium_observer::view::{TailId, TailRequest, TailUpdate};
 use kafkarium_schemas::cache::SchemaCache;
 use load::LoadProducerTask;
 use reassigner::ReassignerTask;
@@ -266,7 +266,7 @@ impl Workload {
     ///
     /// # Errors
     /// Why nothing can be read.
-    pub fn read_existing(&self, request: &TopicReadRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
+    pub fn read_existing(&self, request: &TailRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
         let (done, outcome) = mpsc::channel();
         let read = existing_records::read_existing(
             self.shared.connection_config(one_shot::CLIENT_ID),
@@ -282,7 +282,7 @@ impl Workload {
     }
 
     /// Starts reading a topic as a consumer without a group would.
-    pub fn open_tail(&self, request: &TopicReadRequest) -> TailId {
+    pub fn open_tail(&self, request: &TailRequest) -> TailId {
         let id = TailId(self.allocate_id());
         let tail = TailReader::open(
             &self.runtime,
@@ -295,7 +295,7 @@ impl Workload {
     }
 
     /// Records that arrived since the last call, at most `limit`.
-    pub fn poll_tail(&self, tail: TailId, limit: usize) -> TailBatch {
+    pub fn poll_tail(&self, tail: TailId, limit: usize) -> TailUpdate {
         lock(&self.tails).get(&tail).map(|tail| tail.poll(limit)).unwrap_or_default()
     }
 

@@ -2,7 +2,7 @@
 //!
 //! Not here: the next step (`admin::reassignment`).
 
-use kafkarium_admin::reassignment::{Reassigner, ReassignmentRunner};
+use kafkarium_admin::reassignment::{ReassignmentRunner, ReassignmentStateMachine};
 use kafkarium_net::TcpDriver;
 use kafkarium_net::config::ConnectionConfig;
 use std::sync::Arc;
@@ -31,7 +31,11 @@ impl Drop for ReassignerTask {
 }
 
 impl ReassignerTask {
-    pub(super) fn spawn(runtime: &Handle, config: ConnectionConfig, reassigner: Reassigner) -> ReassignerTask {
+    pub(super) fn spawn(
+        runtime: &Handle,
+        config: ConnectionConfig,
+        reassigner: ReassignmentStateMachine,
+    ) -> ReassignerTask {
         let (stop, stopped) = watch::channel(false);
         let throttles_cleared = Arc::new(AtomicBool::new(false));
         let task = runtime.spawn(run_reassigner(config, reassigner, stopped, Arc::clone(&throttles_cleared)));
@@ -55,7 +59,7 @@ impl ReassignerTask {
 
 async fn run_reassigner(
     config: ConnectionConfig,
-    reassigner: Reassigner,
+    reassigner: ReassignmentStateMachine,
     mut stopped: watch::Receiver<bool>,
     throttles_cleared: Arc<AtomicBool>,
 ) {

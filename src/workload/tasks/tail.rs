@@ -13,7 +13,7 @@ use kafkarium_client::metadata::INTERACTIVE_MAX_AGE_MS;
 use kafkarium_command::DisplayRecord;
 use kafkarium_net::TcpDriver;
 use kafkarium_net::config::ConnectionConfig;
-use kafkarium_observer::view::{TailBatch, TailStart, TopicReadRequest};
+use kafkarium_observer::view::{TailRequest, TailStart, TailUpdate};
 use kafkarium_schemas::cache::SchemaCache;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
@@ -51,9 +51,9 @@ impl TailBuffer {
         self.records.push_back(record);
     }
 
-    pub(super) fn take_batch(&mut self, limit: usize) -> TailBatch {
+    pub(super) fn take_batch(&mut self, limit: usize) -> TailUpdate {
         let count = limit.min(self.records.len());
-        TailBatch {
+        TailUpdate {
             records: self.records.drain(..count).collect(),
             problem: self.problem.clone(),
             skipped: std::mem::take(&mut self.skipped),
@@ -89,14 +89,14 @@ impl TailReader {
         runtime: &Handle,
         config: ConnectionConfig,
         schemas: Option<Arc<SchemaCache>>,
-        request: &TopicReadRequest,
+        request: &TailRequest,
     ) -> TailReader {
         let shared = Arc::new(TailReaderShared::default());
         let task = runtime.spawn(run_tail(config, schemas, request.clone(), Arc::clone(&shared)));
         TailReader { shared, task }
     }
 
-    pub(super) fn poll(&self, limit: usize) -> TailBatch {
+    pub(super) fn poll(&self, limit: usize) -> TailUpdate {
         let batch = lock(&self.shared.buffer).take_batch(limit);
         self.shared.taken.notify_one();
         batch
@@ -117,7 +117,7 @@ pub(super) fn to_start_offset(from: TailStart) -> StartOffset {
 async fn run_tail(
     config: ConnectionConfig,
     schemas: Option<Arc<SchemaCache>>,
-    request: TopicReadRequest,
+    request: TailRequest,
     shared: Arc<TailReaderShared>,
 ) {
     let topic = &request.topic;
@@ -182,6 +182,6 @@ mod tests {
         let batch = buffer.take_batch(10);
         assert_eq!((batch.records.len(), batch.records[0].offset, batch.skipped), (10, 500, 500));
         assert_eq!(buffer.take_batch(10_000).records.len(), BUFFER_MAX - 10);
-        assert_eq!(buffer.take_batch(10), TailBatch::default());
+        assert_eq!(buffer.take_batch(10), TailUpdate::default());
     }
 }

@@ -4,7 +4,7 @@
 
 use super::{DRAIN_TIMEOUT, POLL_TIMEOUT, TransferOutcome, new_transfer_producer, outcome_after_abort};
 use crate::to_display_record;
-use kafkarium_admin::groups::topic_lock::MemberGeneration;
+use kafkarium_admin::groups::topic_lock::MemberIdAndGeneration;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, ConsumerRecord, OffsetResetStrategy, StartOffset};
 use kafkarium_client::copying::TopicCopier;
 use kafkarium_client::metadata::TopicPartition;
@@ -152,7 +152,7 @@ fn advance_transaction(
     if let Some(at) = producer.written_offsets() {
         let (positions, metadata) = copier.on_written(&at);
         producer.set_commit_metadata(metadata);
-        let (group, MemberGeneration { member_id, generation }) = (group.to_owned(), lock.member_generation());
+        let (group, MemberIdAndGeneration { member_id, generation }) = (group.to_owned(), lock.member_generation());
         producer.set_offsets(TxnGroupOffsets { group, member_id, instance_id: None, generation, positions });
     }
     match producer.take_outcome() {

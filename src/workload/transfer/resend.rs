@@ -8,7 +8,7 @@ use super::{
     new_transfer_producer,
 };
 use crate::to_display_record;
-use kafkarium_admin::groups::topic_lock::MemberGeneration;
+use kafkarium_admin::groups::topic_lock::MemberIdAndGeneration;
 use kafkarium_client::ConsumerError;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, ConsumerRecord, StartOffset};
 use kafkarium_client::dead_letter::{DeadLetterOrigin, ProcessedOffsets, is_error_header};
@@ -201,7 +201,7 @@ impl<'a> DeadLetterResender<'a> {
     /// The next transaction, and the metadata to commit with it. `None` if there is nothing to send.
     fn build_next_transaction(
         &mut self,
-        membership: &MemberGeneration,
+        membership: &MemberIdAndGeneration,
     ) -> Result<Option<(TransactionContent, CommitMetadata)>, String> {
         let (mut records, mut bytes) = (Vec::new(), 0);
         self.uncommitted = BTreeMap::new();
@@ -363,7 +363,7 @@ mod tests {
         // 4 and 5 are markers.
         resender.waiting.extend([1, 2, 3, 6, 7].map(|offset| read(offset, "orders")));
         let (transaction, metadata) =
-            resender.build_next_transaction(&MemberGeneration::default()).expect("possible").expect("something");
+            resender.build_next_transaction(&MemberIdAndGeneration::default()).expect("possible").expect("something");
         assert_eq!(transaction.records.len(), 2);
         let first = &transaction.records[0];
         assert_eq!((first.topic.as_str(), first.partition), ("orders", Some(2)));
@@ -381,7 +381,7 @@ mod tests {
         );
         resender.waiting.extend([1, 2, 3, 6, 7, 8].map(|offset| read(offset, "orders")));
         let (transaction, metadata) =
-            resender.build_next_transaction(&MemberGeneration::default()).expect("possible").expect("something");
+            resender.build_next_transaction(&MemberIdAndGeneration::default()).expect("possible").expect("something");
         let values = transaction.records.iter().filter_map(|record| record.value.clone());
         assert_eq!(values.collect::<Vec<_>>(), ["1", "2", "7", "8"]);
         assert_eq!((transaction.offsets.expect("offsets").positions[&at].offset, metadata[&at].as_str()), (9, ""));
@@ -396,13 +396,13 @@ mod tests {
         let mut resender = DeadLetterResender::new(&config, partitions, ResendStats::default());
         resender.waiting.extend([read(0, "gone"), read(1, ""), read(2, "orders"), read(3, "orders")]);
         let (transaction, _) =
-            resender.build_next_transaction(&MemberGeneration::default()).expect("possible").expect("something");
+            resender.build_next_transaction(&MemberIdAndGeneration::default()).expect("possible").expect("something");
         assert_eq!(transaction.records.len(), 1, "no more were wanted");
         resender.on_committed(&mut |_| true);
         assert_eq!(
             resender.stats.without_origin,
             Some(("dead-0 at 0 came from gone, which is not there".to_owned(), 2))
         );
-        assert_eq!(resender.build_next_transaction(&MemberGeneration::default()).expect("possible"), None);
+        assert_eq!(resender.build_next_transaction(&MemberIdAndGeneration::default()).expect("possible"), None);
     }
 }

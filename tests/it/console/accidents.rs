@@ -7,7 +7,7 @@ use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::{command_docs, parse_line};
 use kafkarium_observer::view::{ConsoleBackend, GroupsViewRequest, TopicsViewRequest, ViewRequest};
 use kafkarium_tui::commands;
-use kafkarium_tui::driver::{DispatchOutcome, execute_on_backend};
+use kafkarium_tui::driver::{CmdDispatchOutcome, execute_on_backend};
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers};
 use kafkarium_tui::model::{Model, Screen};
 use kafkarium_tui::msg::{Cmd, Msg};
@@ -67,7 +67,7 @@ impl SimConsole {
                     _ => false,
                 };
                 self.changes.extend(acts.then(|| cmd.clone()));
-                if let DispatchOutcome::Handled(response) = execute_on_backend(&mut self.stage, cmd) {
+                if let CmdDispatchOutcome::Handled(response) = execute_on_backend(&mut self.stage, cmd) {
                     queue.extend(response);
                 }
             }

@@ -17,8 +17,8 @@ mod fake_topics;
 mod fake_xray;
 
 use kafkarium_command::{
-    CommandDoc, CommandOutcome, CompletionCandidate, CompletionSource, DisplayRecord, LineCompletion, ProduceFormInput,
-    command_docs, complete,
+    CommandDoc, CompletionCandidate, CompletionSource, ConsoleCommandOutcome, DisplayRecord, LineCompletion,
+    ProduceFormInput, command_docs, complete,
 };
 use kafkarium_observer::view::*;
 use std::sync::Arc;
@@ -119,7 +119,7 @@ pub struct FakeCluster {
     /// The commands that asked for records before and after an application.
     pub tapped: Vec<String>,
     /// Passwords that were set.
-    pub passwords: Vec<NewPassword>,
+    pub passwords: Vec<NewScramCredential>,
     /// The current SQL query.
     pub sql_query: Option<String>,
     /// Link faults besides the dead broker, and details of links and commands.
@@ -156,7 +156,7 @@ impl FakeCluster {
         }
     }
 
-    fn reply(&mut self, line: &str, outcome: CommandOutcome) -> CommandId {
+    fn reply(&mut self, line: &str, outcome: ConsoleCommandOutcome) -> CommandId {
         let id = CommandId(self.next_id);
         self.next_id += 1;
         self.replies.push(CommandReply { id, line: line.to_string(), outcome });
@@ -409,13 +409,7 @@ impl FakeCluster {
             },
             Scenario::NoController => HealthSummary {
                 no_controller_since_ms: Some(NOW_MS - 4_200),
-                election: Some(ElectionStatus {
-                    voters: 3,
-                    needed: 2,
-                    up: 1,
-                    reachable: 1,
-                    ..ElectionStatus::default()
-                }),
+                election: Some(QuorumOutage { voters: 3, needed: 2, up: 1, reachable: 1, ..QuorumOutage::default() }),
                 ..HealthSummary::default()
             },
             Scenario::Empty => HealthSummary { no_topics: true, ..HealthSummary::default() },
@@ -458,7 +452,7 @@ impl FakeCluster {
         }
     }
 
-    fn explain(&self, about: &ExplainSubject) -> Option<Explanation> {
+    fn explain(&self, about: &ExplanationSubject) -> Option<Explanation> {
         let step = |ago: u64, kind, text: &str| ExplanationStep {
             at_ms: NOW_MS - ago,
             kind,
@@ -599,7 +593,7 @@ impl ConsoleBackend for FakeCluster {
             timeline: self.timeline(request),
             health: self.health_summary(),
             explanation: request.explain.as_ref().and_then(|about| self.explain(about)),
-            verdict: kafkarium_observer::view::RulesVerdict::default(),
+            verdict: kafkarium_observer::view::InvariantVerdict::default(),
             ledger: (self.scenario == Scenario::Failover).then_some(LedgerView {
                 acked: 31_240,
                 readable: 31_238,
@@ -627,8 +621,8 @@ impl ConsoleBackend for FakeCluster {
         self.attached.as_ref().and_then(|_| fake_attached::preview(line))
     }
 
-    fn poll_change(&mut self) -> ViewChange {
-        ViewChange::Nothing
+    fn poll_change(&mut self) -> ViewUpdateKind {
+        ViewUpdateKind::Nothing
     }
 
     fn submit(&mut self, line: &str) -> CommandId {
@@ -641,10 +635,10 @@ impl ConsoleBackend for FakeCluster {
         }
         let outcome = match line {
             "topic list" => {
-                CommandOutcome::Done { summary: String::new(), output: vec!["orders".into(), "clicks".into()] }
+                ConsoleCommandOutcome::Done { summary: String::new(), output: vec!["orders".into(), "clicks".into()] }
             }
-            "start 4" => CommandOutcome::Failed { reason: "Broker 4 is up already".into(), hint: String::new() },
-            _ => CommandOutcome::Done { summary: format!("{line}: done"), output: Vec::new() },
+            "start 4" => ConsoleCommandOutcome::Failed { reason: "Broker 4 is up already".into(), hint: String::new() },
+            _ => ConsoleCommandOutcome::Done { summary: format!("{line}: done"), output: Vec::new() },
         };
         self.reply(line, outcome)
     }
@@ -714,14 +708,17 @@ impl ConsoleBackend for FakeCluster {
 
     fn produce(&mut self, draft: &ProduceFormInput) -> CommandId {
         self.produced.push(draft.clone());
-        self.reply("produce", CommandOutcome::Done { summary: "Sent 1 record to orders-3".into(), output: Vec::new() })
+        self.reply(
+            "produce",
+            ConsoleCommandOutcome::Done { summary: "Sent 1 record to orders-3".into(), output: Vec::new() },
+        )
     }
 
-    fn open_reader(&mut self, _request: &TopicReadRequest) -> TailId {
+    fn open_reader(&mut self, _request: &TailRequest) -> TailId {
         TailId(1)
     }
 
-    fn poll_tail(&mut self, _tail: TailId, _limit: usize) -> TailBatch {
+    fn poll_tail(&mut self, _tail: TailId, _limit: usize) -> TailUpdate {
         let record = |n: i64| DisplayRecord {
             partition: (n % 6) as i32,
             offset: 12_800 + n,
@@ -733,7 +730,7 @@ impl ConsoleBackend for FakeCluster {
             headers: vec![("source".into(), "web".into())],
             ..DisplayRecord::default()
         };
-        TailBatch { records: (0..12).map(record).collect(), ..TailBatch::default() }
+        TailUpdate { records: (0..12).map(record).collect(), ..TailUpdate::default() }
     }
 
     fn close_tail(&mut self, _tail: TailId) {}
@@ -742,7 +739,7 @@ impl ConsoleBackend for FakeCluster {
         self.tapped.push(line.to_owned());
     }
 
-    fn set_password(&mut self, new: &NewPassword) -> Option<CommandId> {
+    fn set_password(&mut self, new: &NewScramCredential) -> Option<CommandId> {
         self.passwords.push(new.clone());
         Some(CommandId(0))
     }

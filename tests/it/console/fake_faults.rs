@@ -3,8 +3,8 @@
 use super::NOW_MS;
 use kafkarium_command::link_faults::{CLIENTS, LinkFaults};
 use kafkarium_observer::view::{
-    ActiveFault, BrokerId, CommandImpact, EffectSeverity, FaultKind, FaultsView, FaultsViewRequest, ImpactItem,
-    ImpactKind, LinkReplicationStats, LinkTraffic, NetworkLinkView,
+    ActiveFault, BrokerId, CommandForecast, EffectSeverity, FaultKind, FaultsView, FaultsViewRequest, ForecastItem,
+    ForecastItemKind, LinkReplicationStats, LinkTraffic, NetworkLinkView,
 };
 use std::time::Duration;
 
@@ -58,20 +58,24 @@ fn link_view(ends: (BrokerId, BrokerId)) -> NetworkLinkView {
 }
 
 /// The effect of a line; broker 5 has not reported anything.
-fn forecast(line: String) -> CommandImpact {
-    let point = |kind, count: Option<u64>, text: &str| ImpactItem { kind, count, text: text.to_owned() };
+fn forecast(line: String) -> CommandForecast {
+    let point = |kind, count: Option<u64>, text: &str| ForecastItem { kind, count, text: text.to_owned() };
     let points = match line.as_str() {
-        "kill 5" => vec![point(ImpactKind::Unknown, None, "not known: no broker has reported yet")],
+        "kill 5" => vec![point(ForecastItemKind::Unknown, None, "not known: no broker has reported yet")],
         "start 2" => {
-            vec![point(ImpactKind::Other(EffectSeverity::Notice), None, "It copies what it missed in 11 partitions.")]
+            vec![point(
+                ForecastItemKind::Other(EffectSeverity::Notice),
+                None,
+                "It copies what it missed in 11 partitions.",
+            )]
         }
         _ => vec![
-            point(ImpactKind::NewLeader, Some(8), "partitions elect a new leader"),
-            point(ImpactKind::Offline, Some(2), "partitions lose their last in-sync copy: orders-0 and 1 more"),
-            point(ImpactKind::BelowMin, Some(5), "partitions drop below min ISR: writes refused"),
-            point(ImpactKind::AtRisk, Some(31), "records are not copied yet: lost if acks=1"),
-            point(ImpactKind::NoQuorum, None, "quorum keeps 1 of 3 voters: no controller"),
+            point(ForecastItemKind::NewLeader, Some(8), "partitions elect a new leader"),
+            point(ForecastItemKind::Offline, Some(2), "partitions lose their last in-sync copy: orders-0 and 1 more"),
+            point(ForecastItemKind::BelowMin, Some(5), "partitions drop below min ISR: writes refused"),
+            point(ForecastItemKind::AtRisk, Some(31), "records are not copied yet: lost if acks=1"),
+            point(ForecastItemKind::NoQuorum, None, "quorum keeps 1 of 3 voters: no controller"),
         ],
     };
-    CommandImpact { line, points }
+    CommandForecast { line, points }
 }

@@ -111,12 +111,12 @@ pub fn view(request: &TopicsViewRequest, scene: Scenario) -> TopicsView {
         rows: (request.first_row..total.min(request.first_row + request.row_count)).map(row).collect(),
         first_row: request.first_row,
         total,
-        own: TopicTotals {
+        own: AllTopicsTotals {
             topics: total as u32,
             partitions: (0..total).map(|index| row(index).partitions).sum(),
             bytes: (0..total).map(|index| row(index).bytes).sum::<Option<u64>>(),
         },
-        internal: TopicTotals::default(),
+        internal: AllTopicsTotals::default(),
         selected_index: selected,
         detail: (total > 0)
             .then(|| Box::new(TopicDetail { row: row(selected), settings: SETTINGS.map(setting).into() })),

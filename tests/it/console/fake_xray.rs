@@ -2,7 +2,7 @@
 
 use super::Scenario;
 use kafkarium_engine::log::ProducerSummary;
-use kafkarium_engine::observe::{BatchSummary, ProducerDetail};
+use kafkarium_engine::observe::{BatchSummary, ProducerStateDetail};
 use kafkarium_observer::view::*;
 use std::sync::Arc;
 
@@ -92,7 +92,7 @@ pub fn view(request: &PartitionDetailRequest, scene: Scenario) -> Option<Box<Par
         return None;
     }
     let producer = |(id, sequence, at, transaction_start): (i64, i32, i64, Option<i64>)| ProducerDetailView {
-        state: ProducerDetail {
+        state: ProducerStateDetail {
             summary: ProducerSummary {
                 producer_id: id,
                 producer_epoch: 0,

@@ -2,7 +2,7 @@
 
 use super::fake::Scenario;
 use super::{FakeConsole, style_grid, theme};
-use kafkarium_observer::view::{BrokerId, ExplainSubject};
+use kafkarium_observer::view::{BrokerId, ExplanationSubject};
 use kafkarium_tui::input::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::Screen;
 use kafkarium_tui::msg::{Cmd, Msg};
@@ -109,13 +109,13 @@ fn w_explains_a_rebalancing_group_and_else_the_headline() {
         console.keys("w");
         console.model.view_request().explain
     };
-    assert_eq!(explained(""), Some(ExplainSubject::Group("billing".into())));
+    assert_eq!(explained(""), Some(ExplanationSubject::Group("billing".into())));
     assert_eq!(
         explained("j"),
-        Some(ExplainSubject::Broker(BrokerId(2))),
+        Some(ExplanationSubject::Broker(BrokerId(2))),
         "it reads undisturbed: the headline is the cluster's"
     );
-    assert_eq!(explained("jj"), Some(ExplainSubject::Group("fraud-check".into())));
+    assert_eq!(explained("jj"), Some(ExplanationSubject::Group("fraud-check".into())));
 }
 
 #[test]

@@ -10,7 +10,7 @@ use kafkarium_lessons::lessons;
 use kafkarium_observer::lesson_model::{LessonPart, ShownLessonPart};
 use kafkarium_observer::view::{ConsoleBackend, LessonAction, LessonPage, LessonState, LessonView};
 use kafkarium_tui::draw::draw;
-use kafkarium_tui::driver::{DispatchOutcome, execute_on_backend};
+use kafkarium_tui::driver::{CmdDispatchOutcome, execute_on_backend};
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::{Model, Screen};
 use kafkarium_tui::msg::{Cmd, Msg};
@@ -55,8 +55,10 @@ impl LessonConsole {
         let mut others = Vec::new();
         for cmd in update(&mut self.model, msg) {
             match execute_on_backend(&mut self.stage, cmd) {
-                DispatchOutcome::Handled(response) => drop(response.map(|response| update(&mut self.model, response))),
-                DispatchOutcome::Unhandled(cmd) => others.push(cmd),
+                CmdDispatchOutcome::Handled(response) => {
+                    drop(response.map(|response| update(&mut self.model, response)))
+                }
+                CmdDispatchOutcome::Unhandled(cmd) => others.push(cmd),
             }
         }
         self.refresh();

@@ -25,9 +25,9 @@ mod topics;
 mod wire;
 
 use fake::{FakeCluster, Scenario};
-use kafkarium_observer::view::{ConsoleBackend, ExplainSubject, PartitionName};
+use kafkarium_observer::view::{ConsoleBackend, ExplanationSubject, PartitionName};
 use kafkarium_tui::draw::draw;
-use kafkarium_tui::driver::{DispatchOutcome, execute_on_backend};
+use kafkarium_tui::driver::{CmdDispatchOutcome, execute_on_backend};
 use kafkarium_tui::headline::sentence::HeadlineSeverity;
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::{Model, Screen};
@@ -79,8 +79,8 @@ impl FakeConsole {
         while let Some(msg) = queue.pop() {
             for cmd in update(&mut self.model, msg) {
                 match execute_on_backend(&mut self.cluster, cmd) {
-                    DispatchOutcome::Handled(response) => queue.extend(response),
-                    DispatchOutcome::Unhandled(cmd) => self.terminal_cmds.push(cmd),
+                    CmdDispatchOutcome::Handled(response) => queue.extend(response),
+                    CmdDispatchOutcome::Unhandled(cmd) => self.terminal_cmds.push(cmd),
                 }
             }
         }
@@ -647,7 +647,7 @@ fn an_event_is_explained_only_while_it_is_selected() {
     let explained = |console: &mut FakeConsole| {
         console.keys("w");
         match console.model.overlays.pop() {
-            Some(Dialog::Explain(ExplainSubject::Partition(partition), _)) => partition.to_string(),
+            Some(Dialog::Explain(ExplanationSubject::Partition(partition), _)) => partition.to_string(),
             other => panic!("{other:?}"),
         }
     };

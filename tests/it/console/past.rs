@@ -3,7 +3,7 @@
 use super::fake::NOW_MS;
 use super::*;
 use kafkarium_command::DisplayRecord;
-use kafkarium_observer::view::{ClockMode, TailBatch};
+use kafkarium_observer::view::{ClockMode, TailUpdate};
 
 /// A failover that is recorded.
 fn console(columns: u16, rows: u16) -> FakeConsole {
@@ -204,7 +204,7 @@ fn the_past_shows_only_records_that_existed_and_were_read() {
         ..DisplayRecord::default()
     };
     let records = vec![record(1, 3_500), record(2, 1_500), record(3, 100)];
-    console.send(Msg::Tail(TailBatch { records, read: 3, ..TailBatch::default() }));
+    console.send(Msg::Tail(TailUpdate { records, read: 3, ..TailUpdate::default() }));
     let shown = |console: &FakeConsole| [1, 2, 3].map(|offset| console.text().contains(&format!("value-{offset}")));
     assert_eq!(shown(&console), [true; 3], "{}", console.text());
     console.keys("[");

@@ -5,7 +5,8 @@ use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::parse_line;
 use kafkarium_observer::view::{
-    BrokerId, ClusterView, ConsoleBackend, ExplainSubject, QuorumReachability, QuorumState, ViewRequest, VoteState,
+    BrokerId, ClusterView, ConsoleBackend, ExplanationSubject, QuorumReachability, QuorumState, ViewRequest,
+    VoterAnswer,
 };
 use kafkarium_tui::draw::draw;
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
@@ -134,7 +135,7 @@ fn split_vote() -> QuorumFixture {
     fixture.execute("elect align");
     fixture.step_until("a split vote", |view| {
         let quorum = view.quorum.as_ref().expect("it was asked for");
-        let is_refused = |vote: &(BrokerId, VoteState)| matches!(vote.1, VoteState::Refused(_));
+        let is_refused = |vote: &(BrokerId, VoterAnswer)| matches!(vote.1, VoterAnswer::Refused(_));
         let is_split = view.health.election.as_ref().is_some_and(|contest| contest.split.is_some());
         is_split && quorum.ballots.iter().all(|ballot| ballot.votes.iter().any(is_refused))
     });
@@ -153,7 +154,7 @@ fn isolated_controller() -> QuorumFixture {
     fixture.execute(&format!("link cut {leader} {}", other_voters(&leader)));
     fixture.step_until("a vote asked for", |view| {
         let quorum = view.quorum.as_ref().expect("it was asked for");
-        let is_requested = |vote: &(BrokerId, VoteState)| vote.1 == VoteState::Requested;
+        let is_requested = |vote: &(BrokerId, VoterAnswer)| vote.1 == VoterAnswer::Requested;
         quorum.ballots.iter().any(|ballot| !ballot.is_pre_vote && ballot.votes.iter().any(is_requested))
     });
     fixture
@@ -277,7 +278,7 @@ fn rejected_votes_are_shown_with_their_reason() {
     let refused: Vec<&str> = quorum.votes.iter().filter_map(|note| note.rejection.as_deref()).collect();
     assert!(refused.contains(&"it chose itself"), "{refused:?}");
     assert!(quorum.ballots.iter().all(|ballot| ballot.granted_count() == 1 && !ballot.is_won));
-    let why = fixture.stage.view(&ViewRequest { explain: Some(ExplainSubject::Quorum), ..ViewRequest::default() });
+    let why = fixture.stage.view(&ViewRequest { explain: Some(ExplanationSubject::Quorum), ..ViewRequest::default() });
     let why = why.explanation.as_ref().expect("there is something to ask");
     assert!(why.question.starts_with("Why did no candidate win epoch"), "{why:?}");
     assert!(why.steps.iter().any(|step| step.text.contains("was killed")), "{why:?}");

@@ -10,7 +10,7 @@ use kafkarium_observer::view::{BrokerId, ConsoleBackend, PartitionName, QuorumRo
 use kafkarium_tui::draw::draw;
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::{Model, Screen};
-use kafkarium_tui::msg::{Cmd, CommandPreview, Msg};
+use kafkarium_tui::msg::{Cmd, CommandEffectPreview, Msg};
 use kafkarium_tui::theme::{Theme, ThemeName};
 use kafkarium_tui::update::update;
 use kafkarium_tui::{commands, screenshot};
@@ -272,7 +272,7 @@ fn a_world_is_rewound_to_an_event_and_a_command_there_begins_another_history() {
     sim.execute(&line);
     assert!(sim.at_ms() < now_ms, "the clock goes back");
     assert_eq!(press(&mut sim.consoles[1], '}'), Some(format!("rewind --to {now_ms}ms")));
-    let forecast = CommandPreview { line: "kill 1".into(), effect: None, undo: None, preview: None };
+    let forecast = CommandEffectPreview { line: "kill 1".into(), effect: None, undo: None, preview: None };
     update(&mut sim.consoles[1], Msg::Forecast(forecast));
     assert!(sim.screens().contains("begins another line of history"), "{}", sim.screens());
 }

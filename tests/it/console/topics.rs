@@ -5,10 +5,10 @@ use super::fake::Scenario;
 use super::{FakeConsole, style_grid, theme};
 use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::SimRun;
-use kafkarium_command::{CommandOutcome, ProduceFormInput, parse_line};
+use kafkarium_command::{ConsoleCommandOutcome, ProduceFormInput, parse_line};
 use kafkarium_observer::view::{ConsoleBackend, PartitionSeverity, TailId};
 use kafkarium_tui::draw::draw;
-use kafkarium_tui::driver::{DispatchOutcome, execute_on_backend};
+use kafkarium_tui::driver::{CmdDispatchOutcome, execute_on_backend};
 use kafkarium_tui::headline::sentence::HeadlineSeverity;
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers};
 use kafkarium_tui::model::Model;
@@ -66,7 +66,7 @@ impl SimulatedConsole {
     pub fn produce(&mut self, draft: &ProduceFormInput) {
         self.stage.produce(draft);
         let replies = self.stage.take_replies();
-        assert!(replies.iter().all(|reply| matches!(reply.outcome, CommandOutcome::Done { .. })), "{replies:?}");
+        assert!(replies.iter().all(|reply| matches!(reply.outcome, ConsoleCommandOutcome::Done { .. })), "{replies:?}");
     }
 
     pub fn advance(&mut self, milliseconds: u64) {
@@ -94,12 +94,12 @@ impl SimulatedConsole {
         while let Some(msg) = queue.pop() {
             for cmd in update(&mut self.model, msg) {
                 match execute_on_backend(&mut self.stage, cmd) {
-                    DispatchOutcome::Handled(response) => queue.extend(response),
-                    DispatchOutcome::Unhandled(Cmd::Read(request)) => {
+                    CmdDispatchOutcome::Handled(response) => queue.extend(response),
+                    CmdDispatchOutcome::Unhandled(Cmd::Read(request)) => {
                         self.tail = Some(self.stage.open_reader(&request))
                     }
-                    DispatchOutcome::Unhandled(Cmd::CloseTail) => self.tail = None,
-                    DispatchOutcome::Unhandled(cmd) => self.terminal_cmds.push(cmd),
+                    CmdDispatchOutcome::Unhandled(Cmd::CloseTail) => self.tail = None,
+                    CmdDispatchOutcome::Unhandled(cmd) => self.terminal_cmds.push(cmd),
                 }
             }
         }

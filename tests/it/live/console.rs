@@ -16,7 +16,7 @@ fn the_console_shows_a_kill() {
         }
         std::thread::yield_now();
     };
-    assert!(matches!(reply.outcome, CommandOutcome::Done { .. }), "{reply:?}");
+    assert!(matches!(reply.outcome, ConsoleCommandOutcome::Done { .. }), "{reply:?}");
     let view = loop {
         assert!(Instant::now() < until, "not seen");
         let view = backend.view(&ViewRequest::default());

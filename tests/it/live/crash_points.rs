@@ -10,7 +10,7 @@ use kafkarium_admin::Transport;
 use kafkarium_client::RequestTarget;
 use kafkarium_cluster::data_dir::{DataDir, DataDirError};
 use kafkarium_cluster::live::{ClusterEventKind, LiveCluster};
-use kafkarium_cluster::options::{ClusterOptions, DataDirLocation, ListenerOptions};
+use kafkarium_cluster::options::{ClusterOptions, DataDirLocation, ExtraListenerOptions};
 use kafkarium_engine::observe::EventKind;
 use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_protocol::codec::Request;
@@ -84,7 +84,7 @@ fn run_workload(folder: &Path, options: &ClusterOptions, acknowledged: &AtomicUs
 
 #[test]
 fn a_cluster_starts_after_a_kill_at_any_change_of_its_folder() {
-    let listeners = vec![ListenerOptions::sasl_ssl(None, 0)];
+    let listeners = vec![ExtraListenerOptions::sasl_ssl(None, 0)];
     let secure = ClusterOptions { brokers: 1, is_secure: true, listeners, ..ClusterOptions::default() };
     for options in [secure].into_iter().chain(is_exhaustive().then(ClusterOptions::default)) {
         let folder = tempfile::tempdir().expect("a folder");

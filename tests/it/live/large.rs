@@ -1,14 +1,22 @@
 //! A live cluster with more partitions than one snapshot has.
 
-use super::{execute_ok, start};
+use super::{execute_ok, start_with};
 use kafkarium_cluster::options::Durability;
 
 /// Snapshots of a large cluster have its partitions in turn, which must not make a condition wait for its turn.
 #[test]
 fn a_condition_in_a_large_cluster_has_the_present_offsets() {
     let folder = tempfile::tempdir().expect("a folder");
-    let cluster = start(folder.path(), Durability::Memory);
-    execute_ok(&cluster, "topic create many --partitions 2500 --replicas 1");
+    // On a busy machine, a step over so many partitions outlasts the default timeouts, and the brokers fence each other.
+    let timeouts = [
+        "broker.session.timeout.ms=9000",
+        "controller.quorum.fetch.timeout.ms=5000",
+        "controller.quorum.election.timeout.ms=1000",
+    ];
+    let cluster = start_with(folder.path(), Durability::Memory, &timeouts);
+    for number in 0..10 {
+        execute_ok(&cluster, &format!("topic create many{number} --partitions 250 --replicas 1"));
+    }
     for topic in ["a", "z"] {
         execute_ok(&cluster, &format!("topic create {topic} --assignment 1:2:3"));
     }

@@ -10,7 +10,7 @@ use kafkarium_cluster::data_dir::DataDir;
 use kafkarium_cluster::live::{BrokerExitReason, ClusterEventKind, HostEvent, LiveBackend, LiveCluster};
 use kafkarium_cluster::options::{ClusterOptions, DataDirLocation, Durability};
 use kafkarium_command::values::ByteSize;
-use kafkarium_command::{CommandOutcome, Reply, parse_line};
+use kafkarium_command::{ConsoleCommandOutcome, Reply, parse_line};
 use kafkarium_engine::observe::EventKind;
 use kafkarium_observer::view::{
     BrokerState, ConsoleBackend, NetworkEndpoint, NetworkMessageRow, NetworkMessageState, NetworkMessagesRequest,

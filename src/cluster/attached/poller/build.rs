@@ -3,7 +3,7 @@
 use super::super::remote_state::GroupProtocolKind;
 use super::super::requests::{self, CONSUMER_REPLICA_ID, DEBUGGING_REPLICA_ID, EARLIEST, LATEST, PartitionsByTopic};
 use super::poll_kind::PollRequestKind;
-use super::{DETAILS_MAX, FULL_POLL_PARTITIONS_MAX, GROUPS_TOPIC, Poller, TRANSACTIONS_TOPIC};
+use super::{ClusterPoller, DETAILS_MAX, FULL_POLL_PARTITIONS_MAX, GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 use kafkarium_client::RequestTarget;
 use kafkarium_client::metadata::MetadataCache;
 use kafkarium_protocol::codec::Request;
@@ -11,7 +11,7 @@ use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-impl Poller {
+impl ClusterPoller {
     /// The request for a kind of poll, and its target; `None`: there is nothing to request.
     pub(super) fn build_request(&self, poll_kind: PollRequestKind) -> Option<(RequestTarget, Request, Vec<Arc<str>>)> {
         let some = |partitions: PartitionsByTopic<'_>, replica, timestamp| {
@@ -84,7 +84,7 @@ impl Poller {
         }
     }
 
-    /// [`Poller::build_request`] for what only one screen shows.
+    /// [`ClusterPoller::build_request`] for what only one screen shows.
     fn build_detail_request(&self, kind: PollRequestKind) -> Option<(RequestTarget, Request, Vec<Arc<str>>)> {
         match kind {
             PollRequestKind::Transactions(broker) => {

@@ -9,7 +9,7 @@ mod build;
 mod poll_kind;
 
 use super::budget::RequestRateLimiter;
-use super::remote_state::{GroupProtocolKind, RemoteState};
+use super::remote_state::{GroupProtocolKind, PolledClusterState};
 use super::requests::{CONSUMER_REPLICA_ID, DEBUGGING_REPLICA_ID, EARLIEST, LATEST, PartitionsByTopic};
 use kafkarium_client::{
     Client, OutgoingRequest, PollOutput, RequestError, RequestErrorKind, RequestResult, RequestTarget,
@@ -58,7 +58,7 @@ const DETAILS_MAX: usize = 100;
 
 /// A predicate that a caller waits for. Only later responses decide it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct WatchedPredicate {
+pub(super) struct AwaitedPredicate {
     /// Unique among all watched predicates.
     pub(super) id: u64,
     pub(super) predicate: ClusterPredicate,
@@ -84,7 +84,7 @@ pub(super) struct PollScope {
     /// The quorum is in view.
     pub(super) quorum: bool,
     /// Predicates that callers wait for: their data is requested again, and as often as changing data.
-    pub(super) predicates: Vec<WatchedPredicate>,
+    pub(super) predicates: Vec<AwaitedPredicate>,
 }
 
 /// Why a broker does not answer.
@@ -108,8 +108,8 @@ struct InFlightPoll {
 }
 
 /// Polls an attached cluster for the data in view, within a request budget.
-pub(super) struct Poller {
-    pub(super) remote: RemoteState,
+pub(super) struct ClusterPoller {
+    pub(super) remote: PolledClusterState,
     scope: PollScope,
     budget: RequestRateLimiter,
     /// When each was asked last.
@@ -138,11 +138,11 @@ pub(super) struct Poller {
     addresses: Vec<(BrokerId, String, u16)>,
 }
 
-impl Poller {
+impl ClusterPoller {
     /// A poller with a budget of requests per second.
-    pub(super) fn new(per_second: u32) -> Poller {
-        Poller {
-            remote: RemoteState::default(),
+    pub(super) fn new(per_second: u32) -> ClusterPoller {
+        ClusterPoller {
+            remote: PolledClusterState::default(),
             scope: PollScope::default(),
             budget: RequestRateLimiter::new(per_second),
             last_sent_ms: BTreeMap::new(),
@@ -213,7 +213,7 @@ impl Poller {
         let new = now.ends.iter().filter(|id| before.ends.binary_search(id).is_err());
         let leaders: BTreeSet<BrokerId> = new.filter_map(|id| self.remote.image.partition(*id)?.leader).collect();
         let known = before.predicates.iter().map(|watched| watched.id).max();
-        let predicates: Vec<&WatchedPredicate> =
+        let predicates: Vec<&AwaitedPredicate> =
             now.predicates.iter().filter(|watched| Some(watched.id) > known).collect();
         let is_fresh = |kind: &PollRequestKind| {
             fresh.iter().any(|is_fresh| is_fresh(kind))
@@ -528,7 +528,7 @@ impl Poller {
                     self.last_sent_ms.remove(&PollRequestKind::Reassignments);
                 }
                 let address =
-                    |(id, node): (&BrokerId, &super::remote_state::RemoteBroker)| (*id, node.host.clone(), node.port);
+                    |(id, node): (&BrokerId, &super::remote_state::PolledBroker)| (*id, node.host.clone(), node.port);
                 self.addresses = self.remote.nodes.iter().map(address).collect();
             }
             (PollRequestKind::HighWatermarks(broker), Response::ListOffsets(response)) => {
@@ -655,7 +655,7 @@ fn short_reason(reason: &str) -> String {
     }
 }
 
-impl Client for Poller {
+impl Client for ClusterPoller {
     fn poll(&mut self, now_ms: u64) -> PollOutput {
         let mut output = PollOutput { addresses: std::mem::take(&mut self.addresses), ..PollOutput::default() };
         for (due_ms, kind) in self.due_times(now_ms) {

@@ -1,7 +1,7 @@
 //! Settings with their sources.
 
 use super::super::requests::TOPIC_RESOURCE;
-use super::RemoteState;
+use super::PolledClusterState;
 use kafka_protocol::messages::DescribeConfigsResponse;
 use kafka_protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult};
 use kafkarium_admin::permissions::{ProtectedResource, RequiredAcl};
@@ -60,7 +60,7 @@ fn to_topic_setting(entry: &DescribeConfigsResourceResult) -> Option<TopicSettin
     })
 }
 
-impl RemoteState {
+impl PolledClusterState {
     /// Stores the settings of topics and brokers.
     pub(crate) fn on_describe_configs(&mut self, response: &DescribeConfigsResponse) {
         for result in &response.results {

@@ -4,15 +4,15 @@
 //! responses follows from the assignments, and from the epoch if the protocol has one. The classic protocol reports its
 //! generation only to members: it is [`UNKNOWN_GENERATION`] unless a reader of this program is one.
 
-use super::{RemoteState, cluster_describe_acl};
+use super::{PolledClusterState, cluster_describe_acl};
 use kafka_protocol::messages::{
     ConsumerGroupDescribeResponse, DescribeGroupsResponse, ListGroupsResponse, OffsetFetchResponse,
     consumer_group_describe_response as newer, describe_groups_response as classic,
 };
 use kafkarium_admin::permissions::{ProtectedResource, RequiredAcl};
-use kafkarium_engine::group::classic::{ClassicGroupState, RebalanceInfo};
+use kafkarium_engine::group::classic::{ClassicGroupState, RebalanceStart};
 use kafkarium_engine::group::consumer::image::ConsumerGroupState;
-use kafkarium_engine::group::consumer::record::MemberState;
+use kafkarium_engine::group::consumer::record::MemberReconciliationState;
 use kafkarium_engine::group::record::CommittedOffset;
 use kafkarium_engine::group::snapshot::{
     ConsumerGroupSnapshot, GroupMemberSnapshot, GroupSnapshot, MemberReconciliation,
@@ -48,7 +48,7 @@ pub(crate) enum GroupProtocolKind {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct RemoteGroup {
+pub(crate) struct PolledGroup {
     pub(crate) snapshot: GroupSnapshot,
     pub(crate) kind: GroupProtocolKind,
     /// When it was described last.
@@ -131,9 +131,9 @@ fn consumer_member_snapshot(reported: &newer::Member) -> GroupMemberSnapshot {
     let pending_revocation: Vec<(String, i32)> =
         owns.iter().filter(|partition| !target.contains(partition)).cloned().collect();
     let state = match (pending_revocation.is_empty(), target.iter().all(|partition| owns.contains(partition))) {
-        (false, _) => MemberState::UnrevokedPartitions,
-        (true, false) => MemberState::UnreleasedPartitions,
-        (true, true) => MemberState::Stable,
+        (false, _) => MemberReconciliationState::UnrevokedPartitions,
+        (true, false) => MemberReconciliationState::UnreleasedPartitions,
+        (true, true) => MemberReconciliationState::Stable,
     };
     let topics = reported.subscribed_topic_names.iter().map(|topic| Arc::from(topic.0.as_str()));
     let regex = reported.subscribed_topic_regex.as_ref().map(|regex| Arc::from(regex.as_str()));
@@ -182,7 +182,7 @@ fn rebalance_cause(before: &GroupSnapshot, after: &GroupSnapshot) -> Option<Stri
     (!is_same).then(|| "the group has rebalanced".to_owned())
 }
 
-impl RemoteState {
+impl PolledClusterState {
     /// Records an error about a group. Returns true if there is none.
     fn record_if_group_error(&mut self, name: &str, code: i16) -> bool {
         if ErrorCode::from_code(code) == ErrorCode::TopicAuthorizationFailed {
@@ -219,7 +219,7 @@ impl RemoteState {
             };
             // The previous coordinator may have described it already.
             let known = self.groups.values_mut().find_map(|groups| groups.remove(&name));
-            let mut group = known.unwrap_or_else(|| RemoteGroup {
+            let mut group = known.unwrap_or_else(|| PolledGroup {
                 snapshot: empty_group_snapshot(&name, broker),
                 kind,
                 described_ms: None,
@@ -329,7 +329,7 @@ impl RemoteState {
         if group.described_ms.is_some()
             && let Some(cause) = rebalance_cause(&before, &after)
         {
-            after.rebalances.push(RebalanceInfo {
+            after.rebalances.push(RebalanceStart {
                 at: Instant::from_millis(now_ms),
                 generation: before.generation,
                 cause,
@@ -405,7 +405,7 @@ impl RemoteState {
     }
 
     /// A group of any coordinator.
-    pub(crate) fn group(&self, name: &str) -> Option<&RemoteGroup> {
+    pub(crate) fn group(&self, name: &str) -> Option<&PolledGroup> {
         self.groups.values().find_map(|groups| groups.get(name))
     }
 }

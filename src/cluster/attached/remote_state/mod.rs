@@ -1,6 +1,6 @@
 //! The responses of the brokers, in the form that the observer takes: metadata as an image, and the replicas of each broker.
 //!
-//! Invariants: no value is invented. Data that no broker has returned is left out, with the reason in [`RemoteState::unavailable`]. A late response
+//! Invariants: no value is invented. Data that no broker has returned is left out, with the reason in [`PolledClusterState::unavailable`]. A late response
 //! never returns a partition to an earlier leader epoch (KIP-320).
 //!
 //! Not here: requests (`poller`), and the events that follow from differences (`feed`).
@@ -12,18 +12,18 @@ mod transactions;
 
 pub(super) use configs::MIN_ISR;
 pub(super) use groups::GroupProtocolKind;
-pub(super) use quorum::RemoteQuorum;
+pub(super) use quorum::PolledQuorum;
 
 use super::requests::{DEBUGGING_REPLICA_ID, EARLIEST};
-use groups::RemoteGroup;
+use groups::PolledGroup;
 use kafka_protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
 use kafka_protocol::messages::{self as m, MetadataResponse};
 use kafkarium_admin::permissions::{ProtectedResource, RequiredAcl, is_authorization_error};
 use kafkarium_engine::controller::image::{BrokerImage, MetadataImage, TopicImage};
 use kafkarium_engine::controller::record::PartitionState;
-use kafkarium_engine::observe::{ProducerDetail, ReplicaRole, ReplicaSnapshot};
+use kafkarium_engine::observe::{ProducerStateDetail, ReplicaRole, ReplicaSnapshot};
 use kafkarium_engine::time::Instant;
-use kafkarium_engine::txn::snapshot::TransactionSnapshot;
+use kafkarium_engine::txn::snapshot::TransactionalIdSnapshot;
 use kafkarium_observer::observation::DiskUsage;
 use kafkarium_observer::view::{ClusterDataKind, TopicSetting, UnavailableClusterData};
 use kafkarium_protocol::error::ErrorCode;
@@ -37,7 +37,7 @@ pub(super) const BROKER_EPOCH: i64 = 0;
 
 /// A broker as the metadata names it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct RemoteBroker {
+pub(super) struct PolledBroker {
     pub(super) host: String,
     pub(super) port: u16,
     rack: Option<String>,
@@ -55,7 +55,7 @@ struct ReplicaLogInfo {
 
 /// What the leader last returned for a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct RemoteHighWatermark {
+struct PolledHighWatermark {
     high_watermark: i64,
     /// Since when the leader has had records beyond it.
     uncommitted_since_ms: Option<u64>,
@@ -65,8 +65,8 @@ struct RemoteHighWatermark {
 
 /// The state of an attached cluster, collected from the responses of its brokers.
 #[derive(Debug, Default)]
-pub(super) struct RemoteState {
-    pub(super) nodes: BTreeMap<BrokerId, RemoteBroker>,
+pub(super) struct PolledClusterState {
+    pub(super) nodes: BTreeMap<BrokerId, PolledBroker>,
     pub(super) image: Arc<MetadataImage>,
     /// When metadata was last received.
     pub(super) metadata_ms: Option<u64>,
@@ -75,15 +75,15 @@ pub(super) struct RemoteState {
     /// The cluster does not support DescribeQuorum, so it uses ZooKeeper.
     pub(super) is_zookeeper: bool,
     replica_logs: BTreeMap<BrokerId, BTreeMap<PartitionId, ReplicaLogInfo>>,
-    high_watermarks: BTreeMap<PartitionId, RemoteHighWatermark>,
-    pub(super) quorum: Option<RemoteQuorum>,
+    high_watermarks: BTreeMap<PartitionId, PolledHighWatermark>,
+    pub(super) quorum: Option<PolledQuorum>,
     /// How many requests for the quorum failed in a row.
     quorum_failures: u32,
-    pub(super) groups: BTreeMap<BrokerId, BTreeMap<Arc<str>, RemoteGroup>>,
-    pub(super) transactions: BTreeMap<BrokerId, BTreeMap<Arc<str>, TransactionSnapshot>>,
+    pub(super) groups: BTreeMap<BrokerId, BTreeMap<Arc<str>, PolledGroup>>,
+    pub(super) transactions: BTreeMap<BrokerId, BTreeMap<Arc<str>, TransactionalIdSnapshot>>,
     pub(super) disks: BTreeMap<BrokerId, DiskUsage>,
     /// The producers of the partition in the detail view.
-    pub(super) producers: Option<(PartitionId, Vec<ProducerDetail>)>,
+    pub(super) producers: Option<(PartitionId, Vec<ProducerStateDetail>)>,
     /// Settings of the topics that were in view.
     pub(super) settings: BTreeMap<String, Arc<[TopicSetting]>>,
     /// Descriptions of the changes of settings since they were last taken.
@@ -151,7 +151,7 @@ fn cluster_describe_acl() -> RequiredAcl {
     RequiredAcl::new("Describe", ProtectedResource::Cluster)
 }
 
-impl RemoteState {
+impl PolledClusterState {
     fn update_image(&mut self, change: impl FnOnce(&mut MetadataImage)) {
         let image = Arc::make_mut(&mut self.image);
         change(image);
@@ -265,7 +265,7 @@ impl RemoteState {
     fn update_nodes(&mut self, response: &MetadataResponse) {
         self.nodes.values_mut().for_each(|node| node.is_listed = false);
         for broker in &response.brokers {
-            let node = RemoteBroker {
+            let node = PolledBroker {
                 host: broker.host.to_string(),
                 port: u16::try_from(broker.port).unwrap_or(0),
                 rack: broker.rack.as_ref().map(ToString::to_string),
@@ -273,7 +273,7 @@ impl RemoteState {
             };
             self.nodes.extend(to_broker_id(broker.node_id).map(|id| (id, node)));
         }
-        let image = |node: &RemoteBroker| BrokerImage {
+        let image = |node: &PolledBroker| BrokerImage {
             broker_epoch: BROKER_EPOCH,
             incarnation: Uuid::nil(),
             directory: DirectoryId(Uuid::nil()),
@@ -360,7 +360,7 @@ impl RemoteState {
     fn set_high_watermark(&mut self, now_ms: u64, leader: BrokerId, id: PartitionId, high_watermark: i64) {
         // The leader has a replica, even if its log end offset was never requested.
         self.replica_log_mut(leader, id);
-        let new = RemoteHighWatermark { high_watermark, uncommitted_since_ms: None, is_stalled: false };
+        let new = PolledHighWatermark { high_watermark, uncommitted_since_ms: None, is_stalled: false };
         let mark = self.high_watermarks.entry(id).or_insert(new);
         if mark.high_watermark != high_watermark {
             *mark = new;

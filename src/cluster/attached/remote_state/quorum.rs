@@ -1,6 +1,6 @@
 //! The metadata quorum as its leader describes it.
 
-use super::{RemoteState, cluster_describe_acl, to_broker_id};
+use super::{PolledClusterState, cluster_describe_acl, to_broker_id};
 use kafka_protocol::messages::DescribeQuorumResponse;
 use kafka_protocol::messages::describe_quorum_response::ReplicaState;
 use kafkarium_engine::observe::{QuorumNodeStatus, QuorumRole};
@@ -18,7 +18,7 @@ const FAILURES_MAX: u32 = 2;
 
 /// A member's position in the metadata log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct QuorumMember {
+pub(crate) struct PolledQuorumMember {
     is_voter: bool,
     log_end: i64,
     /// When it fetched last.
@@ -29,13 +29,13 @@ pub(crate) struct QuorumMember {
 
 /// The metadata quorum of an attached cluster, from its last DescribeQuorum response.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct RemoteQuorum {
+pub(crate) struct PolledQuorum {
     /// The leader, which is the active controller; `None`: there is none.
     pub(crate) leader: Option<BrokerId>,
     pub(crate) epoch: i32,
     high_watermark: i64,
     /// Voters and observers.
-    pub(crate) members: BTreeMap<BrokerId, QuorumMember>,
+    pub(crate) members: BTreeMap<BrokerId, PolledQuorumMember>,
 }
 
 /// A quorum of which nothing is known.
@@ -63,7 +63,7 @@ fn unknown_quorum() -> QuorumNodeStatus {
     }
 }
 
-impl RemoteState {
+impl PolledClusterState {
     /// Stores the quorum, received at `now_ms` (`wall_ms` on the wall clock).
     pub(crate) fn on_describe_quorum(&mut self, now_ms: u64, wall_ms: i64, response: &DescribeQuorumResponse) {
         let hint = "Describe on the cluster shows it";
@@ -88,7 +88,7 @@ impl RemoteState {
             let silent_ms = fetched.map(|at_ms| newest_ms.max(at_ms) - at_ms);
             let ago_ms = fetched.map(|at_ms| u64::try_from(wall_ms - at_ms).unwrap_or(0));
             let is_leader = to_broker_id(replica.replica_id) == leader;
-            QuorumMember {
+            PolledQuorumMember {
                 is_voter,
                 log_end: replica.log_end_offset,
                 fetched_ms: ago_ms.map(|ago_ms| now_ms.saturating_sub(ago_ms)),
@@ -99,7 +99,7 @@ impl RemoteState {
         let all = voters.chain(part.observers.iter().map(|replica| (replica, false)));
         let members =
             all.filter_map(|(replica, is_voter)| Some((to_broker_id(replica.replica_id)?, member(replica, is_voter))));
-        self.quorum = Some(RemoteQuorum {
+        self.quorum = Some(PolledQuorum {
             leader,
             epoch: part.leader_epoch,
             high_watermark: part.high_watermark,
@@ -143,7 +143,7 @@ impl RemoteState {
             false => QuorumRole::Observer,
         };
         let followers = quorum.members.iter().filter(|(id, _)| role == QuorumRole::Leader && **id != broker);
-        let fetched = |(id, member): (&BrokerId, &QuorumMember)| {
+        let fetched = |(id, member): (&BrokerId, &PolledQuorumMember)| {
             Some((*id, member.log_end, Instant::from_millis(member.fetched_ms?)))
         };
         let log_end = member.log_end.max(0);

@@ -1,12 +1,12 @@
 //! Transactions and producers as coordinators and leaders describe them (KIP-664).
 
-use super::RemoteState;
+use super::PolledClusterState;
 use kafka_protocol::messages::describe_producers_response::ProducerState;
 use kafka_protocol::messages::{DescribeTransactionsResponse, ListTransactionsResponse};
 use kafkarium_engine::log::ProducerSummary;
-use kafkarium_engine::observe::ProducerDetail;
+use kafkarium_engine::observe::ProducerStateDetail;
 use kafkarium_engine::txn::metadata::{TransactionMetadata, TransactionStatus};
-use kafkarium_engine::txn::snapshot::TransactionSnapshot;
+use kafkarium_engine::txn::snapshot::TransactionalIdSnapshot;
 use kafkarium_observer::view::ClusterDataKind;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeMap;
@@ -25,8 +25,8 @@ fn parse_status(name: &str) -> TransactionStatus {
 }
 
 /// A producer of a partition.
-pub(super) fn to_producer_detail(reported: &ProducerState) -> ProducerDetail {
-    ProducerDetail {
+pub(super) fn to_producer_detail(reported: &ProducerState) -> ProducerStateDetail {
+    ProducerStateDetail {
         summary: ProducerSummary {
             producer_id: reported.producer_id.0,
             producer_epoch: i16::try_from(reported.producer_epoch).unwrap_or(i16::MAX),
@@ -39,7 +39,7 @@ pub(super) fn to_producer_detail(reported: &ProducerState) -> ProducerDetail {
     }
 }
 
-impl RemoteState {
+impl PolledClusterState {
     /// Stores the transactional ids that a broker coordinates.
     pub(crate) fn on_list_transactions(&mut self, broker: BrokerId, response: &ListTransactionsResponse) {
         if !self.record_if_error(
@@ -56,7 +56,7 @@ impl RemoteState {
         for state in &response.transaction_states {
             let id: Arc<str> = Arc::from(state.transactional_id.as_str());
             let status = parse_status(state.transaction_state.as_str());
-            let mut one = known.remove(&id).unwrap_or_else(|| TransactionSnapshot {
+            let mut one = known.remove(&id).unwrap_or_else(|| TransactionalIdSnapshot {
                 id: Arc::clone(&id),
                 partition: 0,
                 state: TransactionMetadata {

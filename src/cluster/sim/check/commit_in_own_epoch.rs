@@ -2,12 +2,12 @@
 //! older records are committed with it (Raft §5.4.2 and its figure 8). Without this rule a record can be lost only with
 //! a third leader that never had it, so this checks the rule itself.
 
-use crate::sim::check::RuleViolation;
+use crate::sim::check::InvariantViolation;
 use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_engine::observe::EventKind;
 use kafkarium_protocol::ids::LogId;
 
-pub(super) fn check(world: &World, outcome: &SimStepOutcome) -> Result<(), RuleViolation> {
+pub(super) fn check(world: &World, outcome: &SimStepOutcome) -> Result<(), InvariantViolation> {
     let Some(id) = outcome.stepped else { return Ok(()) };
     for event in &outcome.events {
         let EventKind::MetadataCommitted { offset } = event.kind else { continue };
@@ -19,7 +19,7 @@ pub(super) fn check(world: &World, outcome: &SimStepOutcome) -> Result<(), RuleV
             let what = format!(
                 "broker {id}, leader in epoch {own_epoch}, commits up to {offset} by a record of epoch {epoch}"
             );
-            return Err(RuleViolation { rule: "CommitInOwnEpoch", what });
+            return Err(InvariantViolation { rule: "CommitInOwnEpoch", what });
         }
     }
     Ok(())

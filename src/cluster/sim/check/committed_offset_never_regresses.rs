@@ -4,8 +4,8 @@
 //! was acknowledged to the previous owners.
 
 use crate::sim::check::history::NewlyCommittedBatches;
-use crate::sim::check::{CommittedLog, RuleViolation};
-use crate::sim::clients::{ObservedCommit, READERS_GROUP, SimClient, SimClientId};
+use crate::sim::check::{CommittedBatchHistory, InvariantViolation};
+use crate::sim::clients::{ObservedOffsetCommit, READERS_GROUP, SimClient, SimClientId};
 use crate::sim::world::World;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_engine::group::OFFSETS_TOPIC;
@@ -25,7 +25,7 @@ type OffsetCommitRecord = (i64, i64);
 
 /// Checks that the committed offsets of a group never decrease.
 #[derive(Debug, Clone, Default)]
-pub struct OffsetRegressionChecker {
+pub struct CommitRegressionChecker {
     /// The log's state.
     committed: BTreeMap<GroupPartition, OffsetCommitRecord>,
     /// By producer id: what counts once its transaction commits.
@@ -36,13 +36,13 @@ pub struct OffsetRegressionChecker {
     acknowledged: BTreeMap<GroupPartition, (i32, i64)>,
 }
 
-impl OffsetRegressionChecker {
+impl CommitRegressionChecker {
     pub(super) fn check(
         &mut self,
-        history: &CommittedLog,
+        history: &CommittedBatchHistory,
         world: &World,
         new_commits: &[NewlyCommittedBatches],
-    ) -> Result<(), RuleViolation> {
+    ) -> Result<(), InvariantViolation> {
         for NewlyCommittedBatches { partition, leader, from } in new_commits {
             let Some(log) = world.nodes[leader].disk.partition_log(*partition).filter(|log| log.topic == OFFSETS_TOPIC)
             else {
@@ -56,7 +56,7 @@ impl OffsetRegressionChecker {
         Ok(())
     }
 
-    fn apply_batch(&mut self, batch: &Batch) -> Result<(), RuleViolation> {
+    fn apply_batch(&mut self, batch: &Batch) -> Result<(), InvariantViolation> {
         let producer = batch.header.producer_id;
         if batch.header.is_control() {
             let ended = self.pending.remove(&producer).unwrap_or_default();
@@ -84,28 +84,29 @@ impl OffsetRegressionChecker {
                 None if key.0 != READERS_GROUP => _ = self.committed.remove(&key),
                 None => {
                     let what = format!("{} is forgotten for {} at {at}, and no client asked for it", key.1, key.0);
-                    return Err(RuleViolation { rule: RULE, what });
+                    return Err(InvariantViolation { rule: RULE, what });
                 }
             }
         }
         Ok(())
     }
 
-    fn record_commit(&mut self, key: GroupPartition, logged: OffsetCommitRecord) -> Result<(), RuleViolation> {
+    fn record_commit(&mut self, key: GroupPartition, logged: OffsetCommitRecord) -> Result<(), InvariantViolation> {
         match self.committed.insert(key.clone(), logged) {
             Some((before, _)) if before > logged.0 && key.0 == READERS_GROUP => {
                 let what = format!("{} of {} goes from {before} back to {} at {}", key.1, key.0, logged.0, logged.1);
-                Err(RuleViolation { rule: RULE, what })
+                Err(InvariantViolation { rule: RULE, what })
             }
             _ => Ok(()),
         }
     }
 
     /// Checks the offsets that a member got since then.
-    pub(super) fn check_member(&mut self, client: &SimClient) -> Result<(), RuleViolation> {
+    pub(super) fn check_member(&mut self, client: &SimClient) -> Result<(), InvariantViolation> {
         let Some(membership) = client.as_group_member() else { return Ok(()) };
         let checked = self.checked.entry(client.id()).or_default();
-        for ObservedCommit { partition, generation, offset, is_fetched } in &membership.known_offsets[*checked..] {
+        for ObservedOffsetCommit { partition, generation, offset, is_fetched } in &membership.known_offsets[*checked..]
+        {
             let key = (membership.config.group.clone(), partition.clone());
             let acknowledged = self.acknowledged.entry(key).or_insert((-1, -1));
             let received = offset.unwrap_or(-1);
@@ -117,7 +118,7 @@ impl OffsetRegressionChecker {
                     acknowledged.1,
                     acknowledged.0
                 );
-                return Err(RuleViolation { rule: RULE, what });
+                return Err(InvariantViolation { rule: RULE, what });
             }
             if received > acknowledged.1 {
                 *acknowledged = (*generation, received);
@@ -128,12 +129,12 @@ impl OffsetRegressionChecker {
     }
 
     /// After healing: the log has at least the acknowledged offsets.
-    pub(super) fn check_final(&self) -> Result<(), RuleViolation> {
+    pub(super) fn check_final(&self) -> Result<(), InvariantViolation> {
         for (key, (_, acknowledged)) in &self.acknowledged {
             let committed = self.committed.get(key).map_or(-1, |(offset, _)| *offset);
             if committed < *acknowledged {
                 let what = format!("{} of {}: {acknowledged} was acknowledged, the log says {committed}", key.1, key.0);
-                return Err(RuleViolation { rule: RULE, what });
+                return Err(InvariantViolation { rule: RULE, what });
             }
         }
         Ok(())

@@ -6,7 +6,7 @@
 //! replacement it does not have yet either, so its keys are not checked. A former leader can have uncommitted records
 //! beyond the compacted part, so only the part before them is checked.
 
-use crate::sim::check::RuleViolation;
+use crate::sim::check::InvariantViolation;
 use crate::sim::world::{SimStepOutcome, World};
 use bytes::Bytes;
 use kafkarium_engine::controller::image::MetadataImage;
@@ -37,7 +37,7 @@ pub struct CompactionChecker {
 }
 
 impl CompactionChecker {
-    pub(super) fn check(&mut self, world: &World, outcome: &SimStepOutcome) -> Result<(), RuleViolation> {
+    pub(super) fn check(&mut self, world: &World, outcome: &SimStepOutcome) -> Result<(), InvariantViolation> {
         let Some(id) = outcome.stepped else { return Ok(()) };
         for event in &outcome.events {
             match event.kind {
@@ -52,7 +52,7 @@ impl CompactionChecker {
     }
 
     /// All replicas of all compacted partitions.
-    pub(super) fn check_final(&self, world: &World) -> Result<(), RuleViolation> {
+    pub(super) fn check_final(&self, world: &World) -> Result<(), InvariantViolation> {
         for partition in self.partitions.keys() {
             world.nodes.keys().try_for_each(|id| self.check_replica(world, *id, *partition, i64::MAX))?;
         }
@@ -90,7 +90,7 @@ impl CompactionChecker {
         id: BrokerId,
         partition: PartitionId,
         clean_end: i64,
-    ) -> Result<(), RuleViolation> {
+    ) -> Result<(), InvariantViolation> {
         let Some(contents) = self.partitions.get(&partition) else { return Ok(()) };
         let Some(log) = world.nodes[&id].disk.partition_log(partition) else { return Ok(()) };
         let mut found: BTreeMap<i64, KeyValue> = BTreeMap::new();
@@ -148,6 +148,6 @@ fn is_compacted(image: &MetadataImage, partition: PartitionId) -> bool {
     configs.and_then(|configs| configs.get("cleanup.policy")).is_some_and(|policy| policy.contains("compact"))
 }
 
-fn build_violation(partition: PartitionId, id: BrokerId, what: &str) -> RuleViolation {
-    RuleViolation { rule: RULE, what: format!("{partition} on broker {id}: {what}") }
+fn build_violation(partition: PartitionId, id: BrokerId, what: &str) -> InvariantViolation {
+    InvariantViolation { rule: RULE, what: format!("{partition} on broker {id}: {what}") }
 }

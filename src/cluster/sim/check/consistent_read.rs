@@ -1,16 +1,16 @@
 //! ConsistentRead: a consumer gets only committed records, at the offsets at which they were committed, from leaders
 //! and followers (KIP-392). Compacted batches are not compared.
 
-use crate::sim::check::{CommittedLog, RuleViolation};
+use crate::sim::check::{CommittedBatchHistory, InvariantViolation};
 use kafkarium_protocol::fetch::FetchReply;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 
 pub(in crate::sim) fn check(
-    history: &CommittedLog,
+    history: &CommittedBatchHistory,
     broker: BrokerId,
     partition: PartitionId,
     reply: &FetchReply,
-) -> Result<(), RuleViolation> {
+) -> Result<(), InvariantViolation> {
     if history.was_compacted(partition) {
         return Ok(());
     }
@@ -22,7 +22,7 @@ pub(in crate::sim) fn check(
                 "broker {broker} shows the batch at {} of epoch {} in {partition}, which is not what was committed there",
                 header.base_offset, header.leader_epoch
             );
-            return Err(RuleViolation { rule: "ConsistentRead", what });
+            return Err(InvariantViolation { rule: "ConsistentRead", what });
         }
     }
     Ok(())

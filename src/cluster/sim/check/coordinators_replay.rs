@@ -2,7 +2,7 @@
 //! `__consumer_offsets`, and the transactions those in `__transaction_state`. Checked after a coordinator has loaded,
 //! from time to time, and when the cluster is idle (redpanda#31483).
 
-use crate::sim::check::RuleViolation;
+use crate::sim::check::InvariantViolation;
 use crate::sim::world::disk::SimLog;
 use crate::sim::world::{SimBroker, SimStepOutcome, World};
 use bytes::Bytes;
@@ -28,7 +28,7 @@ pub struct CoordinatorReplayChecker {
 }
 
 impl CoordinatorReplayChecker {
-    pub(super) fn check(&mut self, world: &World, outcome: &SimStepOutcome) -> Result<(), RuleViolation> {
+    pub(super) fn check(&mut self, world: &World, outcome: &SimStepOutcome) -> Result<(), InvariantViolation> {
         if self.next_check.is_none_or(|at| at <= world.now) {
             let batches = check_all(world)?;
             self.next_check = Some(world.now.plus_millis(CHECK_INTERVAL_MS + DELAY_PER_BATCH_MS * batches));
@@ -51,11 +51,11 @@ impl CoordinatorReplayChecker {
 }
 
 /// Checks all coordinators on all brokers. Returns the length of their longest log in batches.
-pub(super) fn check_all(world: &World) -> Result<u64, RuleViolation> {
+pub(super) fn check_all(world: &World) -> Result<u64, InvariantViolation> {
     world.nodes.iter().try_fold(0, |longest, (id, node)| Ok(longest.max(check_broker(*id, node)?)))
 }
 
-fn check_broker(id: BrokerId, node: &SimBroker) -> Result<u64, RuleViolation> {
+fn check_broker(id: BrokerId, node: &SimBroker) -> Result<u64, InvariantViolation> {
     let Some(broker) = &node.broker else { return Ok(0) };
     let mut longest = 0;
     for shard in broker.group_coordinators().shards().filter(|shard| shard.is_active()) {
@@ -86,9 +86,9 @@ fn check_broker(id: BrokerId, node: &SimBroker) -> Result<u64, RuleViolation> {
     Ok(u64::try_from(longest).unwrap_or(u64::MAX))
 }
 
-fn build_violation(id: BrokerId, log: &SimLog, partition: i32, what: &str) -> RuleViolation {
+fn build_violation(id: BrokerId, log: &SimLog, partition: i32, what: &str) -> InvariantViolation {
     let what = format!("{}-{partition} on broker {id}: its coordinator differs from the log in {what}", log.topic);
-    RuleViolation { rule: RULE, what }
+    InvariantViolation { rule: RULE, what }
 }
 
 /// The state that a log of `__consumer_offsets` produces.

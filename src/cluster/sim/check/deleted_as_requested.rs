@@ -5,7 +5,7 @@
 //! Not here: whether deleted records stay deleted. A broker that was down can become the leader as the last one with
 //! all records, and then they are back, as in Kafka, whose leader waits only for live replicas (KIP-107).
 
-use crate::sim::check::{CommittedLog, RuleViolation};
+use crate::sim::check::{CommittedBatchHistory, InvariantViolation};
 use crate::sim::clients::{SimAdminClient, SimClient};
 use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_engine::observe::EventKind;
@@ -13,7 +13,11 @@ use kafkarium_protocol::ids::{BrokerId, PartitionId};
 
 const RULE: &str = "DeletedAsAsked";
 
-pub(super) fn check(history: &CommittedLog, world: &World, outcome: &SimStepOutcome) -> Result<(), RuleViolation> {
+pub(super) fn check(
+    history: &CommittedBatchHistory,
+    world: &World,
+    outcome: &SimStepOutcome,
+) -> Result<(), InvariantViolation> {
     let Some(id) = outcome.stepped else { return Ok(()) };
     for event in &outcome.events {
         match event.kind {
@@ -27,7 +31,7 @@ pub(super) fn check(history: &CommittedLog, world: &World, outcome: &SimStepOutc
 }
 
 /// All replicas of all partitions.
-pub(super) fn check_final(history: &CommittedLog, world: &World) -> Result<(), RuleViolation> {
+pub(super) fn check_final(history: &CommittedBatchHistory, world: &World) -> Result<(), InvariantViolation> {
     let operator = find_admin_client(world);
     let Some(image) = world.nodes.values().find_map(|node| Some(node.broker.as_ref()?.image())) else { return Ok(()) };
     for (partition, _) in history.partitions() {
@@ -40,7 +44,7 @@ pub(super) fn check_final(history: &CommittedLog, world: &World) -> Result<(), R
                 .names_of_topic(partition.topic)
                 .any(|name| operator.is_some_and(|one| one.may_have_deleted(name)))
         {
-            return Err(RuleViolation {
+            return Err(InvariantViolation {
                 rule: RULE,
                 what: format!("{partition} is gone, and its topic was not deleted"),
             });
@@ -54,11 +58,11 @@ fn find_admin_client(world: &World) -> Option<&SimAdminClient> {
 }
 
 fn check_start_offset(
-    history: &CommittedLog,
+    history: &CommittedBatchHistory,
     world: &World,
     id: BrokerId,
     partition: PartitionId,
-) -> Result<(), RuleViolation> {
+) -> Result<(), InvariantViolation> {
     let Some(log) = world.nodes[&id].disk.partition_log(partition) else { return Ok(()) };
     let requested =
         find_admin_client(world).map_or(0, |operator| operator.max_start_offset(&log.topic, partition.partition));
@@ -69,5 +73,5 @@ fn check_start_offset(
     let (topic, number, start) = (&log.topic, partition.partition, log.start_offset);
     let what =
         format!("{topic}-{number} begins at {start} on broker {id}: {allowed} was asked for at most and is committed");
-    Err(RuleViolation { rule: RULE, what })
+    Err(InvariantViolation { rule: RULE, what })
 }

@@ -3,7 +3,7 @@
 //!
 //! A vote counts when it is synced on the voter's disk, because only then the voter responds.
 
-use crate::sim::check::RuleViolation;
+use crate::sim::check::InvariantViolation;
 use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_engine::observe::EventKind;
 use kafkarium_observer::rules::election_safety::{ElectionSafetyChecker, RULE};
@@ -29,7 +29,7 @@ struct UnsyncedVote {
 }
 
 impl QuorumElectionChecker {
-    pub(super) fn check(&mut self, world: &World, outcome: &SimStepOutcome) -> Result<(), RuleViolation> {
+    pub(super) fn check(&mut self, world: &World, outcome: &SimStepOutcome) -> Result<(), InvariantViolation> {
         let Some(broker) = outcome.stepped else { return Ok(()) };
         for event in &outcome.events {
             match event.kind {
@@ -44,7 +44,7 @@ impl QuorumElectionChecker {
         self.check_synced_votes(world, broker)
     }
 
-    fn check_synced_votes(&mut self, world: &World, broker: BrokerId) -> Result<(), RuleViolation> {
+    fn check_synced_votes(&mut self, world: &World, broker: BrokerId) -> Result<(), InvariantViolation> {
         let Some(waiting) = self.unsynced_votes.get_mut(&broker) else { return Ok(()) };
         let node = &world.nodes[&broker];
         let persisted = node.disk.last_persisted_step();
@@ -53,7 +53,7 @@ impl QuorumElectionChecker {
             let first = *self.votes.entry((node.config.directory, epoch)).or_insert(candidate);
             if first != candidate {
                 let what = format!("broker {broker} votes for {first} and for {candidate} in epoch {epoch}");
-                return Err(RuleViolation { rule: RULE, what });
+                return Err(InvariantViolation { rule: RULE, what });
             }
         }
         Ok(())

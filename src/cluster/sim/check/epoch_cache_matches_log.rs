@@ -3,14 +3,18 @@
 //! when a segment changes and after a truncation. If compaction or damage has removed the first records of an epoch, it
 //! starts where the previous one ends.
 
-use crate::sim::check::{CommittedLog, RuleViolation};
+use crate::sim::check::{CommittedBatchHistory, InvariantViolation};
 use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_engine::observe::EventKind;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 
 const RULE: &str = "EpochCacheMatchesLog";
 
-pub(super) fn check(history: &CommittedLog, world: &World, outcome: &SimStepOutcome) -> Result<(), RuleViolation> {
+pub(super) fn check(
+    history: &CommittedBatchHistory,
+    world: &World,
+    outcome: &SimStepOutcome,
+) -> Result<(), InvariantViolation> {
     let Some(id) = outcome.stepped else { return Ok(()) };
     for (at, event) in outcome.events.iter().enumerate() {
         match event.kind {
@@ -30,7 +34,7 @@ pub(super) fn check(history: &CommittedLog, world: &World, outcome: &SimStepOutc
 }
 
 /// All replicas of all brokers.
-pub(super) fn check_all(history: &CommittedLog, world: &World) -> Result<(), RuleViolation> {
+pub(super) fn check_all(history: &CommittedBatchHistory, world: &World) -> Result<(), InvariantViolation> {
     for (id, node) in &world.nodes {
         let Some(broker) = &node.broker else { continue };
         let partitions: Vec<PartitionId> = broker.image().partitions().map(|(partition, _, _)| partition).collect();
@@ -40,12 +44,12 @@ pub(super) fn check_all(history: &CommittedLog, world: &World) -> Result<(), Rul
 }
 
 fn check_replica(
-    history: &CommittedLog,
+    history: &CommittedBatchHistory,
     world: &World,
     id: BrokerId,
     partition: PartitionId,
     leads_in: Option<i32>,
-) -> Result<(), RuleViolation> {
+) -> Result<(), InvariantViolation> {
     let node = &world.nodes[&id];
     let Some(replica) = node.broker.as_ref().and_then(|broker| broker.replica_manager().log(partition)) else {
         return Ok(());
@@ -71,12 +75,12 @@ fn check_replica(
     };
     if is_compacted && written.iter().any(strays) || !is_compacted && with_records != written {
         let what = format!("{partition} on broker {id}: the epochs are {cached:?}, the log has {written:?}");
-        return Err(RuleViolation { rule: RULE, what });
+        return Err(InvariantViolation { rule: RULE, what });
     }
     if leads_in.is_some_and(|epoch| replica.last_epoch() != Some(epoch)) {
         let (epoch, last) = (leads_in.unwrap_or(-1), replica.last_epoch());
         let what = format!("{partition}: broker {id} leads in epoch {epoch}, its log knows of {last:?} only");
-        return Err(RuleViolation { rule: RULE, what });
+        return Err(InvariantViolation { rule: RULE, what });
     }
     Ok(())
 }

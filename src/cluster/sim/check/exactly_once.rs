@@ -1,7 +1,7 @@
 //! ExactlyOnce: for each record that a group processes in transactions, a consumer with read_committed sees exactly one
 //! result; at the end for every record (KIP-98, KIP-447).
 
-use crate::sim::check::{CommittedLog, RuleViolation};
+use crate::sim::check::{CommittedBatchHistory, InvariantViolation};
 use crate::sim::clients::{SimClient, SimClientId, SimClientRole, TxnRecordPayload};
 use crate::sim::world::World;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,7 +16,7 @@ pub struct ExactlyOnceChecker {
 }
 
 impl ExactlyOnceChecker {
-    pub(super) fn check(&mut self, client: &SimClient) -> Result<(), RuleViolation> {
+    pub(super) fn check(&mut self, client: &SimClient) -> Result<(), InvariantViolation> {
         let SimClientRole::Consumer(consumer) = &client.role else { return Ok(()) };
         if consumer.committed_read_topic().is_none() {
             return Ok(());
@@ -29,7 +29,7 @@ impl ExactlyOnceChecker {
                     "the record at {} of partition {} is processed again at {offset} of partition {partition}",
                     done.offset, done.partition
                 );
-                return Err(RuleViolation { rule: RULE, what });
+                return Err(InvariantViolation { rule: RULE, what });
             }
         }
         *checked = consumer.checked_records.len();
@@ -37,7 +37,7 @@ impl ExactlyOnceChecker {
     }
 
     /// After healing, when every reader has read to the end.
-    pub(super) fn check_final(&self, history: &CommittedLog, world: &World) -> Result<(), RuleViolation> {
+    pub(super) fn check_final(&self, history: &CommittedBatchHistory, world: &World) -> Result<(), InvariantViolation> {
         let processed =
             world.clients.values().filter_map(|client| client.as_group_member().filter(|one| one.is_processor()));
         let input: Option<&String> = processed.flat_map(|membership| membership.config.topics.first()).next();
@@ -52,7 +52,7 @@ impl ExactlyOnceChecker {
                 let missing = offsets.into_iter().find(|offset| !done.contains(&(partition.partition, *offset)));
                 if let Some(offset) = missing {
                     let what = format!("nothing was made of the record at {offset} of {input}-{}", partition.partition);
-                    return Err(RuleViolation { rule: RULE, what });
+                    return Err(InvariantViolation { rule: RULE, what });
                 }
             }
         }

@@ -1,7 +1,7 @@
 //! HighWatermarkMonotonic (`observer/rules/high_watermark_monotonic.rs`): checked whenever a leader's high watermark
 //! changes, and from time to time for all replicas of a broker.
 
-use crate::sim::check::RuleViolation;
+use crate::sim::check::InvariantViolation;
 use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_engine::observe::{BrokerSnapshotScope, EventKind};
 use kafkarium_observer::rules::high_watermark_monotonic::{
@@ -20,7 +20,7 @@ pub struct SimHighWatermarkChecker {
 }
 
 impl SimHighWatermarkChecker {
-    pub(super) fn check(&mut self, world: &World, outcome: &SimStepOutcome) -> Result<(), RuleViolation> {
+    pub(super) fn check(&mut self, world: &World, outcome: &SimStepOutcome) -> Result<(), InvariantViolation> {
         let Some(id) = outcome.stepped else { return Ok(()) };
         self.steps += 1;
         if self.steps.is_multiple_of(FULL_CHECK_ONE_IN) {
@@ -34,14 +34,14 @@ impl SimHighWatermarkChecker {
             if offset > end {
                 let what =
                     format!("{partition} in epoch {leader_epoch} on broker {id}: {offset} is beyond the log end {end}");
-                return Err(RuleViolation { rule: RULE, what });
+                return Err(InvariantViolation { rule: RULE, what });
             }
         }
         Ok(())
     }
 }
 
-fn check_within_logs(world: &World, id: BrokerId) -> Result<(), RuleViolation> {
+fn check_within_logs(world: &World, id: BrokerId) -> Result<(), InvariantViolation> {
     let Some(broker) = &world.nodes[&id].broker else { return Ok(()) };
     let replicas = broker.replica_manager().snapshot(&BrokerSnapshotScope::default());
     replicas.iter().try_for_each(|replica| check_within_log(id, replica))

@@ -6,12 +6,12 @@
 //! faults that were each allowed exceed the contract together: unclean stops of as many replicas as the minimum ISR
 //! can empty ISR and ELR (KIP-966), and Kafka then elects the last known leader (`PartitionChangeBuilder`).
 
-use crate::sim::check::RuleViolation;
+use crate::sim::check::InvariantViolation;
 use crate::sim::world::chunked_list::ChunkedList;
 use crate::sim::world::disk::SimLog;
 use crate::sim::world::{SimBroker, SimStepOutcome, World};
 use kafkarium_engine::controller::configs::min_insync_replicas;
-use kafkarium_engine::observe::{ElectionReason, EventKind};
+use kafkarium_engine::observe::{EventKind, PartitionElectionReason};
 use kafkarium_protocol::batch::BatchHeader;
 use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -46,7 +46,7 @@ pub struct NewlyCommittedBatches {
 
 /// Every batch that was ever committed, by partition: the reference for all rules about records.
 #[derive(Debug, Clone, Default)]
-pub struct CommittedLog {
+pub struct CommittedBatchHistory {
     partitions: BTreeMap<PartitionId, ChunkedList<CommittedBatch>>,
     /// The highest high watermark of each partition.
     ends: BTreeMap<PartitionId, i64>,
@@ -63,7 +63,7 @@ pub struct CommittedLog {
     unclean: BTreeMap<PartitionId, BTreeSet<BrokerId>>,
 }
 
-impl CommittedLog {
+impl CommittedBatchHistory {
     /// A partition's committed batches, in order.
     pub fn batches(&self, partition: PartitionId) -> &ChunkedList<CommittedBatch> {
         self.partitions.get(&partition).unwrap_or(&self.empty)
@@ -134,8 +134,8 @@ impl CommittedLog {
             }
             let EventKind::LeaderElected { partition, leader, leader_epoch, reason } = event.kind else { continue };
             let is_beyond_contract = match reason {
-                ElectionReason::Unclean => world.may_lose_records,
-                ElectionReason::LastKnownLeader => {
+                PartitionElectionReason::Unclean => world.may_lose_records,
+                PartitionElectionReason::LastKnownLeader => {
                     world.may_lose_records
                         || leader.is_some_and(|leader| self.exceeds_unclean_limit(world, stepped, partition, leader))
                 }
@@ -174,7 +174,7 @@ impl CommittedLog {
         &mut self,
         world: &World,
         outcome: &SimStepOutcome,
-    ) -> Result<Vec<NewlyCommittedBatches>, RuleViolation> {
+    ) -> Result<Vec<NewlyCommittedBatches>, InvariantViolation> {
         let mut new_commits = Vec::new();
         let Some(leader) = outcome.stepped else { return Ok(new_commits) };
         self.reset_after_data_loss(world, outcome, leader);

@@ -5,7 +5,7 @@
 //! producers, as in Kafka.
 
 use crate::sim::check::history::NewlyCommittedBatches;
-use crate::sim::check::{CommittedLog, RuleViolation};
+use crate::sim::check::{CommittedBatchHistory, InvariantViolation};
 use crate::sim::world::World;
 use kafkarium_protocol::batch::BatchHeader;
 use kafkarium_protocol::ids::PartitionId;
@@ -21,10 +21,10 @@ pub struct IdempotenceChecker {
 impl IdempotenceChecker {
     pub(super) fn check(
         &mut self,
-        history: &CommittedLog,
+        history: &CommittedBatchHistory,
         world: &World,
         new_commits: &[NewlyCommittedBatches],
-    ) -> Result<(), RuleViolation> {
+    ) -> Result<(), InvariantViolation> {
         // A coordinator that lost records can assign a producer epoch again.
         let new_commits = if history.was_reset() { &[] } else { new_commits };
         for NewlyCommittedBatches { partition, leader, from } in new_commits {
@@ -52,7 +52,7 @@ impl IdempotenceChecker {
                         before.last_sequence(),
                         before.base_offset
                     );
-                    return Err(RuleViolation { rule: "IdempotentAppend", what });
+                    return Err(InvariantViolation { rule: "IdempotentAppend", what });
                 }
             }
         }

@@ -3,9 +3,9 @@
 //! is committed; this rule checks the ELR, new members of the ISR, and both after a truncation. A broker that has lost
 //! unsynced data is exempt until it is back, because it then registers as unclean.
 
-use crate::sim::check::RuleViolation;
+use crate::sim::check::InvariantViolation;
 use crate::sim::check::committed_metadata::CommittedMetadata;
-use crate::sim::check::history::{CommittedLog, NewlyCommittedBatches};
+use crate::sim::check::history::{CommittedBatchHistory, NewlyCommittedBatches};
 use crate::sim::check::strong_isr::StrongIsrChecker;
 use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_engine::controller::image::MetadataImage;
@@ -15,13 +15,13 @@ const RULE: &str = "LeaderCandidateCompleteness";
 
 pub(super) fn check(
     metadata: &CommittedMetadata,
-    history: &CommittedLog,
+    history: &CommittedBatchHistory,
     strong_isr: &StrongIsrChecker,
     world: &World,
     outcome: &SimStepOutcome,
     new_commits: &[NewlyCommittedBatches],
     before: Option<&MetadataImage>,
-) -> Result<(), RuleViolation> {
+) -> Result<(), InvariantViolation> {
     for NewlyCommittedBatches { partition, leader, .. } in new_commits {
         let Some(state) = metadata.partition(*partition) else { continue };
         let end = history.end_offset(*partition);
@@ -31,7 +31,7 @@ pub(super) fn check(
                 let what = format!(
                     "{partition}: broker {leader} has committed up to {end}; broker {member} in the ELR has up to {own_end}"
                 );
-                return Err(RuleViolation { rule: RULE, what });
+                return Err(InvariantViolation { rule: RULE, what });
             }
         }
     }
@@ -46,7 +46,7 @@ pub(super) fn check(
             let what = format!(
                 "{partition}: broker {id} may be made the leader and cut its log from {from} to {to} ({reason:?}), {end} is committed"
             );
-            return Err(RuleViolation { rule: RULE, what });
+            return Err(InvariantViolation { rule: RULE, what });
         }
     }
     Ok(())
@@ -56,10 +56,10 @@ pub(super) fn check(
 fn check_new_isr_members(
     metadata: &CommittedMetadata,
     before: &MetadataImage,
-    history: &CommittedLog,
+    history: &CommittedBatchHistory,
     strong_isr: &StrongIsrChecker,
     world: &World,
-) -> Result<(), RuleViolation> {
+) -> Result<(), InvariantViolation> {
     for (id, _, state) in metadata.image().partitions() {
         let old = before.partition(id).map_or(&[][..], |old| &old.isr);
         let end = history.end_offset(id);
@@ -72,7 +72,7 @@ fn check_new_isr_members(
             if own_end < end {
                 let what =
                     format!("{id}: broker {member} joins the ISR with records up to {own_end}; {end} is committed");
-                return Err(RuleViolation { rule: RULE, what });
+                return Err(InvariantViolation { rule: RULE, what });
             }
         }
     }

@@ -3,11 +3,15 @@
 //! elections break the rule by design, so runs that allow them do not check it.
 
 use crate::sim::check::history::CommittedBatch;
-use crate::sim::check::{CommittedLog, RuleViolation};
+use crate::sim::check::{CommittedBatchHistory, InvariantViolation};
 use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_engine::observe::EventKind;
 
-pub(super) fn check(history: &CommittedLog, world: &World, outcome: &SimStepOutcome) -> Result<(), RuleViolation> {
+pub(super) fn check(
+    history: &CommittedBatchHistory,
+    world: &World,
+    outcome: &SimStepOutcome,
+) -> Result<(), InvariantViolation> {
     let Some(leader) = outcome.stepped else { return Ok(()) };
     for event in &outcome.events {
         let EventKind::BecameLeader { partition, leader_epoch, .. } = event.kind else { continue };
@@ -17,7 +21,7 @@ pub(super) fn check(history: &CommittedLog, world: &World, outcome: &SimStepOutc
                 continue;
             }
             let what = format!("broker {leader} leads {partition} and has no log of it");
-            return Err(RuleViolation { rule: "LeaderCompleteness", what });
+            return Err(InvariantViolation { rule: "LeaderCompleteness", what });
         };
         let is_required =
             |batch: &&CommittedBatch| batch.committed_in < leader_epoch && batch.header.base_offset >= log.start_offset;
@@ -27,7 +31,7 @@ pub(super) fn check(history: &CommittedLog, world: &World, outcome: &SimStepOutc
                     "broker {leader} leads {partition} in epoch {leader_epoch} without the committed record at {} of epoch {}",
                     batch.header.base_offset, batch.header.leader_epoch
                 );
-                return Err(RuleViolation { rule: "LeaderCompleteness", what });
+                return Err(InvariantViolation { rule: "LeaderCompleteness", what });
             }
         }
     }

@@ -1,12 +1,12 @@
 //! LedgerBalances: consumers find each acknowledged record of an idempotent producer once and in order (FifoPerKey: the
 //! records of a key are in one partition); at the end all of them. Live clusters have the same ledger.
 
-use crate::sim::check::RuleViolation;
+use crate::sim::check::InvariantViolation;
 use crate::sim::world::World;
 
 const RULE: &str = "LedgerBalances";
 
-pub(super) fn check(world: &World) -> Result<(), RuleViolation> {
+pub(super) fn check(world: &World) -> Result<(), InvariantViolation> {
     let counts = world.ledger.counts();
     if counts.lost == 0 && counts.duplicated == 0 && counts.reordered == 0 {
         return Ok(());
@@ -17,15 +17,15 @@ pub(super) fn check(world: &World) -> Result<(), RuleViolation> {
         }
         None => format!("read twice: {}, out of order: {}", counts.duplicated, counts.reordered),
     };
-    Err(RuleViolation { rule: RULE, what })
+    Err(InvariantViolation { rule: RULE, what })
 }
 
 /// After healing, when every reader has read to the end.
-pub(super) fn check_final(world: &World) -> Result<(), RuleViolation> {
+pub(super) fn check_final(world: &World) -> Result<(), InvariantViolation> {
     let counts = world.ledger.counts();
     if counts.acked == counts.readable {
         return Ok(());
     }
     let what = format!("{} records were acknowledged, {} were read", counts.acked, counts.readable);
-    Err(RuleViolation { rule: RULE, what })
+    Err(InvariantViolation { rule: RULE, what })
 }

@@ -2,7 +2,7 @@
 //! there (Raft, figure 3). Each replica compacts at its own time; CompactionKeepsLast checks the remaining records. A
 //! replica that fetches lost records again is not checked until it has them.
 
-use crate::sim::check::{CommittedLog, RuleViolation};
+use crate::sim::check::{CommittedBatchHistory, InvariantViolation};
 use crate::sim::world::disk::SimLog;
 use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_engine::data_loss;
@@ -27,10 +27,10 @@ pub struct LogMatchingChecker {
 impl LogMatchingChecker {
     pub(super) fn check(
         &mut self,
-        history: &CommittedLog,
+        history: &CommittedBatchHistory,
         world: &World,
         outcome: &SimStepOutcome,
-    ) -> Result<(), RuleViolation> {
+    ) -> Result<(), InvariantViolation> {
         for event in &outcome.events {
             match event.kind {
                 EventKind::BecameLeader { partition, .. } => compare_replicas(history, world, partition, usize::MAX)?,
@@ -48,18 +48,18 @@ impl LogMatchingChecker {
 }
 
 /// All logs of all replicas.
-pub(super) fn check_all(history: &CommittedLog, world: &World) -> Result<(), RuleViolation> {
+pub(super) fn check_all(history: &CommittedBatchHistory, world: &World) -> Result<(), InvariantViolation> {
     let partitions: BTreeSet<PartitionId> =
         world.nodes.values().flat_map(|node| node.disk.logs()).map(|log| log.partition).collect();
     partitions.into_iter().try_for_each(|partition| compare_replicas(history, world, partition, usize::MAX))
 }
 
 fn compare_replicas(
-    history: &CommittedLog,
+    history: &CommittedBatchHistory,
     world: &World,
     partition: PartitionId,
     last: usize,
-) -> Result<(), RuleViolation> {
+) -> Result<(), InvariantViolation> {
     if history.was_compacted(partition) {
         return Ok(());
     }
@@ -83,7 +83,7 @@ fn compare_replicas(
                         theirs.base_offset,
                         theirs.leader_epoch
                     );
-                    return Err(RuleViolation { rule: "LogMatching", what });
+                    return Err(InvariantViolation { rule: "LogMatching", what });
                 }
             }
         }

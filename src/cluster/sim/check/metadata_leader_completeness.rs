@@ -2,7 +2,7 @@
 //! epochs (Raft, figure 3: Leader Completeness; `LeaderHasAllAckedValues` of the KRaft models). A suspended candidate
 //! can learn late that it was elected, when later leaders have more records.
 
-use crate::sim::check::RuleViolation;
+use crate::sim::check::InvariantViolation;
 use crate::sim::check::metadata_prefix::MetadataPrefixChecker;
 use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_engine::observe::{EventKind, QuorumRole};
@@ -12,7 +12,7 @@ pub(super) fn check(
     committed: &MetadataPrefixChecker,
     world: &World,
     outcome: &SimStepOutcome,
-) -> Result<(), RuleViolation> {
+) -> Result<(), InvariantViolation> {
     let Some(id) = outcome.stepped else { return Ok(()) };
     for event in &outcome.events {
         let EventKind::QuorumRole { to: QuorumRole::Leader, epoch, .. } = event.kind else { continue };
@@ -27,7 +27,7 @@ pub(super) fn check(
                 let what = format!(
                     "broker {id} leads the quorum in epoch {epoch} without the committed record at {offset} of epoch {batch_epoch}"
                 );
-                return Err(RuleViolation { rule: "MetadataLeaderCompleteness", what });
+                return Err(InvariantViolation { rule: "MetadataLeaderCompleteness", what });
             }
         }
     }

@@ -1,7 +1,7 @@
 //! MetadataPrefix: all brokers have the same committed metadata records at the same offsets (state machine safety of
 //! Raft; `MetadataLogMatching` of the KRaft models).
 
-use crate::sim::check::RuleViolation;
+use crate::sim::check::InvariantViolation;
 use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_protocol::ids::{BrokerId, LogId};
 use std::collections::BTreeMap;
@@ -23,7 +23,7 @@ impl MetadataPrefixChecker {
         committed.map(|(offset, (epoch, crc, _))| (*offset, *epoch, *crc))
     }
 
-    pub(super) fn check(&mut self, world: &World, outcome: &SimStepOutcome) -> Result<(), RuleViolation> {
+    pub(super) fn check(&mut self, world: &World, outcome: &SimStepOutcome) -> Result<(), InvariantViolation> {
         let Some(id) = outcome.stepped else { return Ok(()) };
         let node = &world.nodes[&id];
         let Some(broker) = &node.broker else { return Ok(()) };
@@ -47,7 +47,7 @@ impl MetadataPrefixChecker {
                     "at offset {} broker {id} has committed a record of epoch {}, broker {} one of epoch {}",
                     header.base_offset, ours.0, theirs.2, theirs.0
                 );
-                return Err(RuleViolation { rule: "MetadataPrefix", what });
+                return Err(InvariantViolation { rule: "MetadataPrefix", what });
             }
         }
         self.compared.insert(id, (node.incarnation, high_watermark));

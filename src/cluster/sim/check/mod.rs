@@ -39,15 +39,15 @@ use crate::sim::world::{SimStepOutcome, World};
 use history::NewlyCommittedBatches;
 use kafkarium_engine::controller::image::MetadataImage;
 
-pub use history::{CommittedBatch, CommittedLog};
-pub use kafkarium_observer::rules::RuleViolation;
+pub use history::{CommittedBatch, CommittedBatchHistory};
+pub use kafkarium_observer::rules::InvariantViolation;
 
 /// All rules with their state.
 #[derive(Debug, Clone, Default)]
 pub struct InvariantCheckers {
     /// A user gives commands, and may delete anything.
     pub is_interactive: bool,
-    history: CommittedLog,
+    history: CommittedBatchHistory,
     metadata: committed_metadata::CommittedMetadata,
     election_safety: election_safety::QuorumElectionChecker,
     metadata_prefix: metadata_prefix::MetadataPrefixChecker,
@@ -60,7 +60,7 @@ pub struct InvariantCheckers {
     read_committed: read_committed::ReadCommittedChecker,
     coordinators: coordinators_replay::CoordinatorReplayChecker,
     exactly_once: exactly_once::ExactlyOnceChecker,
-    committed_offset: committed_offset_never_regresses::OffsetRegressionChecker,
+    committed_offset: committed_offset_never_regresses::CommitRegressionChecker,
     share_groups: share_groups::ShareGroupChecker,
     no_disruptive_candidate: no_disruptive_candidate::PreVoteChecker,
     valid_isr_and_elr: valid_isr_and_elr::IsrElrChecker,
@@ -71,7 +71,7 @@ impl InvariantCheckers {
     ///
     /// # Errors
     /// The first rule that is broken.
-    pub fn check(&mut self, world: &World, outcome: &SimStepOutcome) -> Result<(), RuleViolation> {
+    pub fn check(&mut self, world: &World, outcome: &SimStepOutcome) -> Result<(), InvariantViolation> {
         self.check_quorum(world, outcome)?;
         let new_commits = self.history.update(world, outcome)?;
         let before = self.metadata.update(world, outcome);
@@ -101,7 +101,7 @@ impl InvariantCheckers {
     }
 
     /// What a client received and believes: only its own steps change it.
-    fn check_client(&mut self, world: &World, client: &SimClient) -> Result<(), RuleViolation> {
+    fn check_client(&mut self, world: &World, client: &SimClient) -> Result<(), InvariantViolation> {
         self.no_committed_record_lost.check(&self.history, client)?;
         one_owner_per_partition::check(world, client)?;
         self.committed_offset.check_member(client)?;
@@ -111,7 +111,7 @@ impl InvariantCheckers {
         ledger_balances::check(world)
     }
 
-    fn check_quorum(&mut self, world: &World, outcome: &SimStepOutcome) -> Result<(), RuleViolation> {
+    fn check_quorum(&mut self, world: &World, outcome: &SimStepOutcome) -> Result<(), InvariantViolation> {
         self.election_safety.check(world, outcome)?;
         self.no_disruptive_candidate.check(world, outcome)?;
         commit_in_own_epoch::check(world, outcome)?;
@@ -125,7 +125,7 @@ impl InvariantCheckers {
         outcome: &SimStepOutcome,
         new_commits: &[NewlyCommittedBatches],
         before: Option<&MetadataImage>,
-    ) -> Result<(), RuleViolation> {
+    ) -> Result<(), InvariantViolation> {
         let (history, metadata) = (&self.history, &self.metadata);
         self.high_watermark.check(world, outcome)?;
         self.idempotent_append.check(history, world, new_commits)?;
@@ -138,7 +138,7 @@ impl InvariantCheckers {
     ///
     /// # Errors
     /// The first rule that is broken.
-    pub fn check_final(&mut self, world: &World) -> Result<(), RuleViolation> {
+    pub fn check_final(&mut self, world: &World) -> Result<(), InvariantViolation> {
         log_matching::check_all(&self.history, world)?;
         epoch_cache_matches_log::check_all(&self.history, world)?;
         nothing_without_acl::check_final(world)?;
@@ -160,7 +160,7 @@ impl InvariantCheckers {
     }
 
     /// What was committed.
-    pub fn committed_log(&self) -> &CommittedLog {
+    pub fn committed_log(&self) -> &CommittedBatchHistory {
         &self.history
     }
 }

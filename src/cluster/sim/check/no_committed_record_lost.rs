@@ -2,7 +2,7 @@
 //! leader still has all committed records (`NoCommittedRecordLostGlobally`). A response that no correct cluster returns
 //! is reported here too.
 
-use crate::sim::check::{CommittedBatch, CommittedLog, RuleViolation};
+use crate::sim::check::{CommittedBatch, CommittedBatchHistory, InvariantViolation};
 use crate::sim::clients::{SimClient, SimClientId};
 use crate::sim::world::World;
 use kafkarium_protocol::ids::PartitionId;
@@ -17,10 +17,14 @@ pub struct RecordLossChecker {
 }
 
 impl RecordLossChecker {
-    pub(super) fn check(&mut self, history: &CommittedLog, client: &SimClient) -> Result<(), RuleViolation> {
+    pub(super) fn check(
+        &mut self,
+        history: &CommittedBatchHistory,
+        client: &SimClient,
+    ) -> Result<(), InvariantViolation> {
         let id = client.id();
         if let Some(what) = client.violation() {
-            return Err(RuleViolation { rule: "IdempotentAppend", what: format!("client {}: {what}", id.0) });
+            return Err(InvariantViolation { rule: "IdempotentAppend", what: format!("client {}: {what}", id.0) });
         }
         let Some(producer) = client.as_producer() else { return Ok(()) };
         let checked = self.checked.entry(id).or_default();
@@ -34,7 +38,7 @@ impl RecordLossChecker {
             if !is_known && !history.was_committed_and_removed(topic, partition, offset) {
                 let what =
                     format!("client {}: acknowledged at {offset} of {topic}-{partition}, never committed there", id.0);
-                return Err(RuleViolation { rule: RULE, what });
+                return Err(InvariantViolation { rule: RULE, what });
             }
         }
         *checked = producer.acked.len();
@@ -43,7 +47,7 @@ impl RecordLossChecker {
 }
 
 /// After healing: every leader has all records.
-pub(super) fn check_final(history: &CommittedLog, world: &World) -> Result<(), RuleViolation> {
+pub(super) fn check_final(history: &CommittedBatchHistory, world: &World) -> Result<(), InvariantViolation> {
     let Some(image) = world.nodes.values().filter_map(|node| node.broker.as_ref()).map(|broker| broker.image()).next()
     else {
         return Ok(());
@@ -57,7 +61,7 @@ pub(super) fn check_final(history: &CommittedLog, world: &World) -> Result<(), R
         let lost = required.find(|batch| !history.is_in_log(*partition, log, batch));
         if let Some(batch) = lost {
             let what = format!("{partition}: committed at {}, gone from broker {leader}", batch.header.base_offset);
-            return Err(RuleViolation { rule: RULE, what });
+            return Err(InvariantViolation { rule: RULE, what });
         }
     }
     Ok(())

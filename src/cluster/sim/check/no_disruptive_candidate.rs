@@ -1,7 +1,7 @@
 //! NoDisruptiveCandidate: a voter that was cut off from the majority does not raise the epoch, so its return does not
 //! depose the leader (KIP-996: pre-votes).
 
-use crate::sim::check::RuleViolation;
+use crate::sim::check::InvariantViolation;
 use crate::sim::world::{SimProcessState, SimStepOutcome, World};
 use kafkarium_engine::observe::{EventKind, QuorumRole};
 use kafkarium_engine::time::Instant;
@@ -21,7 +21,7 @@ pub struct PreVoteChecker {
 }
 
 impl PreVoteChecker {
-    pub(super) fn check(&mut self, world: &World, outcome: &SimStepOutcome) -> Result<(), RuleViolation> {
+    pub(super) fn check(&mut self, world: &World, outcome: &SimStepOutcome) -> Result<(), InvariantViolation> {
         let candidate_epoch = outcome.events.iter().find_map(|event| match event.kind {
             EventKind::QuorumRole { to: QuorumRole::Candidate, epoch, .. } => Some(epoch),
             _ => None,
@@ -51,7 +51,7 @@ impl PreVoteChecker {
             return Ok(());
         }
         let what = format!("broker {id} raises the epoch to {epoch}, and has reached no majority since {since}");
-        Err(RuleViolation { rule: "NoDisruptiveCandidate", what })
+        Err(InvariantViolation { rule: "NoDisruptiveCandidate", what })
     }
 }
 

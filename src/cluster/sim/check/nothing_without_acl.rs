@@ -3,7 +3,7 @@
 //!
 //! Checked on copies of the brokers when the cluster is idle, so that it does not affect the run.
 
-use crate::sim::check::RuleViolation;
+use crate::sim::check::InvariantViolation;
 use crate::sim::world::{SimBroker, SimProcessState, World};
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
@@ -22,7 +22,7 @@ const RULE: &str = "NothingWithoutAcl";
 const VERSION: i16 = 12;
 
 /// After healing: no partition is open to clients without ACLs.
-pub(super) fn check_final(world: &World) -> Result<(), RuleViolation> {
+pub(super) fn check_final(world: &World) -> Result<(), InvariantViolation> {
     for (id, node) in world.nodes.iter().filter(|(_, node)| node.power == SimProcessState::On) {
         let Some(broker) = node.broker.as_ref().filter(|broker| broker.serves_clients()) else { continue };
         let led = led_partitions(broker);
@@ -35,7 +35,7 @@ pub(super) fn check_final(world: &World) -> Result<(), RuleViolation> {
                 "broker {id} refuses a stranger {refused} times that reads and writes {} partitions",
                 led.len()
             );
-            return Err(RuleViolation { rule: RULE, what });
+            return Err(InvariantViolation { rule: RULE, what });
         }
     }
     Ok(())

@@ -2,7 +2,7 @@
 //! two members whose state the coordinator confirms, only one owns it (`NoDoubleClientAssignment` of the KIP-848
 //! model). A removed member that does not know it yet has an older generation, and cannot commit.
 
-use crate::sim::check::RuleViolation;
+use crate::sim::check::InvariantViolation;
 use crate::sim::clients::{OwnedPartitions, SimClient, SimGroupMember};
 use crate::sim::world::World;
 use kafkarium_engine::group;
@@ -10,7 +10,7 @@ use kafkarium_engine::group;
 const RULE: &str = "OneOwnerPerPartition";
 
 /// Compares the partitions that a client owns with those of all others.
-pub(super) fn check(world: &World, client: &SimClient) -> Result<(), RuleViolation> {
+pub(super) fn check(world: &World, client: &SimClient) -> Result<(), InvariantViolation> {
     let Some(one) = client.as_group_member().and_then(SimGroupMember::owned_partitions) else { return Ok(()) };
     let others = world.clients.values().filter(|other| other.id() != client.id());
     let ownerships = others.filter_map(|other| other.as_group_member()?.owned_partitions());
@@ -22,7 +22,7 @@ pub(super) fn check(world: &World, client: &SimClient) -> Result<(), RuleViolati
                 "{partition} is owned in {} by {} in generation {} and by {} in {}",
                 one.group, one.member, one.generation, other.member, other.generation
             );
-            return Err(RuleViolation { rule: RULE, what });
+            return Err(InvariantViolation { rule: RULE, what });
         }
     }
     Ok(())

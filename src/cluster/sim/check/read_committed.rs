@@ -4,7 +4,7 @@
 //! TransfersBalance: of a committed transfer both sides are read, of an aborted one none, and of one with an unknown
 //! end both or none, so the sum of all accounts never changes.
 
-use crate::sim::check::{CommittedLog, RuleViolation};
+use crate::sim::check::{CommittedBatchHistory, InvariantViolation};
 use crate::sim::clients::{SimClient, SimClientId, SimClientRole, SimConsumer, TxnRecordPayload};
 use crate::sim::world::World;
 use kafkarium_client::transaction::TransactionOutcome;
@@ -29,7 +29,7 @@ struct PartitionTxnVisibility {
 
 /// How far a reader was checked.
 #[derive(Debug, Clone, Default)]
-struct ConsumerCheckPosition {
+struct ConsumerCheckProgress {
     records: usize,
     next: BTreeMap<i32, i64>,
 }
@@ -38,16 +38,16 @@ struct ConsumerCheckPosition {
 #[derive(Debug, Clone, Default)]
 pub struct ReadCommittedChecker {
     partitions: BTreeMap<PartitionId, PartitionTxnVisibility>,
-    readers: BTreeMap<SimClientId, ConsumerCheckPosition>,
+    readers: BTreeMap<SimClientId, ConsumerCheckProgress>,
 }
 
 impl ReadCommittedChecker {
     pub(super) fn check(
         &mut self,
-        history: &CommittedLog,
+        history: &CommittedBatchHistory,
         world: &World,
         client: &SimClient,
-    ) -> Result<(), RuleViolation> {
+    ) -> Result<(), InvariantViolation> {
         let SimClientRole::Consumer(consumer) = &client.role else { return Ok(()) };
         let Some(topic) = consumer.committed_read_topic() else { return Ok(()) };
         let checked = self.readers.entry(client.id()).or_default();
@@ -69,7 +69,7 @@ impl ReadCommittedChecker {
             let expected: Vec<i64> = decided.visible_between(from, next).collect();
             if read != expected {
                 let what = format!("{id} from {from} to {next}: read {read:?}, committed is {expected:?}");
-                return Err(RuleViolation { rule: RULE, what });
+                return Err(InvariantViolation { rule: RULE, what });
             }
         }
         checked.records = consumer.checked_records.len();
@@ -78,7 +78,7 @@ impl ReadCommittedChecker {
 }
 
 impl PartitionTxnVisibility {
-    fn update(&mut self, history: &CommittedLog, world: &World, partition: PartitionId) {
+    fn update(&mut self, history: &CommittedBatchHistory, world: &World, partition: PartitionId) {
         let batches = history.batches(partition);
         for committed in batches.iter_from(self.checked_batches) {
             let header = &committed.header;
@@ -113,7 +113,7 @@ fn is_commit_marker(world: &World, partition: PartitionId, marker: &BatchHeader)
 }
 
 /// After healing, when every reader has read to the end.
-pub(super) fn check_final(world: &World) -> Result<(), RuleViolation> {
+pub(super) fn check_final(world: &World) -> Result<(), InvariantViolation> {
     let readers = world.clients.values().filter_map(|client| match &client.role {
         SimClientRole::Consumer(consumer) if consumer.committed_read_topic().is_some() => Some(consumer),
         _ => None,
@@ -124,7 +124,7 @@ pub(super) fn check_final(world: &World) -> Result<(), RuleViolation> {
     Ok(())
 }
 
-fn check_transfers(world: &World, consumer: &SimConsumer) -> Result<(), RuleViolation> {
+fn check_transfers(world: &World, consumer: &SimConsumer) -> Result<(), InvariantViolation> {
     let mut read: BTreeMap<(SimClientId, usize), Vec<i64>> = BTreeMap::new();
     for (_, _, piece) in &consumer.checked_records {
         let TxnRecordPayload::Transfer(leg) = piece else { continue };
@@ -145,7 +145,7 @@ fn check_transfers(world: &World, consumer: &SimConsumer) -> Result<(), RuleViol
             };
             if !is_right {
                 let what = format!("transfer {number} of client {} ended as {outcome:?}, read were {legs:?}", id.0);
-                return Err(RuleViolation { rule: SUM_RULE, what });
+                return Err(InvariantViolation { rule: SUM_RULE, what });
             }
         }
     }

@@ -2,7 +2,7 @@
 //! batches on the disk, and compared when a replica becomes the leader and after a truncation. Metadata is applied from
 //! the first record on, and compared when the cluster is idle (redpanda#31483).
 
-use crate::sim::check::RuleViolation;
+use crate::sim::check::InvariantViolation;
 use crate::sim::world::{SimBroker, SimStepOutcome, World};
 use kafkarium_engine::config::TopicConfig;
 use kafkarium_engine::controller::image::{MetadataDelta, MetadataImage};
@@ -15,7 +15,7 @@ use kafkarium_protocol::records;
 
 const RULE: &str = "ReplayEqualsLive";
 
-pub(super) fn check(world: &World, outcome: &SimStepOutcome) -> Result<(), RuleViolation> {
+pub(super) fn check(world: &World, outcome: &SimStepOutcome) -> Result<(), InvariantViolation> {
     let Some(id) = outcome.stepped else { return Ok(()) };
     for event in &outcome.events {
         match event.kind {
@@ -29,7 +29,7 @@ pub(super) fn check(world: &World, outcome: &SimStepOutcome) -> Result<(), RuleV
 }
 
 /// All replicas of all brokers, and their metadata.
-pub(super) fn check_all(world: &World) -> Result<(), RuleViolation> {
+pub(super) fn check_all(world: &World) -> Result<(), InvariantViolation> {
     for (id, node) in &world.nodes {
         let Some(broker) = &node.broker else { continue };
         for (partition, _, _) in broker.image().partitions() {
@@ -40,7 +40,7 @@ pub(super) fn check_all(world: &World) -> Result<(), RuleViolation> {
     Ok(())
 }
 
-fn check_producers(world: &World, id: BrokerId, partition: PartitionId) -> Result<(), RuleViolation> {
+fn check_producers(world: &World, id: BrokerId, partition: PartitionId) -> Result<(), InvariantViolation> {
     let node = &world.nodes[&id];
     if node.disk.fault().is_some() {
         // Nothing can be read there.
@@ -54,7 +54,7 @@ fn check_producers(world: &World, id: BrokerId, partition: PartitionId) -> Resul
         Ok(replayed) => replayed,
         // Damage that no reader has found yet.
         Err(error) if error.damaged.is_some() => return Ok(()),
-        Err(error) => return Err(RuleViolation { rule: RULE, what: format!("broker {id}: {error}") }),
+        Err(error) => return Err(InvariantViolation { rule: RULE, what: format!("broker {id}: {error}") }),
     };
     // Compaction keeps the batch of a producer's last record, but can remove its latest timestamp, as in Kafka. That
     // only changes when the producer expires.
@@ -70,13 +70,13 @@ fn check_producers(world: &World, id: BrokerId, partition: PartitionId) -> Resul
         return Ok(());
     }
     let what = format!("{partition} on broker {id}: producers are {live:?}, the log says {replayed:?}");
-    Err(RuleViolation { rule: RULE, what })
+    Err(InvariantViolation { rule: RULE, what })
 }
 
 /// A log that begins with a snapshot is not replayed: its beginning is gone.
-fn check_metadata(id: BrokerId, node: &SimBroker, live: &MetadataImage) -> Result<(), RuleViolation> {
+fn check_metadata(id: BrokerId, node: &SimBroker, live: &MetadataImage) -> Result<(), InvariantViolation> {
     let Some(log) = node.disk.log(LogId::METADATA).filter(|log| log.start_offset == 0) else { return Ok(()) };
-    let broken = |what: String| RuleViolation { rule: RULE, what: format!("metadata on broker {id}: {what}") };
+    let broken = |what: String| InvariantViolation { rule: RULE, what: format!("metadata on broker {id}: {what}") };
     let (mut image, mut delta) = (MetadataImage::default(), MetadataDelta::default());
     for batch in log.batches.iter().filter(|batch| batch.header.next_offset() <= live.end_offset) {
         let decoded = records::decode(batch).map_err(|error| broken(error.to_string()))?;

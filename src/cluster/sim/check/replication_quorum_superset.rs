@@ -2,7 +2,7 @@
 //! every replica that the controller counts as in sync (`ReplicationQuorumSuperset` of the KIP-966 model). Checked when
 //! a high watermark or the metadata has changed.
 
-use crate::sim::check::RuleViolation;
+use crate::sim::check::InvariantViolation;
 use crate::sim::check::committed_metadata::CommittedMetadata;
 use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_engine::observe::{BrokerSnapshotScope, EventKind, ReplicaRole};
@@ -15,7 +15,7 @@ pub(super) fn check(
     world: &World,
     outcome: &SimStepOutcome,
     metadata_changed: bool,
-) -> Result<(), RuleViolation> {
+) -> Result<(), InvariantViolation> {
     if metadata_changed {
         for (id, _, state) in metadata.image().partitions() {
             if let Some(leader) = state.leader {
@@ -37,7 +37,7 @@ fn check_leader(
     world: &World,
     leader: BrokerId,
     id: PartitionId,
-) -> Result<(), RuleViolation> {
+) -> Result<(), InvariantViolation> {
     let (Some(state), node) = (metadata.partition(id), &world.nodes[&leader]) else { return Ok(()) };
     let Some(broker) = node.broker.as_ref() else { return Ok(()) };
     let scope = BrokerSnapshotScope { partitions: Some(vec![id]), ..BrokerSnapshotScope::default() };
@@ -49,7 +49,7 @@ fn check_leader(
                 "{id}: the controller counts {:?} as in sync, leader {leader} waits for {:?} and not for {member}",
                 state.isr, replica.maximal_isr
             );
-            return Err(RuleViolation { rule: RULE, what });
+            return Err(InvariantViolation { rule: RULE, what });
         }
     }
     Ok(())

@@ -7,7 +7,7 @@
 //! in the newest metadata count. An acknowledgement without a response may or may not be stored, and so may one of
 //! records that the leader delivered in an earlier epoch.
 
-use crate::sim::check::{CommittedLog, RuleViolation};
+use crate::sim::check::{CommittedBatchHistory, InvariantViolation};
 use crate::sim::clients::{SimClient, SimClientId, SimShareMember};
 use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_client::metadata::TopicPartition;
@@ -97,7 +97,7 @@ impl ShareGroupChecker {
     }
 
     /// Checks a member's new deliveries and acknowledgements.
-    pub(super) fn check_member(&mut self, world: &World, client: &SimClient) -> Result<(), RuleViolation> {
+    pub(super) fn check_member(&mut self, world: &World, client: &SimClient) -> Result<(), InvariantViolation> {
         let Some(member) = client.as_share_member() else { return Ok(()) };
         let (delivered_count, settled_count) = self.checked.get(&client.id()).copied().unwrap_or_default();
         for delivery in &member.delivered[delivered_count..] {
@@ -123,7 +123,7 @@ impl ShareGroupChecker {
                 };
                 if is_again {
                     let what = format!("the record at {offset} of {} is accepted twice", delivery.partition);
-                    return Err(RuleViolation { rule: ACCEPTED_ONCE, what });
+                    return Err(InvariantViolation { rule: ACCEPTED_ONCE, what });
                 }
             }
         }
@@ -137,7 +137,7 @@ impl ShareGroupChecker {
         client: &SimClient,
         member: &SimShareMember,
         delivery: &AcquiredOffsetRange,
-    ) -> Result<(), RuleViolation> {
+    ) -> Result<(), InvariantViolation> {
         let partition_key = partition_id(delivery);
         if !self.terms.contains_key(&(delivery.broker, partition_key)) {
             self.record_term(world, delivery.broker, partition_key);
@@ -155,7 +155,7 @@ impl ShareGroupChecker {
         if let Some(offset) = again {
             let what =
                 format!("the record at {offset} of {} is given out although it was accepted", delivery.partition);
-            return Err(RuleViolation { rule: ACCEPTED_ONCE, what });
+            return Err(InvariantViolation { rule: ACCEPTED_ONCE, what });
         }
         let now_ms = world.now.as_millis();
         let others = std::iter::once(client).chain(world.clients.values().filter(|other| other.id() != client.id()));
@@ -179,7 +179,7 @@ impl ShareGroupChecker {
                 let (partition, id, first, last) = (&delivery.partition, other.id().0, held.first, held.last);
                 let what =
                     format!("client {id} has {first} to {last} of {partition}, and client {} too", client.id().0);
-                return Err(RuleViolation { rule: ONE_MEMBER, what });
+                return Err(InvariantViolation { rule: ONE_MEMBER, what });
             }
         }
         Ok(())
@@ -195,7 +195,7 @@ impl ShareGroupChecker {
     }
 
     /// After healing, when every group is done with all records.
-    pub(super) fn check_final(&self, history: &CommittedLog) -> Result<(), RuleViolation> {
+    pub(super) fn check_final(&self, history: &CommittedBatchHistory) -> Result<(), InvariantViolation> {
         for ((group, partition), records) in &self.partitions {
             let Some(first) = records.first else { continue };
             let topics: BTreeSet<TopicId> = history.topic_ids_by_name(&partition.topic).collect();
@@ -205,7 +205,7 @@ impl ShareGroupChecker {
                 let is_done = |offset: &i64| records.accepted.contains_key(offset) || records.unknown.contains(offset);
                 if let Some(offset) = offsets.filter(|offset| *offset >= first).find(|offset| !is_done(offset)) {
                     let what = format!("no member of {group} ever accepted the record at {offset} of {partition}");
-                    return Err(RuleViolation { rule: ACCEPTED_ONCE, what });
+                    return Err(InvariantViolation { rule: ACCEPTED_ONCE, what });
                 }
             }
         }

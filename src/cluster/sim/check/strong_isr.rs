@@ -4,7 +4,7 @@
 
 use crate::sim::check::committed_metadata::CommittedMetadata;
 use crate::sim::check::history::NewlyCommittedBatches;
-use crate::sim::check::{CommittedLog, RuleViolation};
+use crate::sim::check::{CommittedBatchHistory, InvariantViolation};
 use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_engine::observe::EventKind;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
@@ -22,11 +22,11 @@ impl StrongIsrChecker {
     pub(super) fn check(
         &mut self,
         metadata: &CommittedMetadata,
-        history: &CommittedLog,
+        history: &CommittedBatchHistory,
         world: &World,
         outcome: &SimStepOutcome,
         new_commits: &[NewlyCommittedBatches],
-    ) -> Result<(), RuleViolation> {
+    ) -> Result<(), InvariantViolation> {
         for event in &outcome.events {
             if let (EventKind::Registered { .. }, Some(broker)) = (&event.kind, outcome.stepped) {
                 self.registered_after.insert(broker, world.nodes[&broker].power_losses);
@@ -55,7 +55,7 @@ impl StrongIsrChecker {
                     let what = format!(
                         "{partition}: committed at {offset} by broker {leader}, but {member} in the ISR lacks it"
                     );
-                    return Err(RuleViolation { rule: "StrongIsr", what });
+                    return Err(InvariantViolation { rule: "StrongIsr", what });
                 }
             }
         }

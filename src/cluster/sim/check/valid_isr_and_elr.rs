@@ -1,7 +1,7 @@
 //! ValidIsrAndElr (`observer/rules/valid_isr_and_elr.rs`): checked for every partition after each decision of the
 //! controller; and a broker that returns after an unclean stop is in neither ISR nor ELR (KIP-966).
 
-use crate::sim::check::RuleViolation;
+use crate::sim::check::InvariantViolation;
 use crate::sim::check::committed_metadata::CommittedMetadata;
 use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_engine::controller::image::MetadataImage;
@@ -41,7 +41,7 @@ impl IsrElrChecker {
         metadata: &CommittedMetadata,
         before: &MetadataImage,
         stepped: Option<BrokerId>,
-    ) -> Result<(), RuleViolation> {
+    ) -> Result<(), InvariantViolation> {
         let image = metadata.image();
         let Some(cluster) = stepped.map(|id| &world.nodes[&id].config.cluster) else { return Ok(()) };
         let restarted: Vec<BrokerId> = image

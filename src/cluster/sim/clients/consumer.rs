@@ -2,7 +2,7 @@
 //!
 //! When the producers have ended, it reads until the ledger has seen every acknowledged record.
 
-use super::{BankTransferLeg, ClientContext, ProcessorOutput};
+use super::{BankTransferLeg, ClientContext, ProcessedRecordId};
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, StartOffset};
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::ledger::position_tracker::ConsumerPositionTracker;
@@ -40,7 +40,7 @@ pub enum TxnRecordPayload {
     /// One side of a transfer.
     Transfer(BankTransferLeg),
     /// The result of another record.
-    Processed(ProcessorOutput),
+    Processed(ProcessedRecordId),
 }
 
 /// A simulated consumer without a group that reports what it reads to the ledger.
@@ -123,7 +123,7 @@ impl SimConsumer {
                 let value = read.record.value.as_deref()?;
                 let checked = BankTransferLeg::decode(value)
                     .map(TxnRecordPayload::Transfer)
-                    .or_else(|| ProcessorOutput::decode(value).map(TxnRecordPayload::Processed))?;
+                    .or_else(|| ProcessedRecordId::decode(value).map(TxnRecordPayload::Processed))?;
                 Some((read.partition.partition, read.record.offset, checked))
             });
             self.checked_records.extend(checked_records);

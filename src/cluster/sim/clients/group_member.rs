@@ -81,7 +81,7 @@ pub struct SimMemberConfig {
 
 /// A committed offset that a member knows.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ObservedCommit {
+pub struct ObservedOffsetCommit {
     pub partition: TopicPartition,
     /// The member's generation or epoch.
     pub generation: i32,
@@ -104,7 +104,7 @@ pub struct OwnedPartitions<'a> {
 }
 
 #[derive(Debug, Clone)]
-enum GroupMemberClient {
+enum SimMemberWorker {
     Consumer(Box<GroupConsumer>),
     Processor(Box<TransactionalProcessor>),
 }
@@ -116,7 +116,7 @@ pub struct SimGroupMember {
     pub config: SimMemberConfig,
     client: SimClientId,
     rng: Prng,
-    worker: Option<GroupMemberClient>,
+    worker: Option<SimMemberWorker>,
     /// How often it has started.
     starts: u32,
     /// When it joins or leaves next.
@@ -131,7 +131,7 @@ pub struct SimGroupMember {
     quiet_since: Option<Instant>,
     pub(super) violation: Option<String>,
     /// The committed offsets that it got, in order.
-    pub known_offsets: Vec<ObservedCommit>,
+    pub known_offsets: Vec<ObservedOffsetCommit>,
     known: BTreeMap<TopicPartition, i64>,
     /// How many records it has taken.
     pub records: u64,
@@ -186,15 +186,15 @@ impl SimGroupMember {
 
     fn consumer(&self) -> Option<&GroupConsumer> {
         match self.worker.as_ref()? {
-            GroupMemberClient::Consumer(consumer) => Some(consumer),
-            GroupMemberClient::Processor(processor) => Some(&processor.consumer),
+            SimMemberWorker::Consumer(consumer) => Some(consumer),
+            SimMemberWorker::Processor(processor) => Some(&processor.consumer),
         }
     }
 
     pub(super) fn client_mut(&mut self) -> Option<&mut dyn Client> {
         match self.worker.as_mut()? {
-            GroupMemberClient::Consumer(consumer) => Some(consumer.as_mut()),
-            GroupMemberClient::Processor(processor) => Some(processor.as_mut()),
+            SimMemberWorker::Consumer(consumer) => Some(consumer.as_mut()),
+            SimMemberWorker::Processor(processor) => Some(processor.as_mut()),
         }
     }
 
@@ -236,8 +236,8 @@ impl SimGroupMember {
             let is_at_end = consumer.is_at_end() && consumer.is_transaction_free_since(settled_ms);
             let is_at_end = consumer.member().owned_partitions().is_empty() || is_at_end;
             let is_idle = match self.worker.as_ref()? {
-                GroupMemberClient::Consumer(consumer) => consumer.member().is_committed(),
-                GroupMemberClient::Processor(processor) => processor.is_idle(),
+                SimMemberWorker::Consumer(consumer) => consumer.member().is_committed(),
+                SimMemberWorker::Processor(processor) => processor.is_idle(),
             };
             Some(!(is_in && is_at_end && is_idle && self.works_until.is_none()))
         };
@@ -263,13 +263,13 @@ impl SimGroupMember {
         }
         if self.works_until.is_some_and(|at| at <= now) {
             self.works_until = None;
-            if let Some(GroupMemberClient::Consumer(consumer)) = &mut self.worker {
+            if let Some(SimMemberWorker::Consumer(consumer)) = &mut self.worker {
                 consumer.mark_processed();
             }
         }
         if self.works_until.is_none()
             && !self.is_leaving
-            && let Some(GroupMemberClient::Processor(processor)) = &mut self.worker
+            && let Some(SimMemberWorker::Processor(processor)) = &mut self.worker
         {
             processor.begin_transaction(cx.wall);
         }
@@ -277,10 +277,8 @@ impl SimGroupMember {
 
     fn leave_group(&mut self, now: Instant) {
         match &mut self.worker {
-            Some(GroupMemberClient::Consumer(consumer)) => consumer.leave(now.as_millis(), LEAVE_TIMEOUT_MS),
-            Some(GroupMemberClient::Processor(processor)) => {
-                processor.consumer.leave(now.as_millis(), LEAVE_TIMEOUT_MS)
-            }
+            Some(SimMemberWorker::Consumer(consumer)) => consumer.leave(now.as_millis(), LEAVE_TIMEOUT_MS),
+            Some(SimMemberWorker::Processor(processor)) => processor.consumer.leave(now.as_millis(), LEAVE_TIMEOUT_MS),
             None => {}
         }
     }
@@ -317,7 +315,7 @@ impl SimGroupMember {
             self.next_change_at = now.plus_millis(membership_ms).min(self.config.until);
             match &mut self.worker {
                 // A member that has not finished leaving loses its connections.
-                Some(GroupMemberClient::Consumer(consumer)) if !self.is_leaving && self.rng.chance(1, 2) => {
+                Some(SimMemberWorker::Consumer(consumer)) if !self.is_leaving && self.rng.chance(1, 2) => {
                     consumer.leave(now.as_millis(), LEAVE_TIMEOUT_MS);
                     self.is_leaving = true;
                 }
@@ -328,7 +326,7 @@ impl SimGroupMember {
         }
     }
 
-    fn build_client(&mut self) -> GroupMemberClient {
+    fn build_client(&mut self) -> SimMemberWorker {
         self.starts += 1;
         let config = &self.config;
         let protocol = match config.rebalance_protocol {
@@ -362,7 +360,7 @@ impl SimGroupMember {
         };
         let consumer = GroupConsumer::new(member, options);
         match &config.output {
-            None => GroupMemberClient::Consumer(Box::new(consumer)),
+            None => SimMemberWorker::Consumer(Box::new(consumer)),
             Some((topic, partitions)) => {
                 let options = TxnProducerOptions {
                     transactional_id: format!("{}-{}", config.group, self.client.0),
@@ -370,7 +368,7 @@ impl SimGroupMember {
                     request_timeout_ms: REQUEST_TIMEOUT_MS,
                     retry_backoff_ms: 50,
                 };
-                GroupMemberClient::Processor(Box::new(TransactionalProcessor::new(
+                SimMemberWorker::Processor(Box::new(TransactionalProcessor::new(
                     consumer,
                     options,
                     config.group.clone(),
@@ -388,7 +386,7 @@ impl SimGroupMember {
         let can_take = self.works_until.is_none() && !self.is_leaving;
         let Some(worker) = &mut self.worker else { return };
         let (events, errors, taken) = match worker {
-            GroupMemberClient::Consumer(consumer) => {
+            SimMemberWorker::Consumer(consumer) => {
                 let (events, errors) = (consumer.take_events(), consumer.take_errors());
                 let taken: Vec<ConsumerRecord> = if can_take { consumer.take_records(100) } else { Vec::new() };
                 if can_take && taken.is_empty() {
@@ -397,7 +395,7 @@ impl SimGroupMember {
                 }
                 (events, errors, taken.len())
             }
-            GroupMemberClient::Processor(processor) => {
+            SimMemberWorker::Processor(processor) => {
                 let ((events, has_lost), errors) = (processor.take_events(), processor.consumer.take_errors());
                 let must_restart = processor.collect_outcome(trace) || has_lost;
                 let taken = if can_take && !must_restart { processor.load_batch() } else { 0 };
@@ -452,7 +450,12 @@ impl SimGroupMember {
                         let fetched =
                             self.consumer().and_then(|consumer| consumer.member().last_fetched_commit(&partition));
                         let offset = fetched.filter(|offset| *offset >= 0);
-                        self.known_offsets.push(ObservedCommit { partition, generation, offset, is_fetched: true });
+                        self.known_offsets.push(ObservedOffsetCommit {
+                            partition,
+                            generation,
+                            offset,
+                            is_fetched: true,
+                        });
                     }
                 }
                 MembershipEvent::Revoked(partitions) | MembershipEvent::Lost(partitions) => {
@@ -462,14 +465,14 @@ impl SimGroupMember {
             }
         }
         let committed: Vec<(TopicPartition, i64)> = match &mut self.worker {
-            Some(GroupMemberClient::Consumer(consumer)) => consumer
+            Some(SimMemberWorker::Consumer(consumer)) => consumer
                 .member()
                 .committed_offsets()
                 .map(|(partition, position)| (partition.clone(), position.offset))
                 .collect(),
-            Some(GroupMemberClient::Processor(processor)) => {
+            Some(SimMemberWorker::Processor(processor)) => {
                 let Some((generation, positions)) = processor.take_committed_offsets() else { return };
-                let known_offsets = positions.into_iter().map(|(partition, position)| ObservedCommit {
+                let known_offsets = positions.into_iter().map(|(partition, position)| ObservedOffsetCommit {
                     partition,
                     generation,
                     offset: Some(position.offset),
@@ -483,7 +486,7 @@ impl SimGroupMember {
         self.known.retain(|partition, _| committed.iter().any(|(known, _)| known == partition));
         for (partition, offset) in committed {
             if self.known.insert(partition.clone(), offset) != Some(offset) {
-                self.known_offsets.push(ObservedCommit {
+                self.known_offsets.push(ObservedOffsetCommit {
                     partition,
                     generation,
                     offset: Some(offset),

@@ -21,9 +21,9 @@ mod transfer_producer;
 
 pub use commanded::{SimOneShotProducer, SimWorkloadClient};
 pub use consumer::{SimConsumer, SimConsumerConfig, TxnRecordPayload};
-pub use group_member::{ObservedCommit, OwnedPartitions, RebalanceProtocol, SimGroupMember, SimMemberConfig};
+pub use group_member::{ObservedOffsetCommit, OwnedPartitions, RebalanceProtocol, SimGroupMember, SimMemberConfig};
 pub use operator::{SimAdminClient, SimAdminConfig};
-pub use processor::ProcessorOutput;
+pub use processor::ProcessedRecordId;
 pub use producer::{AckedBatch, SimProducer, SimProducerConfig};
 pub use random_committer::RandomOffsetCommitter;
 pub use share_member::{ShareMemberConfig, SimShareMember};

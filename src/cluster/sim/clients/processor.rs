@@ -24,21 +24,21 @@ const RECORDS_MAX: usize = 40;
 
 /// The result of a record, as it is read back.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct ProcessorOutput {
+pub struct ProcessedRecordId {
     /// The record's partition.
     pub partition: i32,
     pub offset: i64,
 }
 
-impl ProcessorOutput {
+impl ProcessedRecordId {
     fn encode(self) -> Bytes {
         Bytes::from(format!("done {} {}", self.partition, self.offset))
     }
 
     /// Reads a result; `None` for anything else.
-    pub fn decode(value: &[u8]) -> Option<ProcessorOutput> {
+    pub fn decode(value: &[u8]) -> Option<ProcessedRecordId> {
         let mut fields = std::str::from_utf8(value).ok()?.strip_prefix("done ")?.split(' ');
-        Some(ProcessorOutput { partition: fields.next()?.parse().ok()?, offset: fields.next()?.parse().ok()? })
+        Some(ProcessedRecordId { partition: fields.next()?.parse().ok()?, offset: fields.next()?.parse().ok()? })
     }
 }
 
@@ -154,7 +154,7 @@ impl TransactionalProcessor {
         for read in &self.batch {
             let position = OffsetAndEpoch { offset: read.record.offset + 1, leader_epoch: read.leader_epoch };
             positions.insert(read.partition.clone(), position);
-            let done = ProcessorOutput { partition: read.partition.partition, offset: read.record.offset };
+            let done = ProcessedRecordId { partition: read.partition.partition, offset: read.record.offset };
             let to = (i64::from(done.partition) + done.offset).rem_euclid(i64::from(self.output.1));
             records.push(ProducerRecord {
                 topic: self.output.0.clone(),

@@ -4,8 +4,8 @@ use crate::sim::faults::links::{MIN_EXTRA_DELAY, SimLinkFault};
 use crate::sim::faults::{SimDiskFault, SimFault, corruption};
 use kafkarium_command::values::{ApiKeyArg, ByteRate, ByteSize, LinkSelector, Percentage, SkewMillis};
 use kafkarium_command::{
-    BrokerSelector, ClockCommand, ClockSkew, Command, DiskCommand, DropMessageCommand, LinkCommand, MessageSelector,
-    RequestOrResponse,
+    BrokerSelector, ClockCommand, ClockSkewArgs, Command, DiskCommand, DropMessageCommand, LinkCommand,
+    MessageSelector, RequestOrResponse,
 };
 use kafkarium_protocol::ids::BrokerId;
 use std::time::Duration;
@@ -58,7 +58,7 @@ fn to_command(fault: SimFault, brokers: i32) -> Command {
             Command::Drop(DropMessageCommand::Next { traffic, broker: Some(broker), count: 1 })
         }
         SimFault::Skew(id, millis) => {
-            Command::Clock(ClockCommand::Skew(ClockSkew { brokers: who(id), skew: SkewMillis { millis } }))
+            Command::Clock(ClockCommand::Skew(ClockSkewArgs { brokers: who(id), skew: SkewMillis { millis } }))
         }
         SimFault::KillAll => Command::Kill { who: BrokerSelector::Ids(all()) },
     }

@@ -9,7 +9,7 @@
 use crate::sim::faults::{
     FaultPlan, SimDiskFault, SimFault, corruption, has_complete_replica_without, is_healthy_except, links,
 };
-use crate::sim::world::disk::DiskFailure;
+use crate::sim::world::disk::DiskFailureMode;
 use crate::sim::world::{SimProcessState, World};
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
@@ -28,7 +28,7 @@ const SLOW_US_MAX: u64 = 500_000;
 
 /// The classes of disk faults that a seed may turn off.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct DiskSwarm {
+pub struct EnabledDiskFaults {
     /// Slow disks.
     pub slow: bool,
     /// Full disks.
@@ -40,12 +40,12 @@ pub struct DiskSwarm {
     pub damaged_tails: bool,
 }
 
-impl DiskSwarm {
+impl EnabledDiskFaults {
     /// A seed's choice.
-    pub fn random(rng: &mut Prng) -> DiskSwarm {
+    pub fn random(rng: &mut Prng) -> EnabledDiskFaults {
         let is_there = rng.chance(2, 3);
         let mut on = || is_there && rng.chance(1, 2);
-        DiskSwarm { slow: on(), full: on(), failing: on(), torn_writes: on(), damaged_tails: on() }
+        EnabledDiskFaults { slow: on(), full: on(), failing: on(), torn_writes: on(), damaged_tails: on() }
     }
 }
 
@@ -54,7 +54,7 @@ pub(in crate::sim) fn plan_faults(
     plan: &mut FaultPlan,
     mut rng: Prng,
     brokers: &[BrokerId],
-    swarm: DiskSwarm,
+    swarm: EnabledDiskFaults,
     from: Instant,
     until: Instant,
 ) {
@@ -103,8 +103,8 @@ pub(in crate::sim) fn inject(world: &mut World, broker: BrokerId, fault: SimDisk
     let Some(node) = world.nodes.get_mut(&broker) else { return };
     match fault {
         SimDiskFault::Slow(us) => node.write_delay = Duration::from_micros(us),
-        SimDiskFault::Full => node.disk.set_fault(Some(DiskFailure::Full)),
-        SimDiskFault::Fail => node.disk.set_fault(Some(DiskFailure::Failing)),
+        SimDiskFault::Full => node.disk.set_fault(Some(DiskFailureMode::Full)),
+        SimDiskFault::Fail => node.disk.set_fault(Some(DiskFailureMode::Failing)),
         SimDiskFault::DamageTail => {
             // A broker that runs has already read its disk.
             if node.power == SimProcessState::Off && node.damage_tail() == Some(true) {
@@ -135,7 +135,7 @@ mod tests {
 
     const BROKERS: [BrokerId; 3] = [BrokerId(1), BrokerId(2), BrokerId(3)];
 
-    fn planned_faults(swarm: DiskSwarm) -> Vec<SimFault> {
+    fn planned_faults(swarm: EnabledDiskFaults) -> Vec<SimFault> {
         let mut plan = FaultPlan::default();
         plan_faults(&mut plan, Prng::new(1), &BROKERS, swarm, Instant::ZERO, Instant::from_millis(60_000));
         plan.faults.into_iter().map(|(_, fault)| fault).collect()
@@ -143,11 +143,11 @@ mod tests {
 
     #[test]
     fn a_class_that_is_off_is_not_drawn() {
-        assert!(planned_faults(DiskSwarm { torn_writes: true, ..DiskSwarm::default() }).is_empty());
-        let slow = planned_faults(DiskSwarm { slow: true, ..DiskSwarm::default() });
+        assert!(planned_faults(EnabledDiskFaults { torn_writes: true, ..EnabledDiskFaults::default() }).is_empty());
+        let slow = planned_faults(EnabledDiskFaults { slow: true, ..EnabledDiskFaults::default() });
         let is_slow = |fault: &SimFault| matches!(fault, SimFault::Disk(_, SimDiskFault::Slow(_) | SimDiskFault::Heal));
         assert!(!slow.is_empty() && slow.iter().all(is_slow));
-        let full = planned_faults(DiskSwarm { full: true, ..DiskSwarm::default() });
+        let full = planned_faults(EnabledDiskFaults { full: true, ..EnabledDiskFaults::default() });
         assert_eq!(
             full.iter().filter(|fault| matches!(fault, SimFault::Disk(_, SimDiskFault::Full))).count() * 3,
             full.len()

@@ -1,7 +1,7 @@
 //! Adds the faults of the nemesis and of its scenarios to a running simulation and to its plan.
 
 use crate::sim::faults::{FaultPlan, SimFault};
-use crate::sim::world::{SimEvent, World};
+use crate::sim::world::{ScheduledSimEvent, World};
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
@@ -29,7 +29,7 @@ impl FaultInjector<'_> {
     }
 
     pub fn schedule(&mut self, at: Instant, fault: SimFault) {
-        self.world.schedule(at, SimEvent::Fault(Arc::new(fault)));
+        self.world.schedule(at, ScheduledSimEvent::Fault(Arc::new(fault)));
         self.plan.faults.push((at, fault));
     }
 

@@ -71,7 +71,7 @@ pub enum SimLinkFault {
 
 /// The classes of these faults that a seed may turn off.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct LinkSwarm {
+pub struct EnabledLinkFaults {
     /// Late messages.
     pub late: bool,
     /// Lost messages.
@@ -90,12 +90,12 @@ pub struct LinkSwarm {
     pub process_kills: bool,
 }
 
-impl LinkSwarm {
+impl EnabledLinkFaults {
     /// A seed's choice.
-    pub fn random(rng: &mut Prng) -> LinkSwarm {
+    pub fn random(rng: &mut Prng) -> EnabledLinkFaults {
         let is_there = rng.chance(1, 2);
         let mut on = || is_there && rng.chance(1, 2);
-        LinkSwarm {
+        EnabledLinkFaults {
             late: on(),
             lossy: on(),
             held: on(),
@@ -123,7 +123,7 @@ pub(in crate::sim) fn plan_faults(
     plan: &mut FaultPlan,
     mut rng: Prng,
     brokers: &[BrokerId],
-    swarm: LinkSwarm,
+    swarm: EnabledLinkFaults,
     from: Instant,
     until: Instant,
 ) {
@@ -169,7 +169,7 @@ pub(in crate::sim) fn plan_faults(
 }
 
 /// The faults that a seed's classes allow.
-fn candidate_faults(swarm: LinkSwarm, rng: &mut Prng) -> Vec<FaultCandidate> {
+fn candidate_faults(swarm: EnabledLinkFaults, rng: &mut Prng) -> Vec<FaultCandidate> {
     let late = SimLinkFault::Late(rng.next_between(DELAY_US_MIN, DELAY_US_MAX));
     let lossy = SimLinkFault::Lose(u32::try_from(rng.next_between(LOSS_MIN, LOSS_MAX)).expect("less than a million"));
     let narrow = SimLinkFault::Narrow(rng.next_between(BANDWIDTH_MIN, BANDWIDTH_MAX));

@@ -15,10 +15,10 @@ pub mod network_partitions;
 pub mod repeated;
 mod scenarios;
 
-use crate::sim::faults::disks::DiskSwarm;
-use crate::sim::faults::links::{LinkSwarm, SimLinkFault};
-use crate::sim::world::disk::{DiskDamageKind, DiskFailure};
-use crate::sim::world::{self, SimBroker, SimEvent, SimProcessState, SimStepOutcome, World};
+use crate::sim::faults::disks::EnabledDiskFaults;
+use crate::sim::faults::links::{EnabledLinkFaults, SimLinkFault};
+use crate::sim::world::disk::{DiskDamageKind, DiskFailureMode};
+use crate::sim::world::{self, ScheduledSimEvent, SimBroker, SimProcessState, SimStepOutcome, World};
 use kafka_protocol::messages::ApiKey;
 use kafkarium_command::link_faults::{Link, LinkFaults};
 use kafkarium_engine::broker::Broker;
@@ -106,9 +106,9 @@ pub struct Swarm {
     /// Cuts and heals.
     pub cuts: bool,
     pub slow_links: bool,
-    pub disks: DiskSwarm,
+    pub disks: EnabledDiskFaults,
     /// Links, single messages, clocks, and the whole process.
-    pub links: LinkSwarm,
+    pub links: EnabledLinkFaults,
 }
 
 impl Swarm {
@@ -122,8 +122,8 @@ impl Swarm {
             suspends: on(),
             cuts: on(),
             slow_links: on(),
-            disks: DiskSwarm::default(),
-            links: LinkSwarm::default(),
+            disks: EnabledDiskFaults::default(),
+            links: EnabledLinkFaults::default(),
         }
     }
 }
@@ -174,7 +174,7 @@ impl FaultPlan {
     /// Schedules it in a simulated cluster.
     pub fn schedule(&self, world: &mut World) {
         for (at, fault) in &self.faults {
-            world.schedule(*at, SimEvent::Fault(Arc::new(*fault)));
+            world.schedule(*at, ScheduledSimEvent::Fault(Arc::new(*fault)));
         }
     }
 }
@@ -230,10 +230,10 @@ fn inject_if_allowed(world: &mut World, fault: &SimFault) -> SimStepOutcome {
         return SimStepOutcome::default();
     }
     world.trace.add_line(world.now, format_args!("fault {line}"));
-    let before = FaultTargetState::capture(world);
+    let before = FaultStateSnapshot::capture(world);
     let outcome = apply_fault(world, fault);
     // Faults without an effect do not count; a dropped message takes effect only later.
-    if matches!(fault, SimFault::DropNext { .. }) || before != FaultTargetState::capture(world) {
+    if matches!(fault, SimFault::DropNext { .. }) || before != FaultStateSnapshot::capture(world) {
         *world.counts.entry(summary_label(fault)).or_default() += 1;
     }
     outcome
@@ -241,14 +241,14 @@ fn inject_if_allowed(world: &mut World, fault: &SimFault) -> SimStepOutcome {
 
 /// What faults change.
 #[derive(PartialEq)]
-struct FaultTargetState {
-    brokers: Vec<BrokerFaultTargetState>,
+struct FaultStateSnapshot {
+    brokers: Vec<BrokerFaultSnapshot>,
     network: Vec<(Link, bool, u64)>,
     links: Vec<(Link, LinkFaults)>,
 }
 
 #[derive(PartialEq)]
-struct BrokerFaultTargetState {
+struct BrokerFaultSnapshot {
     power: SimProcessState,
     incarnation: u32,
     is_shutting_down: bool,
@@ -256,12 +256,12 @@ struct BrokerFaultTargetState {
     power_losses: u32,
     skew_ms: i64,
     write_delay: Duration,
-    disk: Option<DiskFailure>,
+    disk: Option<DiskFailureMode>,
 }
 
-impl FaultTargetState {
-    fn capture(world: &World) -> FaultTargetState {
-        let broker = |node: &SimBroker| BrokerFaultTargetState {
+impl FaultStateSnapshot {
+    fn capture(world: &World) -> FaultStateSnapshot {
+        let broker = |node: &SimBroker| BrokerFaultSnapshot {
             power: node.power,
             incarnation: node.incarnation,
             is_shutting_down: node.broker.as_ref().is_some_and(Broker::is_shutting_down),
@@ -271,7 +271,7 @@ impl FaultTargetState {
             write_delay: node.write_delay,
             disk: node.disk.fault(),
         };
-        FaultTargetState {
+        FaultStateSnapshot {
             brokers: world.nodes.values().map(broker).collect(),
             network: world.network.faulty_links().map(|(ends, link)| (ends, link.is_cut, link.delay_us_max)).collect(),
             links: world.links.faulty_links().collect(),

@@ -8,7 +8,7 @@
 use super::{InteractiveSim, NORMAL_SPEED};
 use crate::sim::run::SimRun;
 use crate::sim::run::timeline::SimTimeline;
-use kafkarium_command::{Command, Reply, RunLimit};
+use kafkarium_command::{ClockRunLimit, Command, Reply};
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::view::{LessonAction, LessonView};
 use std::time::Duration;
@@ -95,7 +95,7 @@ impl InteractiveSim {
     pub(super) fn admit_command(&mut self, command: &Command) -> Result<(), Reply> {
         let Some(lesson) = &mut self.lesson else { return Ok(()) };
         let is_clock = matches!(command, Command::Pause | Command::Speed { .. } | Command::Break { .. });
-        let resumes = matches!(command, Command::Run { far: RunLimit::Unlimited });
+        let resumes = matches!(command, Command::Run { far: ClockRunLimit::Unlimited });
         if is_clock || command.is_query() || (resumes && !lesson.should_pause()) {
             return Ok(());
         }

@@ -18,8 +18,8 @@ use crate::sim::run::{SimPhase, SimRun};
 use crate::sim::world::World;
 use kafkarium_command::values::MessageApiName;
 use kafkarium_command::{
-    ClusterPredicate, Command, CommandDoc, CommandOutcome, LineCompletion, ProduceCommand, ProduceFormInput,
-    ProduceOptions, Reply, RunLimit, command_docs, parse_line, resolve_selector,
+    ClockRunLimit, ClusterPredicate, Command, CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceCommand,
+    ProduceFormInput, ProduceOptions, Reply, command_docs, parse_line, resolve_selector,
 };
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::cluster_api::{ClusterReport, EventPage, ReportScope};
@@ -28,8 +28,8 @@ use kafkarium_observer::messages::MessageCaptureRing;
 use kafkarium_observer::observation::Observer;
 use kafkarium_observer::view::{
     ClockMode, ClusterView, CommandId, CommandReply, ConsoleBackend, LessonAction, NetworkMessageRow,
-    NetworkMessagesRequest, PredictedEffect, SimulationInfo, TailBatch, TailId, TopicReadRequest, TopicSummary,
-    ViewChange, ViewRequest,
+    NetworkMessagesRequest, PredictedEffect, SimulationInfo, TailId, TailRequest, TailUpdate, TopicSummary,
+    ViewRequest, ViewUpdateKind,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -158,7 +158,7 @@ impl InteractiveSim {
         let is_broken = self.go_to_violation();
         if let Some(violation) = self.timeline.first_violation().filter(|_| is_broken) {
             let (reason, hint) = (violation.violation.to_string(), "`rewind 1s` goes to before it".to_owned());
-            self.push_reply(CommandId(0), "rewind --violation", CommandOutcome::Failed { reason, hint });
+            self.push_reply(CommandId(0), "rewind --violation", ConsoleCommandOutcome::Failed { reason, hint });
         }
         is_broken
     }
@@ -189,7 +189,8 @@ impl InteractiveSim {
         });
         if let Some((api, route)) = breakpoints.hit {
             self.pause_here();
-            let outcome = CommandOutcome::Done { summary: format!("Stopped at {api}: {route}"), output: Vec::new() };
+            let outcome =
+                ConsoleCommandOutcome::Done { summary: format!("Stopped at {api}: {route}"), output: Vec::new() };
             self.replies.push(CommandReply { id: CommandId(0), line: format!("break {api}"), outcome });
             return false;
         }
@@ -221,9 +222,9 @@ impl InteractiveSim {
         }
         match command {
             Command::Pause => self.set_paused(true),
-            Command::Run { far: RunLimit::Unlimited } => self.set_paused(false),
-            Command::Run { far: RunLimit::For(time) } => self.run_for(time),
-            Command::Run { far: RunLimit::Until(predicate) } => self.run_until(&predicate),
+            Command::Run { far: ClockRunLimit::Unlimited } => self.set_paused(false),
+            Command::Run { far: ClockRunLimit::For(time) } => self.run_for(time),
+            Command::Run { far: ClockRunLimit::Until(predicate) } => self.run_until(&predicate),
             Command::Step { count, message: Some(filter), .. } => self.step_messages(count, &filter),
             Command::Step { count, back, .. } => self.step(count, back),
             Command::Break { api, off } => self.set_or_clear_breakpoint(api, off),
@@ -395,7 +396,7 @@ impl InteractiveSim {
                 None => "The run is over: every rule held.".to_owned(),
                 Some(violation) => format!("The run is over. {} was broken.", violation.violation.rule),
             };
-            let outcome = CommandOutcome::Done { summary, output: Vec::new() };
+            let outcome = ConsoleCommandOutcome::Done { summary, output: Vec::new() };
             self.replies.push(CommandReply { id: CommandId(0), line: "end of the run".to_owned(), outcome });
         }
     }
@@ -431,13 +432,13 @@ impl InteractiveSim {
         CommandId(self.last_id)
     }
 
-    fn push_reply(&mut self, id: CommandId, line: &str, outcome: CommandOutcome) {
+    fn push_reply(&mut self, id: CommandId, line: &str, outcome: ConsoleCommandOutcome) {
         self.replies.push(CommandReply { id, line: line.to_owned(), outcome });
     }
 
     pub fn reject(&mut self, line: &str, reason: &str) -> CommandId {
         let id = self.next_id();
-        self.push_reply(id, line, CommandOutcome::Failed { reason: reason.to_owned(), hint: String::new() });
+        self.push_reply(id, line, ConsoleCommandOutcome::Failed { reason: reason.to_owned(), hint: String::new() });
         id
     }
 
@@ -501,17 +502,19 @@ impl ConsoleBackend for InteractiveSim {
         Ok(self.timeline.command_history(self.seed))
     }
 
-    fn poll_change(&mut self) -> ViewChange {
-        let Some((steps, at, clock, branch)) = self.last_view else { return ViewChange::State };
+    fn poll_change(&mut self) -> ViewUpdateKind {
+        let Some((steps, at, clock, branch)) = self.last_view else { return ViewUpdateKind::State };
         let is_same_mode = std::mem::discriminant(&clock) == std::mem::discriminant(&self.clock_mode());
         if !is_same_mode || branch != self.timeline.branch_count() || self.timeline.now() < at {
-            return ViewChange::State;
+            return ViewUpdateKind::State;
         }
         if self.is_paused {
-            return if steps == self.timeline.step_count() { ViewChange::Nothing } else { ViewChange::State };
+            return if steps == self.timeline.step_count() { ViewUpdateKind::Nothing } else { ViewUpdateKind::State };
         }
         match self.observer().change_since_last_view() {
-            ViewChange::Progress if self.timeline.now() < at.plus_millis(VIEW_REFRESH_MS) => ViewChange::Nothing,
+            ViewUpdateKind::Progress if self.timeline.now() < at.plus_millis(VIEW_REFRESH_MS) => {
+                ViewUpdateKind::Nothing
+            }
             change => change,
         }
     }
@@ -520,7 +523,7 @@ impl ConsoleBackend for InteractiveSim {
         let id = self.next_id();
         let outcome = match parse_line(line) {
             Ok(command) => self.execute(command).into_outcome(),
-            Err(error) => CommandOutcome::Failed { reason: error.to_string(), hint: String::new() },
+            Err(error) => ConsoleCommandOutcome::Failed { reason: error.to_string(), hint: String::new() },
         };
         self.push_reply(id, line, outcome);
         id
@@ -580,14 +583,14 @@ impl ConsoleBackend for InteractiveSim {
         id
     }
 
-    fn open_reader(&mut self, request: &TopicReadRequest) -> TailId {
+    fn open_reader(&mut self, request: &TailRequest) -> TailId {
         self.last_id += 1;
         let id = TailId(self.last_id);
         self.tails.insert(id, SimTailReader::new(request));
         id
     }
 
-    fn poll_tail(&mut self, tail: TailId, limit: usize) -> TailBatch {
+    fn poll_tail(&mut self, tail: TailId, limit: usize) -> TailUpdate {
         let world = self.timeline.world();
         self.tails.get_mut(&tail).map(|tail| tail.poll(world, limit)).unwrap_or_default()
     }
@@ -735,7 +738,7 @@ mod tests {
         let draft =
             ProduceFormInput { topic: "orders".into(), partition: Some(1), count: 2, ..ProduceFormInput::default() };
         sim.produce(&draft);
-        let done = |reply: &CommandReply| matches!(reply.outcome, CommandOutcome::Done { .. });
+        let done = |reply: &CommandReply| matches!(reply.outcome, ConsoleCommandOutcome::Done { .. });
         assert!(sim.take_replies().iter().all(done));
         advance(&mut sim, 1);
         let read = sim.poll_tail(tail, 10_000).records;

@@ -9,7 +9,7 @@ use crate::sim::clients::{
     SimConsumerConfig, SimGroupMember, SimMemberConfig, SimProducer, SimProducerConfig, SimShareMember,
     SimTopicCreator,
 };
-use crate::sim::world::{SimEvent, World};
+use crate::sim::world::{ScheduledSimEvent, World};
 use kafkarium_client::consumer::StartOffset;
 use kafkarium_command::Acks;
 use kafkarium_engine::group::OFFSETS_TOPIC;
@@ -317,8 +317,8 @@ pub(in crate::sim) fn plan_client_pauses(world: &mut World, mut rng: Prng, until
         }
         let client = *rng.choose(&clients).expect("a seed has clients");
         let pause_ms = if rng.chance(1, 3) { rng.next_between(2_000, 15_000) } else { rng.next_between(10, 2_000) };
-        world.schedule(at, SimEvent::ClientPause { client });
-        world.schedule(at.plus_millis(pause_ms).min(until), SimEvent::ClientResume { client });
+        world.schedule(at, ScheduledSimEvent::ClientPause { client });
+        world.schedule(at.plus_millis(pause_ms).min(until), ScheduledSimEvent::ClientResume { client });
     }
 }
 

@@ -3,7 +3,7 @@
 //! Not here: what a crash leaves in each directory (`world/disk`).
 
 use crate::sim::run::SimOptions;
-use crate::sim::world::{InjectableFault, SimEvent, SimStepOutcome, World};
+use crate::sim::world::{InjectableFault, ScheduledSimEvent, SimStepOutcome, World};
 use kafka_protocol::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
 use kafka_protocol::messages::{AlterReplicaLogDirsRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
@@ -71,7 +71,7 @@ impl LogDirMovePlanner {
             let broker = *rng.choose(&brokers).expect("a cluster has brokers");
             let index = usize::try_from(rng.next_below(1 << 16)).expect("a small number");
             let dir = LogDirNumber(u8::try_from(rng.next_between(1, dirs)).expect("a few directories"));
-            world.schedule(at, SimEvent::Fault(Arc::new(LogDirMove { broker, index, dir })));
+            world.schedule(at, ScheduledSimEvent::Fault(Arc::new(LogDirMove { broker, index, dir })));
         }
     }
 }

@@ -12,10 +12,10 @@ pub mod shrink;
 pub mod timeline;
 
 use crate::racks::Racks;
-use crate::sim::check::{InvariantCheckers, RuleViolation, liveness, no_hanging_transaction, share_groups};
+use crate::sim::check::{InvariantCheckers, InvariantViolation, liveness, no_hanging_transaction, share_groups};
 use crate::sim::faults;
-use crate::sim::faults::disks::DiskSwarm;
-use crate::sim::faults::links::LinkSwarm;
+use crate::sim::faults::disks::EnabledDiskFaults;
+use crate::sim::faults::links::EnabledLinkFaults;
 use crate::sim::faults::nemesis::Nemesis;
 use crate::sim::faults::repeated::{self, RepeatedFaults};
 use crate::sim::faults::{FaultPlan, Swarm, corruption, disks, links, network_partitions};
@@ -102,10 +102,10 @@ impl SimOptions {
 }
 
 /// A panic of the engine as a broken rule.
-pub(in crate::sim) fn panic_violation(panic: &(dyn Any + Send)) -> RuleViolation {
+pub(in crate::sim) fn panic_violation(panic: &(dyn Any + Send)) -> InvariantViolation {
     let text = panic.downcast_ref::<String>().map(String::as_str);
     let text = text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("it says no more");
-    RuleViolation { rule: ASSERTION_RULE, what: text.to_owned() }
+    InvariantViolation { rule: ASSERTION_RULE, what: text.to_owned() }
 }
 
 /// How a run ended.
@@ -134,7 +134,7 @@ pub struct SimRunReport {
 #[derive(Debug, Clone)]
 pub struct SimFailure {
     /// The violated invariant.
-    pub violation: RuleViolation,
+    pub violation: InvariantViolation,
     /// The last events before it.
     pub last_lines: Vec<String>,
 }
@@ -185,7 +185,7 @@ pub struct SimRun {
     phase: SimPhase,
     end_of_faults: Instant,
     /// A rule that was broken outside a step; the next step returns it.
-    pending_violation: Option<RuleViolation>,
+    pending_violation: Option<InvariantViolation>,
 }
 
 /// Runs a seed to its end.
@@ -270,8 +270,8 @@ impl SimRun {
         let mut disks = stream("disks");
         let mut links = stream("links");
         let swarm = Swarm {
-            disks: DiskSwarm::random(&mut disks),
-            links: LinkSwarm::random(&mut links),
+            disks: EnabledDiskFaults::random(&mut disks),
+            links: EnabledLinkFaults::random(&mut links),
             ..Swarm::random(&mut choices)
         };
         run.world.nodes.values_mut().for_each(|node| node.disk.has_torn_writes = swarm.disks.torn_writes);
@@ -341,7 +341,7 @@ impl SimRun {
     ///
     /// # Errors
     /// The rule that is broken. The run can still continue.
-    pub fn step(&mut self) -> Result<Option<SimStepOutcome>, RuleViolation> {
+    pub fn step(&mut self) -> Result<Option<SimStepOutcome>, InvariantViolation> {
         if let Some(violation) = self.pending_violation.take() {
             return Err(violation);
         }
@@ -408,7 +408,7 @@ impl SimRun {
         }
     }
 
-    fn run_to_end(&mut self) -> Option<RuleViolation> {
+    fn run_to_end(&mut self) -> Option<InvariantViolation> {
         loop {
             match self.step() {
                 _ if self.world.trace.is_pipe_closed => return None,
@@ -443,7 +443,7 @@ impl SimRun {
         &mut self,
         down: BrokerId,
         deadline: Instant,
-    ) -> Result<Option<SimStepOutcome>, RuleViolation> {
+    ) -> Result<Option<SimStepOutcome>, InvariantViolation> {
         match liveness::find_blocker_while_down(&self.world, down) {
             None => {
                 self.start_all_but(None);
@@ -452,7 +452,7 @@ impl SimRun {
             Some(what) if self.world.now >= deadline => {
                 self.phase = SimPhase::Done;
                 let what = format!("without broker {down}, {what}");
-                return Err(RuleViolation { rule: liveness::RULE, what });
+                return Err(InvariantViolation { rule: liveness::RULE, what });
             }
             Some(_) => {
                 self.start_all_but(Some(down));
@@ -463,7 +463,7 @@ impl SimRun {
         Ok(Some(SimStepOutcome::default()))
     }
 
-    fn check_recovery(&mut self, deadline: Instant) -> Result<Option<SimStepOutcome>, RuleViolation> {
+    fn check_recovery(&mut self, deadline: Instant) -> Result<Option<SimStepOutcome>, InvariantViolation> {
         match liveness::find_recovery_blocker(&mut self.world) {
             None => {
                 self.phase = SimPhase::Done;
@@ -472,8 +472,8 @@ impl SimRun {
             Some(what) if self.world.now >= deadline => {
                 self.phase = SimPhase::Done;
                 return Err(match no_hanging_transaction::find_hanging(&self.world) {
-                    Some(what) => RuleViolation { rule: no_hanging_transaction::RULE, what },
-                    None => RuleViolation { rule: liveness::RULE, what },
+                    Some(what) => InvariantViolation { rule: no_hanging_transaction::RULE, what },
+                    None => InvariantViolation { rule: liveness::RULE, what },
                 });
             }
             Some(_) => {

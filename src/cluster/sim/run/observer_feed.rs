@@ -6,8 +6,8 @@
 //!
 //! Not here: advancing time (`interactive`), and the resulting view (`observation`).
 
-use crate::sim::check::RuleViolation;
-use crate::sim::world::disk::DiskFailure;
+use crate::sim::check::InvariantViolation;
+use crate::sim::world::disk::DiskFailureMode;
 use crate::sim::world::{SimBroker, SimProcessState, World, wall_time};
 use kafkarium_engine::observe::{self, BrokerEvent};
 use kafkarium_engine::replica::moves::current_logs;
@@ -17,7 +17,7 @@ use kafkarium_observer::observation::active_faults::{self, FaultDescription};
 use kafkarium_observer::observation::{ClusterTime, DisplayedFault, HostEventDescription, Observer, ObserverConfig};
 use kafkarium_observer::view::{BrokerState, ClockMode, FaultKind, HostCapabilities, TimelineEventKind};
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_protocol::peer::EventId;
+use kafkarium_protocol::peer::CausalEventId;
 use std::collections::BTreeMap;
 
 /// How often the brokers report their state, in virtual milliseconds.
@@ -25,7 +25,7 @@ const SNAPSHOT_INTERVAL_MS: u64 = 100;
 
 /// The last known state of a broker's process.
 #[derive(Debug, Clone)]
-struct ObservedProcess {
+struct ObservedBrokerProcess {
     incarnation: u32,
     power: SimProcessState,
     power_losses: u32,
@@ -37,7 +37,7 @@ struct ObservedProcess {
 #[derive(Debug, Clone)]
 struct ActiveFault {
     since: Instant,
-    event: Option<EventId>,
+    event: Option<CausalEventId>,
 }
 
 /// Feeds an observer with the events, snapshots and faults of a simulated cluster.
@@ -45,7 +45,7 @@ struct ActiveFault {
 pub struct SimObserver {
     /// The resulting view.
     pub observer: Observer,
-    processes: BTreeMap<BrokerId, ObservedProcess>,
+    processes: BTreeMap<BrokerId, ObservedBrokerProcess>,
     active_faults: BTreeMap<String, ActiveFault>,
     next_snapshot: Instant,
 }
@@ -110,7 +110,7 @@ impl SimObserver {
     }
 
     /// Reports a violated invariant.
-    pub fn on_violation(&mut self, violation: &RuleViolation) {
+    pub fn on_violation(&mut self, violation: &InvariantViolation) {
         self.observer.set_notice(Some(format!("{} is broken", violation.rule)));
         self.observer.record_rule_result(Err(violation.clone()));
     }
@@ -142,7 +142,7 @@ impl SimObserver {
         for (id, node) in &world.nodes {
             if !self.processes.contains_key(id) {
                 self.observer.add_broker(*id, node.config.port);
-                let observed = ObservedProcess {
+                let observed = ObservedBrokerProcess {
                     incarnation: 0,
                     power: SimProcessState::Off,
                     power_losses: 0,
@@ -167,7 +167,7 @@ impl SimObserver {
         }
         let before = std::mem::replace(
             observed,
-            ObservedProcess {
+            ObservedBrokerProcess {
                 incarnation: node.incarnation,
                 power: node.power,
                 power_losses: node.power_losses,
@@ -306,8 +306,8 @@ fn broker_faults(world: &World) -> Vec<FaultDescription> {
         let undo = format!("disk heal {id}");
         if let Some(fault) = node.disk.fault() {
             let how = match fault {
-                DiskFailure::Full => "full",
-                DiskFailure::Failing => "failing",
+                DiskFailureMode::Full => "full",
+                DiskFailureMode::Failing => "failing",
             };
             found.push(
                 FaultDescription::new(FaultKind::Disk, format!("disk of {id} {how}"), &undo)

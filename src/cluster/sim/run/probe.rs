@@ -2,7 +2,7 @@
 //!
 //! It has no group and no position, and sends the same requests as any client.
 
-use crate::sim::check::{CommittedLog, RuleViolation, consistent_read};
+use crate::sim::check::{CommittedBatchHistory, InvariantViolation, consistent_read};
 use crate::sim::world::{SimProcessState, World};
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::{FetchRequest, TopicName};
@@ -44,7 +44,7 @@ impl ReadConsistencyProbe {
     ///
     /// # Errors
     /// If a broker returned an uncommitted batch.
-    pub fn poll(&mut self, world: &mut World, history: &CommittedLog) -> Result<(), RuleViolation> {
+    pub fn poll(&mut self, world: &mut World, history: &CommittedBatchHistory) -> Result<(), InvariantViolation> {
         let mut waiting = Vec::new();
         for fetch in std::mem::take(&mut self.in_flight) {
             match world.take_admin_response(fetch.id) {
@@ -65,7 +65,7 @@ impl ReadConsistencyProbe {
         Ok(())
     }
 
-    fn send_fetch(&mut self, world: &mut World, history: &CommittedLog) {
+    fn send_fetch(&mut self, world: &mut World, history: &CommittedBatchHistory) {
         let known: Vec<PartitionId> = history.partitions().map(|(id, _)| *id).collect();
         let Some(partition) = self.rng.choose(&known).copied() else { return };
         let holders: Vec<BrokerId> = world

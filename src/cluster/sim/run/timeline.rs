@@ -11,7 +11,7 @@
 //!
 //! Not here: the speed. The caller decides how much virtual time passes.
 
-use crate::sim::check::RuleViolation;
+use crate::sim::check::InvariantViolation;
 use crate::sim::run::observer_feed::SimObserver;
 use crate::sim::run::{self, SimPhase, SimRun, execute};
 use crate::sim::world::{SimStepOutcome, World};
@@ -19,7 +19,7 @@ use kafkarium_command::{BrokerCommand, Command, Reply, resolve_selector};
 use kafkarium_engine::panics::catch_expected;
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::cluster_api::{ClusterReport, ReportScope};
-use kafkarium_observer::command_history::{CommandHistory, HistoryEntry};
+use kafkarium_observer::command_history::{CommandHistory, CommandHistoryEntry};
 use kafkarium_observer::messages::MessageCaptureRing;
 use kafkarium_observer::observation::Observer;
 use kafkarium_observer::view::{BrokerState, ClockMode, NetworkMessageRow, NetworkMessagesRequest, ViewRequest};
@@ -50,7 +50,7 @@ pub struct TimedViolation {
     pub step: u64,
     pub at: Instant,
     /// The violated invariant.
-    pub violation: RuleViolation,
+    pub violation: InvariantViolation,
 }
 
 impl fmt::Display for TimedViolation {
@@ -88,7 +88,7 @@ pub struct SimTimeline {
     latest_step: u64,
     violation: Option<TimedViolation>,
     /// The step before an assertion of the engine fails, and the violation.
-    failed_assertion: Option<(u64, RuleViolation)>,
+    failed_assertion: Option<(u64, InvariantViolation)>,
     /// The observer's view; `None` without an observer.
     observer: Option<Box<SimObserver>>,
     /// Commands that undo the last interventions, the newest last.
@@ -257,7 +257,11 @@ impl SimTimeline {
         let so_far = |moment: Instant| Duration::from_millis(moment.as_millis());
         let entries = self.commands.iter().take(self.next_command).filter_map(|entry| {
             let (until, _) = entry.outcome.filter(|(_, is_done)| *is_done)?;
-            Some(HistoryEntry { started_at: so_far(entry.at), ended_at: so_far(until), command: entry.command.clone() })
+            Some(CommandHistoryEntry {
+                started_at: so_far(entry.at),
+                ended_at: so_far(until),
+                command: entry.command.clone(),
+            })
         });
         // Nothing happens before the first checkpoint.
         let first = self.checkpoints.first().map_or(self.world(), |checkpoint| &checkpoint.run.world);
@@ -529,7 +533,7 @@ impl SimTimeline {
         reply
     }
 
-    fn record_violation(&mut self, step: u64, violation: RuleViolation) {
+    fn record_violation(&mut self, step: u64, violation: InvariantViolation) {
         if let Some(feed) = &mut self.observer {
             feed.on_violation(&violation);
         }

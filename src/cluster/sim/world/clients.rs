@@ -5,7 +5,7 @@
 //!
 //! Not here: the clients (`clients`), and their side of the connections (`clients/connections`).
 
-use super::{SimEvent, SimProcessState, SimStepOutcome, UnansweredRequest, World, wall_time};
+use super::{ScheduledSimEvent, SimProcessState, SimStepOutcome, UnansweredRequest, World, wall_time};
 use crate::sim::clients::connections::{API_VERSIONS_CALL_ID, SimConnection, SimConnectionKey};
 use crate::sim::clients::{ClientContext, SimClient, SimClientId};
 use kafka_protocol::messages::ApiVersionsRequest;
@@ -78,7 +78,7 @@ impl World {
     pub fn add_client(&mut self, client: SimClient) {
         let id = client.id();
         self.clients.insert(id, client);
-        self.schedule(self.now, SimEvent::ClientPoll { client: id });
+        self.schedule(self.now, ScheduledSimEvent::ClientPoll { client: id });
     }
 
     /// Ends a client's process, and closes its connections.
@@ -96,7 +96,7 @@ impl World {
 
     /// Schedules a poll of a client at once, after a command has changed it.
     pub fn poll_client_soon(&mut self, id: SimClientId) {
-        self.schedule(self.now, SimEvent::ClientPoll { client: id });
+        self.schedule(self.now, ScheduledSimEvent::ClientPoll { client: id });
     }
 
     /// Pauses a client's process; messages to it wait.
@@ -114,14 +114,13 @@ impl World {
         for event in self.deferred.remove(&id).unwrap_or_default() {
             self.schedule(self.now, event);
         }
-        self.schedule(self.now, SimEvent::ClientPoll { client: id });
+        self.schedule(self.now, ScheduledSimEvent::ClientPoll { client: id });
     }
 
     /// Whether records are still on their way, or have arrived so recently that consumers may lack them. Records that a
     /// client has given up, or that need no response, can arrive after its end.
     pub fn has_recent_writes(&self) -> bool {
-        let writes =
-            |event: &SimEvent| matches!(event, SimEvent::Request(sent) if matches!(sent.request, Request::Produce(_)));
+        let writes = |event: &ScheduledSimEvent| matches!(event, ScheduledSimEvent::Request(sent) if matches!(sent.request, Request::Produce(_)));
         let stopped = self.stalled_messages.iter().map(|(_, event)| event);
         self.now < self.last_write_at.plus_millis(READ_AFTER_MS) || self.queue.values().chain(stopped).any(writes)
     }
@@ -138,13 +137,13 @@ impl World {
             })
             .collect();
         for client in &retired {
-            self.schedule(self.now, SimEvent::ClientPoll { client: *client });
+            self.schedule(self.now, ScheduledSimEvent::ClientPoll { client: *client });
         }
         !retired.is_empty()
     }
 
     /// Returns whether the event's client runs. If the client is paused, this defers the event.
-    pub(super) fn admit_or_defer_event(&mut self, event: &SimEvent) -> bool {
+    pub(super) fn admit_or_defer_event(&mut self, event: &ScheduledSimEvent) -> bool {
         let Some(client) = event.client().and_then(|id| self.clients.get_mut(&id)) else { return true };
         if client.is_paused {
             self.deferred.entry(client.id()).or_default().push(event.clone());
@@ -155,7 +154,7 @@ impl World {
     /// A request arrives at its broker.
     pub(super) fn deliver_request(&mut self, sent: SimRequest) -> SimStepOutcome {
         if let Some(until) = self.muted_until(sent.connection) {
-            self.schedule(until, SimEvent::Request(Box::new(sent)));
+            self.schedule(until, ScheduledSimEvent::Request(Box::new(sent)));
             return SimStepOutcome::default();
         }
         let key = sent.message_key();
@@ -167,7 +166,7 @@ impl World {
         {
             let at = Instant(self.now.0 + CONNECTION_REFUSED_NS);
             self.with_capture_ring(|ring, now| ring.record_dropped(key, now, "no listener"));
-            self.schedule(at, SimEvent::Response { client, connection, attempt, response: None });
+            self.schedule(at, ScheduledSimEvent::Response { client, connection, attempt, response: None });
             return SimStepOutcome::default();
         }
         let label = request.api().name();
@@ -233,7 +232,7 @@ impl World {
         self.with_capture_ring(
             |ring, _| if is_stopped { ring.record_held(key) } else { ring.set_arrival_time(key, at) },
         );
-        let event = SimEvent::Response { client, connection, attempt, response: Some(Box::new(response)) };
+        let event = ScheduledSimEvent::Response { client, connection, attempt, response: Some(Box::new(response)) };
         if client == ADMIN_CLIENT { self.schedule(at, event) } else { self.send_over_link(link, at, event) }
     }
 
@@ -247,7 +246,7 @@ impl World {
                 let (connection, attempt) = (pending.connection, pending.attempt);
                 self.schedule(
                     self.now,
-                    SimEvent::Response { client: ADMIN_CLIENT, connection, attempt, response: None },
+                    ScheduledSimEvent::Response { client: ADMIN_CLIENT, connection, attempt, response: None },
                 );
             }
         }
@@ -275,12 +274,12 @@ impl World {
 
     fn reset_connection(&mut self, broker: BrokerId, client: SimClientId, connection: ConnectionId) {
         let at = self.random_arrival_time();
-        let event = SimEvent::Response { client, connection, attempt: API_VERSIONS_CALL_ID, response: None };
+        let event = ScheduledSimEvent::Response { client, connection, attempt: API_VERSIONS_CALL_ID, response: None };
         self.send_over_link((broker, CLIENTS), at, event);
     }
 
     /// Sends a message between a broker and a client. On a stopped link it waits, as in a TCP connection.
-    fn send_over_link(&mut self, link: Link, at: Instant, event: SimEvent) {
+    fn send_over_link(&mut self, link: Link, at: Instant, event: ScheduledSimEvent) {
         if self.links.faults(link).is_blocked() {
             self.stalled_messages.push((link, event));
         } else {
@@ -376,7 +375,7 @@ impl World {
         client.collect_results(&mut cx, &mut |line| trace.add_line(now, format_args!("client {} {line}", id.0)));
         if let Some(pause) = client.take_stall_duration() {
             client.is_paused = true;
-            self.schedule(now + pause, SimEvent::ClientResume { client: id });
+            self.schedule(now + pause, ScheduledSimEvent::ClientResume { client: id });
         }
         client.connections.add_addresses(output.addresses);
         let mut has_failed = false;
@@ -397,7 +396,7 @@ impl World {
     fn schedule_client_wake(&mut self, client: &mut SimClient, at: Option<Instant>) {
         let Some(at) = at.filter(|at| client.planned_wake.is_none_or(|planned| *at < planned)) else { return };
         client.planned_wake = Some(at);
-        self.schedule(at, SimEvent::ClientWake { client: client.id() });
+        self.schedule(at, ScheduledSimEvent::ClientWake { client: client.id() });
     }
 
     /// Sends a call, or lets it wait for its connection. Returns false if it has failed at once.
@@ -427,7 +426,7 @@ impl World {
             client.connections.insert(route, connection);
             if let Some(held_ms) = self.throttle_new_connection(route.broker) {
                 let (client, attempt) = (client.id(), API_VERSIONS_CALL_ID);
-                let closed = SimEvent::Response { client, connection: id, attempt, response: None };
+                let closed = ScheduledSimEvent::Response { client, connection: id, attempt, response: None };
                 self.schedule(now.plus_millis(held_ms), closed);
             } else {
                 let request = Request::ApiVersions(ApiVersionsRequest::default());
@@ -494,7 +493,7 @@ impl World {
         };
         let arrives = Some(at).filter(|_| !self.links.faults(link).is_blocked());
         self.record_request_sent(client.client_id(), &sent, arrives);
-        self.send_over_link(link, at, SimEvent::Request(Box::new(sent)));
+        self.send_over_link(link, at, ScheduledSimEvent::Request(Box::new(sent)));
     }
 
     /// Closes a connection: every call on it fails.
@@ -513,7 +512,7 @@ impl World {
         self.send_over_link(
             (CLIENTS, route.broker),
             at,
-            SimEvent::Disconnected { broker: route.broker, incarnation, connection },
+            ScheduledSimEvent::Disconnected { broker: route.broker, incarnation, connection },
         );
     }
 
@@ -548,7 +547,7 @@ impl World {
         let (connection, attempt) = (ADMIN_CONNECTION, self.last_admin_request);
         let sent = SimRequest { client: ADMIN_CLIENT, connection, broker, incarnation, attempt, version, request };
         self.record_request_sent(None, &sent, Some(at));
-        self.schedule(at, SimEvent::Request(Box::new(sent)));
+        self.schedule(at, ScheduledSimEvent::Request(Box::new(sent)));
         attempt
     }
 

@@ -22,7 +22,7 @@ use crate::sim::world::disk::DiskCrashOutcome;
 use crate::sim::world::network::SimNetwork;
 use crate::sim::world::trace::SimTrace;
 pub use clock::wall_time;
-use kafkarium_command::link_faults::{Link, LinkDelivery, LinkFaultTable};
+use kafkarium_command::link_faults::{Link, LinkDeliveryDecision, LinkFaultTable};
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::config::{BrokerConfig, ClusterConfig, Timing};
 use kafkarium_engine::controller::image::MetadataImage;
@@ -34,7 +34,7 @@ use kafkarium_engine::time::Instant;
 use kafkarium_observer::ledger::{Ledger, LedgerReport};
 use kafkarium_protocol::codec::{RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, DirectoryId};
-use kafkarium_protocol::peer::{EventId, PeerMessage};
+use kafkarium_protocol::peer::{CausalEventId, PeerMessage};
 use names::{event_counter_name, message_name};
 use node::build_broker_config;
 use std::collections::{BTreeMap, BTreeSet};
@@ -58,7 +58,7 @@ const FIRST_EVENT_NUMBER: u64 = 1 << 32;
 
 /// A planned event.
 #[derive(Debug, Clone)]
-pub enum SimEvent {
+pub enum ScheduledSimEvent {
     /// A broker's timer.
     Wake { broker: BrokerId, incarnation: u32 },
     /// A message arrives.
@@ -143,7 +143,7 @@ pub struct World {
     pub late_ends_one_in: u64,
     pub clients: BTreeMap<SimClientId, SimClient>,
     /// Events for paused clients.
-    deferred: BTreeMap<SimClientId, Vec<SimEvent>>,
+    deferred: BTreeMap<SimClientId, Vec<ScheduledSimEvent>>,
     /// Acknowledged records, and what the clients read.
     pub ledger: Ledger,
     /// The same for clients that commands started: commands can make them lose records, so no rule checks them.
@@ -152,7 +152,7 @@ pub struct World {
     pub may_lose_records: bool,
     /// One line per event.
     pub trace: SimTrace,
-    queue: BTreeMap<(Instant, u64), SimEvent>,
+    queue: BTreeMap<(Instant, u64), ScheduledSimEvent>,
     last_event_number: u64,
     /// Faults come before other events at the same time, so it does not matter when they were planned.
     last_fault_number: u64,
@@ -165,7 +165,7 @@ pub struct World {
     connections: u64,
     pending_requests: BTreeMap<RequestToken, UnansweredRequest>,
     /// What waits until a link between a broker and its clients is no longer stopped.
-    stalled_messages: Vec<(Link, SimEvent)>,
+    stalled_messages: Vec<(Link, ScheduledSimEvent)>,
     /// Responses to [`World::send_admin_request`].
     admin_responses: BTreeMap<u64, Option<Response>>,
     /// Messages between brokers that are being overtaken.
@@ -300,9 +300,12 @@ impl World {
         &mut self.rng
     }
 
-    pub fn schedule(&mut self, at: Instant, event: SimEvent) {
-        let counter =
-            if matches!(event, SimEvent::Fault(_)) { &mut self.last_fault_number } else { &mut self.last_event_number };
+    pub fn schedule(&mut self, at: Instant, event: ScheduledSimEvent) {
+        let counter = if matches!(event, ScheduledSimEvent::Fault(_)) {
+            &mut self.last_fault_number
+        } else {
+            &mut self.last_event_number
+        };
         *counter += 1;
         self.queue.insert((at.max(self.now), *counter), event);
     }
@@ -329,7 +332,7 @@ impl World {
         Some(self.process_event(event))
     }
 
-    fn process_event(&mut self, event: SimEvent) -> SimStepOutcome {
+    fn process_event(&mut self, event: ScheduledSimEvent) -> SimStepOutcome {
         if let Some(broker) = event.broker()
             && self.nodes.get(&broker).is_some_and(|node| node.power == SimProcessState::Suspended)
         {
@@ -341,16 +344,16 @@ impl World {
             return SimStepOutcome::default();
         }
         match event {
-            SimEvent::Wake { broker, incarnation } => self.wake_broker(broker, incarnation),
-            SimEvent::Deliver { from, to, incarnation, message } => {
+            ScheduledSimEvent::Wake { broker, incarnation } => self.wake_broker(broker, incarnation),
+            ScheduledSimEvent::Deliver { from, to, incarnation, message } => {
                 let label = message_name(&message);
                 self.record_peer_arrived(wire_capture::peer_message_key(from, to, &message), to, incarnation);
                 self.step_broker(to, incarnation, Input::Peer { from, message: *message }, label)
             }
-            SimEvent::LinkDown { at, incarnation, peer } => {
+            ScheduledSimEvent::LinkDown { at, incarnation, peer } => {
                 self.step_broker(at, incarnation, Input::LinkDown { peer }, "link down")
             }
-            SimEvent::Persisted { broker, incarnation, seq, sync } => {
+            ScheduledSimEvent::Persisted { broker, incarnation, seq, sync } => {
                 let node = self.nodes.get_mut(&broker).expect("a broker");
                 if node.incarnation != incarnation || node.broker.is_none() {
                     // The crash has already decided whether this write survives, and steps are counted from 1 again.
@@ -362,49 +365,49 @@ impl World {
                     Err(fault) => return self.on_storage_failed(broker, fault.to_string()),
                 }
                 if !had_capacity && node.disk.has_write_capacity() {
-                    self.schedule(self.now, SimEvent::HasCapacity { broker, incarnation });
+                    self.schedule(self.now, ScheduledSimEvent::HasCapacity { broker, incarnation });
                 }
                 self.step_broker(broker, incarnation, Input::Persisted { seq }, "persisted")
             }
-            SimEvent::Flush { broker, incarnation } => {
+            ScheduledSimEvent::Flush { broker, incarnation } => {
                 let node = self.nodes.get_mut(&broker).expect("a broker");
                 if node.incarnation == incarnation {
                     node.disk.sync_persisted();
                     let at = self.now.plus_millis(FLUSH_INTERVAL_MS);
-                    self.schedule(at, SimEvent::Flush { broker, incarnation });
+                    self.schedule(at, ScheduledSimEvent::Flush { broker, incarnation });
                 }
                 SimStepOutcome::default()
             }
-            SimEvent::HasCapacity { broker, incarnation } => {
+            ScheduledSimEvent::HasCapacity { broker, incarnation } => {
                 *self.counts.entry("slow stores caught up").or_default() += 1;
                 self.step_broker(broker, incarnation, Input::StoreHasCapacity, "has room again")
             }
-            SimEvent::Request(sent) => self.deliver_request(*sent),
-            SimEvent::Disconnected { broker, incarnation, connection } => {
+            ScheduledSimEvent::Request(sent) => self.deliver_request(*sent),
+            ScheduledSimEvent::Disconnected { broker, incarnation, connection } => {
                 self.on_disconnected(broker, incarnation, connection)
             }
-            SimEvent::Response { client, connection, attempt, response } => {
+            ScheduledSimEvent::Response { client, connection, attempt, response } => {
                 self.deliver_response(client, connection, attempt, response);
                 SimStepOutcome::for_client(client)
             }
-            SimEvent::ClientWake { client } => {
+            ScheduledSimEvent::ClientWake { client } => {
                 self.on_client_timer(client);
                 SimStepOutcome::for_client(client)
             }
-            SimEvent::ClientPoll { client } => {
+            ScheduledSimEvent::ClientPoll { client } => {
                 self.poll_client_by_id(client);
                 SimStepOutcome::for_client(client)
             }
-            SimEvent::ClientPause { client } => {
+            ScheduledSimEvent::ClientPause { client } => {
                 *self.counts.entry("pauses of clients").or_default() += 1;
                 self.pause_client(client);
                 SimStepOutcome::default()
             }
-            SimEvent::ClientResume { client } => {
+            ScheduledSimEvent::ClientResume { client } => {
                 self.resume_client(client);
                 SimStepOutcome::for_client(client)
             }
-            SimEvent::Fault(fault) => fault.inject(self),
+            ScheduledSimEvent::Fault(fault) => fault.inject(self),
         }
     }
 
@@ -458,7 +461,7 @@ impl World {
                     let done = Instant(self.now.0 + delay_us * 1_000) + node.write_delay;
                     let at = done.max(Instant(node.disk_busy_until.0 + 1));
                     node.disk_busy_until = at;
-                    self.schedule(at, SimEvent::Persisted { broker: id, incarnation, seq, sync });
+                    self.schedule(at, ScheduledSimEvent::Persisted { broker: id, incarnation, seq, sync });
                 }
                 Effect::Send { to, message } => self.send_peer_message(id, to, message),
                 Effect::Respond { token, response } => self.respond(token, response),
@@ -508,7 +511,7 @@ impl World {
         if node.planned_wake.is_none_or(|planned| at < planned) {
             node.planned_wake = Some(at);
             let incarnation = node.incarnation;
-            self.schedule(at, SimEvent::Wake { broker: id, incarnation });
+            self.schedule(at, ScheduledSimEvent::Wake { broker: id, incarnation });
         }
     }
 
@@ -518,14 +521,16 @@ impl World {
             self.record_overtaking((from, to), &message);
         }
         match self.links.decide_delivery((from, to), message, self.now, &mut self.rng) {
-            LinkDelivery::Now(message) => self.schedule_delivery(from, to, self.now, message),
-            LinkDelivery::At(at, message) => self.schedule_delivery(from, to, at, message),
-            LinkDelivery::Overtaken(at, message) => {
+            LinkDeliveryDecision::Now(message) => self.schedule_delivery(from, to, self.now, message),
+            LinkDeliveryDecision::At(at, message) => self.schedule_delivery(from, to, at, message),
+            LinkDeliveryDecision::Overtaken(at, message) => {
                 self.record_overtaken((from, to), at, &message);
                 self.schedule_delivery(from, to, at, message);
             }
-            LinkDelivery::Held => self.with_capture_ring(|ring, _| ring.record_held(key)),
-            LinkDelivery::Lost => self.with_capture_ring(|ring, now| ring.record_dropped(key, now, "lost on the link")),
+            LinkDeliveryDecision::Held => self.with_capture_ring(|ring, _| ring.record_held(key)),
+            LinkDeliveryDecision::Lost => {
+                self.with_capture_ring(|ring, now| ring.record_dropped(key, now, "lost on the link"))
+            }
         }
     }
 
@@ -549,9 +554,9 @@ impl World {
             // The broker is down: the connection is refused.
             let incarnation = self.nodes[&from].incarnation;
             self.with_capture_ring(|ring, now| ring.record_dropped(key, now, "no listener"));
-            return self.schedule(arrival, SimEvent::LinkDown { at: from, incarnation, peer: to });
+            return self.schedule(arrival, ScheduledSimEvent::LinkDown { at: from, incarnation, peer: to });
         }
-        self.schedule(arrival, SimEvent::Deliver { from, to, incarnation, message: Box::new(message) });
+        self.schedule(arrival, ScheduledSimEvent::Deliver { from, to, incarnation, message: Box::new(message) });
     }
 
     /// Starts a broker's process.
@@ -598,7 +603,7 @@ impl World {
         }
         node.disk.mark_opened();
         self.trace.add_line(now, format_args!("{id} starts"));
-        self.schedule(now.plus_millis(FLUSH_INTERVAL_MS), SimEvent::Flush { broker: id, incarnation });
+        self.schedule(now.plus_millis(FLUSH_INTERVAL_MS), ScheduledSimEvent::Flush { broker: id, incarnation });
         self.execute_effects(id, incarnation, out)
     }
 
@@ -632,7 +637,7 @@ impl World {
             return SimStepOutcome::default();
         }
         node.seqs.event += 1;
-        let event = EventId { broker: id, seq: node.seqs.event };
+        let event = CausalEventId { broker: id, seq: node.seqs.event };
         let kind = EventKind::StorageFailed { reason };
         let incarnation = node.incarnation;
         self.execute_effects(id, incarnation, vec![Effect::Emit(BrokerEvent { id: event, cause: None, at: now, kind })])
@@ -741,23 +746,23 @@ impl World {
             self.nodes.iter().filter(|(peer, _)| **peer != id).map(|(peer, node)| (*peer, node.incarnation)).collect();
         for (peer, incarnation) in peers {
             if let Some(at) = self.network.reserve_arrival(id, peer, self.now, &mut self.rng) {
-                self.schedule(at, SimEvent::LinkDown { at: peer, incarnation, peer: id });
+                self.schedule(at, ScheduledSimEvent::LinkDown { at: peer, incarnation, peer: id });
             }
         }
     }
 }
 
-impl SimEvent {
+impl ScheduledSimEvent {
     /// The broker whose process has to run for this.
     fn broker(&self) -> Option<BrokerId> {
         match self {
-            SimEvent::Wake { broker, .. }
-            | SimEvent::Deliver { to: broker, .. }
-            | SimEvent::LinkDown { at: broker, .. }
-            | SimEvent::Disconnected { broker, .. } => Some(*broker),
-            SimEvent::Request(sent) => Some(sent.broker()),
+            Self::Wake { broker, .. }
+            | Self::Deliver { to: broker, .. }
+            | Self::LinkDown { at: broker, .. }
+            | Self::Disconnected { broker, .. } => Some(*broker),
+            Self::Request(sent) => Some(sent.broker()),
             // A suspended process's disk continues; its completion event waits with the rest.
-            SimEvent::Persisted { broker, .. } | SimEvent::HasCapacity { broker, .. } => Some(*broker),
+            Self::Persisted { broker, .. } | Self::HasCapacity { broker, .. } => Some(*broker),
             _ => None,
         }
     }
@@ -765,31 +770,29 @@ impl SimEvent {
     /// Whether the event is obsolete once this broker is removed.
     fn involves_broker(&self, id: BrokerId) -> bool {
         match self {
-            SimEvent::Wake { broker, .. }
-            | SimEvent::Persisted { broker, .. }
-            | SimEvent::Flush { broker, .. }
-            | SimEvent::HasCapacity { broker, .. }
-            | SimEvent::Disconnected { broker, .. } => *broker == id,
-            SimEvent::Deliver { from: one, to: other, .. } | SimEvent::LinkDown { at: one, peer: other, .. } => {
+            Self::Wake { broker, .. }
+            | Self::Persisted { broker, .. }
+            | Self::Flush { broker, .. }
+            | Self::HasCapacity { broker, .. }
+            | Self::Disconnected { broker, .. } => *broker == id,
+            Self::Deliver { from: one, to: other, .. } | Self::LinkDown { at: one, peer: other, .. } => {
                 *one == id || *other == id
             }
             // A connection to a removed broker is refused.
-            SimEvent::Request(_)
-            | SimEvent::Response { .. }
-            | SimEvent::ClientWake { .. }
-            | SimEvent::ClientPoll { .. }
-            | SimEvent::ClientPause { .. }
-            | SimEvent::ClientResume { .. }
-            | SimEvent::Fault(_) => false,
+            Self::Request(_)
+            | Self::Response { .. }
+            | Self::ClientWake { .. }
+            | Self::ClientPoll { .. }
+            | Self::ClientPause { .. }
+            | Self::ClientResume { .. }
+            | Self::Fault(_) => false,
         }
     }
 
     /// The client whose process has to run for this.
     fn client(&self) -> Option<SimClientId> {
         match self {
-            SimEvent::Response { client, .. } | SimEvent::ClientWake { client } | SimEvent::ClientPoll { client } => {
-                Some(*client)
-            }
+            Self::Response { client, .. } | Self::ClientWake { client } | Self::ClientPoll { client } => Some(*client),
             _ => None,
         }
     }

@@ -2,7 +2,7 @@
 //!
 //! Not here: its behaviour and its faults (`world`).
 
-use super::{SimEvent, wall_time};
+use super::{ScheduledSimEvent, wall_time};
 use crate::sim::world::clock::DriftingClock;
 use crate::sim::world::disk::SimDisk;
 use kafkarium_engine::broker::Broker;
@@ -63,7 +63,7 @@ pub struct SimBroker {
     pub(super) planned_wake: Option<Instant>,
     /// When the disk has finished its writes: a later write is never safe before an earlier one.
     pub(super) disk_busy_until: Instant,
-    pub(super) deferred: Vec<(Instant, SimEvent)>,
+    pub(super) deferred: Vec<(Instant, ScheduledSimEvent)>,
 }
 
 /// What a broker of a simulated cluster starts with.

@@ -4,7 +4,7 @@
 //! Not here: which client has to wait, and for how long (`engine/quota`).
 
 use super::clients::ADMIN_CONNECTION;
-use super::{SimEvent, SimStepOutcome, World};
+use super::{ScheduledSimEvent, SimStepOutcome, World};
 use kafkarium_engine::io::Input;
 use kafkarium_engine::quota::SIMULATED_REQUEST_NS;
 use kafkarium_engine::quota::connections::ConnectionQuotas;
@@ -48,7 +48,7 @@ impl World {
         connection: ConnectionId,
     ) -> SimStepOutcome {
         if let Some(until) = self.muted_until(connection) {
-            self.schedule(until, SimEvent::Disconnected { broker, incarnation, connection });
+            self.schedule(until, ScheduledSimEvent::Disconnected { broker, incarnation, connection });
             return SimStepOutcome::default();
         }
         self.traffic.on_closed(connection);

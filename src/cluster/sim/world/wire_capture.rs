@@ -7,9 +7,9 @@
 //! Not here: the ring buffer (`observer::messages`).
 
 use super::clients::{SimRequest, to_correlation_id};
-use super::{SimEvent, World};
+use super::{ScheduledSimEvent, World};
 use crate::sim::clients::SimClientId;
-use kafkarium_command::{MessageCommand, values};
+use kafkarium_command::{InFlightMessageCommand, values};
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::messages::{CapturedBody, InFlightMessageKey, MessageCaptureRing, RpcDirection};
 use kafkarium_observer::view::{NetworkEndpoint, NetworkMessageState};
@@ -29,26 +29,26 @@ pub(super) fn peer_message_key(from: BrokerId, to: BrokerId, message: &PeerMessa
 
 /// The path of a message: messages on it keep their order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum MessageChannel {
+enum MessageRoute {
     Peers(BrokerId, BrokerId),
     Client(ConnectionId, RpcDirection),
 }
 
-impl MessageChannel {
-    fn from_key(key: InFlightMessageKey) -> MessageChannel {
+impl MessageRoute {
+    fn from_key(key: InFlightMessageKey) -> MessageRoute {
         match key {
-            InFlightMessageKey::Peer(from, to, ..) => MessageChannel::Peers(from, to),
-            InFlightMessageKey::Client(connection, _, direction) => MessageChannel::Client(connection, direction),
+            InFlightMessageKey::Peer(from, to, ..) => MessageRoute::Peers(from, to),
+            InFlightMessageKey::Client(connection, _, direction) => MessageRoute::Client(connection, direction),
         }
     }
 }
 
 /// The message that an event delivers.
-fn message_key(event: &SimEvent) -> Option<InFlightMessageKey> {
+fn message_key(event: &ScheduledSimEvent) -> Option<InFlightMessageKey> {
     match event {
-        SimEvent::Deliver { from, to, message, .. } => Some(peer_message_key(*from, *to, message)),
-        SimEvent::Request(sent) => Some(sent.message_key()),
-        SimEvent::Response { connection, attempt, response: Some(_), .. } => {
+        ScheduledSimEvent::Deliver { from, to, message, .. } => Some(peer_message_key(*from, *to, message)),
+        ScheduledSimEvent::Request(sent) => Some(sent.message_key()),
+        ScheduledSimEvent::Response { connection, attempt, response: Some(_), .. } => {
             Some(InFlightMessageKey::Client(*connection, *attempt, RpcDirection::Response))
         }
         _ => None,
@@ -60,8 +60,10 @@ impl World {
     ///
     /// # Errors
     /// If it is not in flight, with the reason.
-    pub fn apply_message_command(&mut self, command: &MessageCommand) -> Result<String, String> {
-        let (MessageCommand::Deliver { id } | MessageCommand::Drop { id } | MessageCommand::Delay { id, .. }) = command;
+    pub fn apply_message_command(&mut self, command: &InFlightMessageCommand) -> Result<String, String> {
+        let (InFlightMessageCommand::Deliver { id }
+        | InFlightMessageCommand::Drop { id }
+        | InFlightMessageCommand::Delay { id, .. }) = command;
         let found = self.wire.as_ref().and_then(|ring| ring.key_and_state(*id));
         let (key, state) = found.ok_or_else(|| format!("no message {id} is known: the Wire screen shows them"))?;
         let (api, route) = self.wire.as_ref().and_then(|ring| ring.api_and_route(*id)).expect("it was found");
@@ -75,18 +77,18 @@ impl World {
         }
         let planned = self.queue.iter().find(|(_, event)| message_key(event) == Some(key)).map(|(planned, _)| *planned);
         let planned = planned.ok_or_else(|| format!("{api} {route} waits for its receiver, which is suspended"))?;
-        let stream = MessageChannel::from_key(key);
+        let stream = MessageRoute::from_key(key);
         Ok(match command {
-            MessageCommand::Deliver { .. } => {
+            InFlightMessageCommand::Deliver { .. } => {
                 self.reschedule_messages(stream, |at| at <= planned, self.now);
                 format!("{api} {route} arrives now.")
             }
-            MessageCommand::Drop { .. } => {
+            InFlightMessageCommand::Drop { .. } => {
                 self.queue.remove(&planned);
                 self.with_capture_ring(|ring, now| ring.record_dropped(key, now, "dropped"));
                 format!("{api} {route} is dropped.")
             }
-            MessageCommand::Delay { by, .. } => {
+            InFlightMessageCommand::Delay { by, .. } => {
                 let later = planned.0 + *by;
                 self.reschedule_messages(stream, |at| at >= planned && at.0 < later, later);
                 self.delay_later_messages(stream, later);
@@ -96,13 +98,9 @@ impl World {
     }
 
     /// Moves messages of a stream to another time of arrival, in the same order.
-    fn reschedule_messages(
-        &mut self,
-        stream: MessageChannel,
-        is_selected: impl Fn((Instant, u64)) -> bool,
-        to: Instant,
-    ) {
-        let in_stream = |event: &SimEvent| message_key(event).filter(|key| MessageChannel::from_key(*key) == stream);
+    fn reschedule_messages(&mut self, stream: MessageRoute, is_selected: impl Fn((Instant, u64)) -> bool, to: Instant) {
+        let in_stream =
+            |event: &ScheduledSimEvent| message_key(event).filter(|key| MessageRoute::from_key(*key) == stream);
         let selected: Vec<((Instant, u64), InFlightMessageKey)> = self
             .queue
             .iter()
@@ -117,10 +115,10 @@ impl World {
     }
 
     /// Later messages do not overtake delayed ones.
-    fn delay_later_messages(&mut self, stream: MessageChannel, at: Instant) {
+    fn delay_later_messages(&mut self, stream: MessageRoute, at: Instant) {
         match stream {
-            MessageChannel::Peers(from, to) => self.links.delay_later_messages((from, to), at),
-            MessageChannel::Client(connection, _) => {
+            MessageRoute::Peers(from, to) => self.links.delay_later_messages((from, to), at),
+            MessageRoute::Client(connection, _) => {
                 let open = self.clients.values_mut().find_map(|client| {
                     let route = client.connections.key_of(connection)?;
                     client.connections.connection(route)

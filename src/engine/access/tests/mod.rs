@@ -16,7 +16,7 @@ mod requests;
 mod tokens;
 
 use crate::access::acl::{Acl, Operation, PatternType, Permission, ResourceType};
-use crate::access::{ListenerAuth, SaslMechanism, SecuredConnection};
+use crate::access::{ListenerAuth, SaslMechanism, SecuredConnectionInfo};
 use crate::config::ClusterConfig;
 use crate::group::tests::Cluster;
 use crate::io::Input;
@@ -44,9 +44,9 @@ pub(super) fn secured_cluster(change: impl FnOnce(&mut ClusterConfig)) -> Cluste
     })
 }
 
-fn connection_info(auth: ListenerAuth, certificate: Option<&str>) -> Arc<SecuredConnection> {
+fn connection_info(auth: ListenerAuth, certificate: Option<&str>) -> Arc<SecuredConnectionInfo> {
     let host = IpAddr::V4(Ipv4Addr::new(10, 0, 0, 7));
-    Arc::new(SecuredConnection {
+    Arc::new(SecuredConnectionInfo {
         listener: "SECURE".to_owned(),
         host,
         auth,
@@ -56,7 +56,7 @@ fn connection_info(auth: ListenerAuth, certificate: Option<&str>) -> Arc<Secured
 
 impl Cluster {
     /// Opens a connection, which the next requests use.
-    pub(super) fn connect(&mut self, number: u64, info: Arc<SecuredConnection>) {
+    pub(super) fn connect(&mut self, number: u64, info: Arc<SecuredConnectionInfo>) {
         self.connection = ConnectionId(number);
         self.input(1, Input::ConnectionOpened { connection: self.connection, info });
     }
@@ -181,7 +181,7 @@ fn allow(operation: Operation, resource: ResourceType, name: &str) -> Acl {
     }
 }
 
-fn sasl_connection() -> Arc<SecuredConnection> {
+fn sasl_connection() -> Arc<SecuredConnectionInfo> {
     connection_info(ListenerAuth::Sasl { mechanisms: vec![SaslMechanism::ScramSha256, SaslMechanism::Plain] }, None)
 }
 

@@ -6,7 +6,7 @@ use crate::access::filter::AclBindingFilter;
 use crate::access::scram::{ITERATIONS_MAX, ScramCredential, mechanism_from_code};
 use crate::api::{ControllerHandler, ToErrorResponse};
 use crate::controller::admin_context::AdminContext;
-use crate::controller::decision_builder::DecisionBuilder;
+use crate::controller::decision_builder::ControllerDecisionBuilder;
 use crate::controller::record::MetadataRecord;
 use kafka_protocol::messages::alter_user_scram_credentials_request::ScramCredentialUpsertion;
 use kafka_protocol::messages::alter_user_scram_credentials_response::AlterUserScramCredentialsResult;
@@ -205,7 +205,11 @@ fn validate_mechanism(user: &str, mechanism: i8) -> Result<SaslMechanism, ApiErr
     mechanism_from_code(mechanism).ok_or((ErrorCode::UnsupportedSaslMechanism, "Unknown SCRAM mechanism".to_owned()))
 }
 
-fn build_deletion_record(draft: &DecisionBuilder, user: &str, mechanism: i8) -> Result<MetadataRecord, ApiError> {
+fn build_deletion_record(
+    draft: &ControllerDecisionBuilder,
+    user: &str,
+    mechanism: i8,
+) -> Result<MetadataRecord, ApiError> {
     let mechanism = validate_mechanism(user, mechanism)?;
     if !draft.image.access.users.get(user).is_some_and(|credentials| credentials.contains_key(&mechanism)) {
         let message = "Attempt to delete a user credential that does not exist";

@@ -9,7 +9,7 @@ use crate::access::rules::Authorizer;
 use crate::api::delegation_tokens::{authorizer_for, check_token_requester};
 use crate::api::{ControllerHandler, MetadataView, RequestContext, ToErrorResponse};
 use crate::controller::admin_context::AdminContext;
-use crate::controller::decision_builder::DecisionBuilder;
+use crate::controller::decision_builder::ControllerDecisionBuilder;
 use crate::controller::record::MetadataRecord;
 use bytes::Bytes;
 use kafka_protocol::messages::{
@@ -186,7 +186,7 @@ impl ControllerHandler for ExpireDelegationTokenRequest {
 }
 
 /// Removes the expired tokens (`sweepExpiredDelegationTokens`).
-pub(in crate::controller) fn remove_expired_tokens(draft: &mut DecisionBuilder, now_ms: i64) {
+pub(in crate::controller) fn remove_expired_tokens(draft: &mut ControllerDecisionBuilder, now_ms: i64) {
     let tokens = draft.image.access.tokens.values();
     let ids: Vec<String> = tokens.filter(|token| token.is_expired(now_ms)).map(|token| token.id.clone()).collect();
     ids.into_iter().for_each(|id| draft.push_record(MetadataRecord::RemoveDelegationToken { id }));

@@ -11,7 +11,7 @@
 use crate::controller::config_def::{ConfigScope, ConfigType, ConfigUpdateMode};
 use crate::controller::config_table;
 use crate::controller::configs::{self, DynamicConfigs};
-use crate::controller::decision_builder::DecisionBuilder;
+use crate::controller::decision_builder::ControllerDecisionBuilder;
 use crate::controller::image::ELIGIBLE_LEADER_REPLICAS;
 use crate::controller::record::{ConfigResource, MetadataRecord};
 use crate::telemetry::subscriptions;
@@ -32,7 +32,7 @@ const MIN_ISR: &str = "min.insync.replicas";
 
 /// IncrementalAlterConfigs (key 44).
 pub(super) fn alter_incremental(
-    draft: &mut DecisionBuilder,
+    draft: &mut ControllerDecisionBuilder,
     request: &IncrementalAlterConfigsRequest,
 ) -> IncrementalAlterConfigsResponse {
     let requested = request
@@ -63,7 +63,10 @@ pub(super) fn alter_incremental(
 }
 
 /// AlterConfigs (key 33): unsets what a request omits.
-pub(super) fn alter_legacy(draft: &mut DecisionBuilder, request: &AlterConfigsRequest) -> AlterConfigsResponse {
+pub(super) fn alter_legacy(
+    draft: &mut ControllerDecisionBuilder,
+    request: &AlterConfigsRequest,
+) -> AlterConfigsResponse {
     let requested = request
         .resources
         .iter()
@@ -98,7 +101,7 @@ type AlterConfigResult = (ConfigResourceKey, ErrorCode, Option<StrBytes>);
 
 /// Changes the named resources, each completely or not at all. `values` returns a resource's new values.
 fn alter_resources<T>(
-    draft: &mut DecisionBuilder,
+    draft: &mut ControllerDecisionBuilder,
     requested: Vec<(ConfigResourceKey, T)>,
     validate_only: bool,
     values: impl Fn(&T, &ConfigResource, &ConfigValues) -> Result<ConfigValues, ApiError>,
@@ -131,7 +134,7 @@ fn find_duplicate_resources(named: impl Iterator<Item = ConfigResourceKey>) -> B
 
 /// The resource with this type and name, if it exists and can be changed.
 fn resolve_resource(
-    draft: &DecisionBuilder,
+    draft: &ControllerDecisionBuilder,
     key: &ConfigResourceKey,
     duplicates: &BTreeSet<ConfigResourceKey>,
 ) -> Result<ConfigResource, ApiError> {
@@ -231,7 +234,7 @@ fn scope_of(resource: &ConfigResource) -> ConfigScope {
 /// # Errors
 /// INVALID_CONFIG with Kafka's message.
 pub(super) fn validate_topic_configs(
-    draft: &DecisionBuilder,
+    draft: &ControllerDecisionBuilder,
     values: &BTreeMap<String, String>,
 ) -> Result<(), ApiError> {
     for (name, value) in values {
@@ -245,7 +248,7 @@ pub(super) fn validate_topic_configs(
 }
 
 fn validate_configs(
-    draft: &DecisionBuilder,
+    draft: &ControllerDecisionBuilder,
     resource: &ConfigResource,
     before: &BTreeMap<String, String>,
     after: &BTreeMap<String, String>,
@@ -291,7 +294,7 @@ struct PendingConfigChanges {
 impl PendingConfigChanges {
     fn add(
         &mut self,
-        draft: &DecisionBuilder,
+        draft: &ControllerDecisionBuilder,
         resource: ConfigResource,
         before: &BTreeMap<String, String>,
         after: BTreeMap<String, String>,
@@ -308,7 +311,7 @@ impl PendingConfigChanges {
         Ok(())
     }
 
-    fn write_records(self, draft: &mut DecisionBuilder) {
+    fn write_records(self, draft: &mut ControllerDecisionBuilder) {
         let touches_min_isr =
             |record: &MetadataRecord| matches!(record, MetadataRecord::Config { key, .. } if key == MIN_ISR);
         if self.records.iter().any(touches_min_isr) {
@@ -322,7 +325,7 @@ impl PendingConfigChanges {
     }
 }
 
-fn clear_elr_on_min_isr_change(draft: &mut DecisionBuilder, dynamic: &DynamicConfigs) {
+fn clear_elr_on_min_isr_change(draft: &mut ControllerDecisionBuilder, dynamic: &DynamicConfigs) {
     let image = draft.image;
     for topic in image.topics.values() {
         let before = configs::min_insync_replicas(image, draft.config, &topic.name);

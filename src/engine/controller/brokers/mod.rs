@@ -10,7 +10,7 @@
 //! cannot use one. So it is fenced before the session timeout; `RESTART_GRACE_DIVISOR` explains why not at once.
 
 use crate::controller::damaged;
-use crate::controller::decision_builder::{DecisionBuilder, IsrSweepCause, LeaderAndIsrSweep};
+use crate::controller::decision_builder::{ControllerDecisionBuilder, IsrSweepCause, LeaderAndIsrSweep};
 use crate::controller::image::{BrokerImage, MetadataImage};
 use crate::controller::leaders::{self};
 use crate::controller::record::MetadataRecord;
@@ -39,12 +39,12 @@ struct BrokerSession {
     /// In controlled shutdown: the other brokers must apply the log up to here first.
     shutdown_offset: Option<i64>,
     /// Set when the broker's next process asks to register: this one has ended.
-    restart: Option<RestartReport>,
+    restart: Option<BrokerRestartInfo>,
 }
 
 /// What a restarted broker reports when it registers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct RestartReport {
+struct BrokerRestartInfo {
     /// It has lost no records.
     is_clean: bool,
 }
@@ -103,7 +103,7 @@ impl BrokerSessions {
     }
 
     /// Shortens the session of a broker whose old process has ended.
-    fn shorten_after_restart(&mut self, broker: BrokerId, now: Instant, restart: RestartReport) {
+    fn shorten_after_restart(&mut self, broker: BrokerId, now: Instant, restart: BrokerRestartInfo) {
         if self.restart_grace_until <= now {
             self.restart_grace_until = now.plus_millis(self.timeout_ms / RESTART_GRACE_DIVISOR);
         }
@@ -118,7 +118,7 @@ impl BrokerSessions {
     }
 
     /// The offset up to which all active brokers but one have applied the log.
-    fn lowest_active_offset(&self, draft: &DecisionBuilder, except: BrokerId) -> i64 {
+    fn lowest_active_offset(&self, draft: &ControllerDecisionBuilder, except: BrokerId) -> i64 {
         let active = self.by_broker.iter().filter(|(broker, _)| **broker != except && draft.is_broker_active(**broker));
         active.map(|(_, session)| session.metadata_offset).min().unwrap_or(i64::MAX)
     }
@@ -140,7 +140,7 @@ pub(super) fn check_broker_epoch(
 /// Registers a broker that has started.
 pub(super) fn register(
     sessions: &mut BrokerSessions,
-    draft: &mut DecisionBuilder,
+    draft: &mut ControllerDecisionBuilder,
     now: Instant,
     request: &RegisterBrokerRequest,
 ) -> RegisterBrokerResponse {
@@ -156,7 +156,7 @@ pub(super) fn register(
         if sessions.is_alive(broker, now) {
             if existing.directory == request.directory {
                 let is_clean = is_clean_restart(draft, existing, request);
-                sessions.shorten_after_restart(broker, now, RestartReport { is_clean });
+                sessions.shorten_after_restart(broker, now, BrokerRestartInfo { is_clean });
                 fence_expired(sessions, draft, now);
             }
             return error_response(ErrorCode::DuplicateBrokerRegistration);
@@ -200,7 +200,11 @@ pub(super) fn register(
 }
 
 /// Whether a broker with the same disk has kept all records: it names its last registration only after a clean shutdown (KIP-966).
-fn is_clean_restart(draft: &DecisionBuilder, existing: &BrokerImage, request: &RegisterBrokerRequest) -> bool {
+fn is_clean_restart(
+    draft: &ControllerDecisionBuilder,
+    existing: &BrokerImage,
+    request: &RegisterBrokerRequest,
+) -> bool {
     existing.broker_epoch == request.previous_broker_epoch || draft.config.has_mutant(Mutant::UncleanReplicaKeepsPlace)
 }
 
@@ -216,7 +220,7 @@ enum BrokerControlState {
 /// A broker is alive, and can request another state.
 pub(super) fn handle_heartbeat(
     sessions: &mut BrokerSessions,
-    draft: &mut DecisionBuilder,
+    draft: &mut ControllerDecisionBuilder,
     now: Instant,
     request: &BrokerHeartbeatRequest,
 ) -> BrokerHeartbeatResponse {
@@ -267,13 +271,13 @@ pub(super) fn handle_heartbeat(
     response(session.is_fenced, next == BrokerControlState::ShutdownNow && is_done)
 }
 
-fn has_leaderships(draft: &DecisionBuilder, broker: BrokerId) -> bool {
+fn has_leaderships(draft: &ControllerDecisionBuilder, broker: BrokerId) -> bool {
     draft.image.partitions().any(|(_, _, state)| state.leader == Some(broker))
 }
 
 fn next_state(
     sessions: &BrokerSessions,
-    draft: &DecisionBuilder,
+    draft: &ControllerDecisionBuilder,
     current: BrokerControlState,
     request: &BrokerHeartbeatRequest,
 ) -> BrokerControlState {
@@ -300,7 +304,7 @@ fn next_state(
 
 /// Returns whether the change is complete; if not, later steps continue it.
 fn apply_transition(
-    draft: &mut DecisionBuilder,
+    draft: &mut ControllerDecisionBuilder,
     broker: BrokerId,
     registration: &BrokerImage,
     next: BrokerControlState,
@@ -330,7 +334,7 @@ fn apply_transition(
 }
 
 /// Fences every broker whose session has expired.
-pub(super) fn fence_expired(sessions: &mut BrokerSessions, draft: &mut DecisionBuilder, now: Instant) {
+pub(super) fn fence_expired(sessions: &mut BrokerSessions, draft: &mut ControllerDecisionBuilder, now: Instant) {
     let image = draft.image;
     let is_unfenced = |broker: &BrokerId| image.brokers.get(broker).is_some_and(|registration| !registration.fenced);
     let is_expired = |session: &BrokerSession| session.expires_at <= now && !session.is_fenced;
@@ -351,7 +355,7 @@ pub(super) fn fence_expired(sessions: &mut BrokerSessions, draft: &mut DecisionB
 /// Removes a broker. Its replicas stay assigned, but leave ISR and ELR.
 pub(super) fn unregister(
     sessions: &mut BrokerSessions,
-    draft: &mut DecisionBuilder,
+    draft: &mut ControllerDecisionBuilder,
     request: &UnregisterBrokerRequest,
 ) -> UnregisterBrokerResponse {
     let broker = BrokerId::from(request.broker_id);

@@ -4,7 +4,7 @@ use crate::controller::ControllerRequest;
 use crate::controller::brokers::check_broker_epoch;
 use crate::controller::harness::{ControllerHarness, broker_ids, directory_id};
 use crate::controller::record::MetadataRecord;
-use crate::observe::{ElectionReason, EventKind};
+use crate::observe::{EventKind, PartitionElectionReason};
 use kafka_protocol::messages::UnregisterBrokerRequest;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::Response;
@@ -199,10 +199,9 @@ fn a_broker_stays_in_the_elr_after_a_clean_restart() {
     cluster.start_broker(2, epoch);
     let state = cluster.partition_state(partition);
     assert_eq!((state.leader, &state.isr, &state.elr), (Some(BrokerId(2)), &broker_ids(&[2]), &broker_ids(&[1])));
-    let elected =
-        cluster.last_decision.events.iter().any(|event| {
-            matches!(event, EventKind::LeaderElected { reason: ElectionReason::EligibleLeaderReplica, .. })
-        });
+    let elected = cluster.last_decision.events.iter().any(|event| {
+        matches!(event, EventKind::LeaderElected { reason: PartitionElectionReason::EligibleLeaderReplica, .. })
+    });
     assert!(elected);
 }
 

@@ -7,7 +7,7 @@
 //! Kafka has offline log directories (KIP-112), but no replicas that report missing records, and no leader of last resort except the last leader
 //! (KIP-966).
 
-use crate::controller::decision_builder::DecisionBuilder;
+use crate::controller::decision_builder::ControllerDecisionBuilder;
 use crate::controller::record::{DamagedReplica, MetadataRecord, PartitionState};
 use crate::mutant::Mutant;
 use crate::observe::EventKind;
@@ -17,7 +17,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A broker registers and reports all that its store has lost. It already counts as absent.
-pub(super) fn on_broker_registered(draft: &mut DecisionBuilder, broker: BrokerId, damage: &DamagedReplicas) {
+pub(super) fn on_broker_registered(draft: &mut ControllerDecisionBuilder, broker: BrokerId, damage: &DamagedReplicas) {
     if draft.config.has_mutant(Mutant::DamagedReplicaKeepsPlace) {
         return;
     }
@@ -37,7 +37,11 @@ pub(super) fn on_broker_registered(draft: &mut DecisionBuilder, broker: BrokerId
 }
 
 /// A running broker has found damaged replicas. They restart in a new leader epoch, so that their fetches in this one no longer count.
-pub(super) fn on_damage_reported(draft: &mut DecisionBuilder, broker: BrokerId, damaged: &BTreeMap<PartitionId, i64>) {
+pub(super) fn on_damage_reported(
+    draft: &mut ControllerDecisionBuilder,
+    broker: BrokerId,
+    damaged: &BTreeMap<PartitionId, i64>,
+) {
     if draft.config.has_mutant(Mutant::DamagedReplicaKeepsPlace) {
         return;
     }
@@ -53,7 +57,7 @@ pub(super) fn on_damage_reported(draft: &mut DecisionBuilder, broker: BrokerId, 
 
 /// Marks a replica as damaged from an offset on, or as undamaged.
 fn set_damage(
-    draft: &mut DecisionBuilder,
+    draft: &mut ControllerDecisionBuilder,
     broker: BrokerId,
     id: PartitionId,
     end_offset: Option<i64>,
@@ -117,7 +121,7 @@ pub(crate) struct OrphanLog {
 
 /// Recreates the topics that the metadata log has lost, if their names are free: otherwise their logs would be deleted. The broker that has the logs leads them
 /// as soon as it is unfenced.
-pub(super) fn recreate_orphan_topics(draft: &mut DecisionBuilder, broker: BrokerId, orphans: &[OrphanLog]) {
+pub(super) fn recreate_orphan_topics(draft: &mut ControllerDecisionBuilder, broker: BrokerId, orphans: &[OrphanLog]) {
     let mut topics: BTreeMap<TopicId, Vec<&OrphanLog>> = BTreeMap::new();
     for log in orphans.iter().filter(|log| !draft.image.topic_ids.contains_key(&log.topic)) {
         topics.entry(log.partition.topic).or_default().push(log);

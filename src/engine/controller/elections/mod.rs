@@ -5,7 +5,7 @@
 //! read, but has no effect).
 
 use crate::config::ClusterConfig;
-use crate::controller::decision_builder::DecisionBuilder;
+use crate::controller::decision_builder::ControllerDecisionBuilder;
 use crate::controller::partition_change::LeaderElectionType;
 use kafka_protocol::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
 use kafka_protocol::messages::{ElectLeadersRequest, ElectLeadersResponse, TopicName};
@@ -24,7 +24,7 @@ pub(super) fn unclean_interval_ms(config: &ClusterConfig) -> u64 {
 
 /// ElectLeaders (key 43).
 pub(super) fn elect_leaders(
-    draft: &mut DecisionBuilder,
+    draft: &mut ControllerDecisionBuilder,
     version: i16,
     request: &ElectLeadersRequest,
 ) -> ElectLeadersResponse {
@@ -63,7 +63,7 @@ fn unknown_type_response(version: i16, request: &ElectLeadersRequest) -> ElectLe
 }
 
 /// Omits partitions that need no election.
-fn elect_all(draft: &mut DecisionBuilder, election: LeaderElectionType) -> Vec<ReplicaElectionResult> {
+fn elect_all(draft: &mut ControllerDecisionBuilder, election: LeaderElectionType) -> Vec<ReplicaElectionResult> {
     let image = draft.image;
     let mut results = Vec::new();
     for (name, id) in &image.topic_ids {
@@ -80,7 +80,7 @@ fn elect_all(draft: &mut DecisionBuilder, election: LeaderElectionType) -> Vec<R
 }
 
 fn elect_partition(
-    draft: &mut DecisionBuilder,
+    draft: &mut ControllerDecisionBuilder,
     topic: &str,
     number: i32,
     election: LeaderElectionType,
@@ -127,7 +127,7 @@ fn topic_result(topic: TopicName, partitions: Vec<PartitionResult>) -> ReplicaEl
 }
 
 /// Elects the preferred leaders that are in sync. Returns whether all are done; if not, call it again at once.
-pub(super) fn balance_leaders(draft: &mut DecisionBuilder) -> bool {
+pub(super) fn balance_leaders(draft: &mut ControllerDecisionBuilder) -> bool {
     let image = draft.image;
     let mut elections = 0;
     for topic in image.topics.values() {

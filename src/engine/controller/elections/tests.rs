@@ -1,7 +1,7 @@
 //! Elections on request and by timer.
 
 use crate::controller::harness::{ControllerHarness, broker_ids};
-use crate::observe::{ElectionReason, EventKind};
+use crate::observe::{EventKind, PartitionElectionReason};
 use kafka_protocol::messages::elect_leaders_request::TopicPartitions;
 use kafka_protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use kafka_protocol::messages::{ElectLeadersRequest, IncrementalAlterConfigsRequest, TopicName};
@@ -121,7 +121,7 @@ fn a_requested_unclean_election_picks_an_active_replica() {
         .last_decision
         .events
         .iter()
-        .any(|event| matches!(event, EventKind::LeaderElected { reason: ElectionReason::Unclean, .. }));
+        .any(|event| matches!(event, EventKind::LeaderElected { reason: PartitionElectionReason::Unclean, .. }));
     assert!(has_event);
 }
 

@@ -2,7 +2,7 @@
 //!
 //! Invariant: this release supports every finalized level; level 0 means "off".
 
-use crate::controller::decision_builder::DecisionBuilder;
+use crate::controller::decision_builder::ControllerDecisionBuilder;
 use crate::controller::image::ELIGIBLE_LEADER_REPLICAS;
 use crate::controller::record::{ConfigResource, MetadataRecord};
 use kafka_protocol::messages::update_features_response::UpdatableFeatureResult;
@@ -51,7 +51,7 @@ pub const FEATURES: &[SupportedFeatureRange] = &[
 
 /// The first records of a new cluster. As in Kafka, a cluster with ELR has its own `min.insync.replicas`: whether a
 /// replica stays eligible must not depend on one broker's file.
-pub(super) fn bootstrap_cluster(draft: &mut DecisionBuilder) {
+pub(super) fn bootstrap_cluster(draft: &mut ControllerDecisionBuilder) {
     let is_on = |feature: &&SupportedFeatureRange| feature.name != STREAMS_VERSION || draft.config.streams.is_on;
     for feature in FEATURES.iter().filter(|feature| feature.initial > 0).filter(is_on).collect::<Vec<_>>() {
         draft.push_record(MetadataRecord::Feature { name: feature.name.to_owned(), level: feature.initial });
@@ -66,7 +66,7 @@ pub(super) fn bootstrap_cluster(draft: &mut DecisionBuilder) {
 
 /// UpdateFeatures (key 57): all updates or none.
 pub(super) fn update_features(
-    draft: &mut DecisionBuilder,
+    draft: &mut ControllerDecisionBuilder,
     version: i16,
     request: &UpdateFeaturesRequest,
 ) -> UpdateFeaturesResponse {
@@ -125,7 +125,7 @@ pub(super) fn update_features(
 }
 
 fn validate_update(
-    draft: &DecisionBuilder,
+    draft: &ControllerDecisionBuilder,
     name: &str,
     level: i16,
     upgrade_type: i8,

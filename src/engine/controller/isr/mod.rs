@@ -4,7 +4,7 @@
 //! controller has to find another controller, and one with older metadata has to update first.
 
 use crate::controller::brokers::check_broker_epoch;
-use crate::controller::decision_builder::DecisionBuilder;
+use crate::controller::decision_builder::ControllerDecisionBuilder;
 use crate::controller::record::PartitionState;
 use crate::mutant::Mutant;
 use kafkarium_protocol::error::ErrorCode;
@@ -14,7 +14,10 @@ use kafkarium_protocol::peer::{
 };
 
 /// Decides each partition on its own.
-pub(super) fn alter_partitions(draft: &mut DecisionBuilder, request: &AlterPartitionRequest) -> AlterPartitionResponse {
+pub(super) fn alter_partitions(
+    draft: &mut ControllerDecisionBuilder,
+    request: &AlterPartitionRequest,
+) -> AlterPartitionResponse {
     if let Err(error) = check_broker_epoch(draft.image, request.broker, request.broker_epoch) {
         return AlterPartitionResponse { error, partitions: Vec::new() };
     }
@@ -22,7 +25,11 @@ pub(super) fn alter_partitions(draft: &mut DecisionBuilder, request: &AlterParti
     AlterPartitionResponse { error: ErrorCode::None, partitions }
 }
 
-fn alter_partition(draft: &mut DecisionBuilder, from: BrokerId, item: &AlterPartitionItem) -> AlterPartitionResult {
+fn alter_partition(
+    draft: &mut ControllerDecisionBuilder,
+    from: BrokerId,
+    item: &AlterPartitionItem,
+) -> AlterPartitionResult {
     let Some(topic) = draft.image.topics.get(&item.partition.topic) else {
         return error_result(item, ErrorCode::UnknownTopicId);
     };
@@ -66,7 +73,7 @@ fn error_result(item: &AlterPartitionItem, error: ErrorCode) -> AlterPartitionRe
 }
 
 fn validate_alter_partition(
-    draft: &DecisionBuilder,
+    draft: &ControllerDecisionBuilder,
     partition: &PartitionState,
     from: BrokerId,
     item: &AlterPartitionItem,

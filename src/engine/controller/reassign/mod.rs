@@ -4,7 +4,7 @@
 //! reassignment can be cancelled until then, if an old replica is in sync. No old replica is removed before.
 
 use crate::controller::alter_configs::ApiError;
-use crate::controller::decision_builder::DecisionBuilder;
+use crate::controller::decision_builder::ControllerDecisionBuilder;
 use crate::controller::image::{MetadataImage, TopicImage};
 use crate::controller::record::PartitionState;
 use crate::controller::topics::validate_assignment;
@@ -25,7 +25,7 @@ use kafkarium_protocol::ids::{BrokerId, PartitionId};
 
 /// AlterPartitionReassignments (key 45): each partition on its own.
 pub(super) fn alter_reassignments(
-    draft: &mut DecisionBuilder,
+    draft: &mut ControllerDecisionBuilder,
     version: i16,
     request: &AlterPartitionReassignmentsRequest,
 ) -> AlterPartitionReassignmentsResponse {
@@ -50,7 +50,7 @@ pub(super) fn alter_reassignments(
 }
 
 fn reassign_partition(
-    draft: &mut DecisionBuilder,
+    draft: &mut ControllerDecisionBuilder,
     topic: &str,
     requested: &ReassignablePartition,
     may_change_factor: bool,
@@ -90,7 +90,7 @@ fn original_replicas(partition: &PartitionState) -> Vec<BrokerId> {
 }
 
 fn cancel_reassignment(
-    draft: &mut DecisionBuilder,
+    draft: &mut ControllerDecisionBuilder,
     topic: &str,
     id: PartitionId,
     before: &PartitionState,

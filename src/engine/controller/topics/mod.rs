@@ -9,11 +9,11 @@ use crate::controller::admin_context::AdminContext;
 use crate::controller::alter_configs::{ApiError, validate_topic_configs};
 use crate::controller::config_entries::{self, ConfigEntry};
 use crate::controller::configs;
-use crate::controller::decision_builder::DecisionBuilder;
+use crate::controller::decision_builder::ControllerDecisionBuilder;
 use crate::controller::image::TopicImage;
 use crate::controller::placement::ReplicaPlacer;
 use crate::controller::record::{ConfigResource, MetadataRecord, PartitionState};
-use crate::observe::{ElectionReason, EventKind};
+use crate::observe::{EventKind, PartitionElectionReason};
 use crate::prng::Prng;
 use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use kafka_protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
@@ -90,7 +90,7 @@ struct UsedTopicNames<'a> {
 }
 
 impl<'a> UsedTopicNames<'a> {
-    fn new(draft: &DecisionBuilder<'a>) -> UsedTopicNames<'a> {
+    fn new(draft: &ControllerDecisionBuilder<'a>) -> UsedTopicNames<'a> {
         let names: BTreeSet<&str> = draft.image.topic_ids.keys().map(String::as_str).collect();
         let normalized = names.iter().map(|name| (normalize_name(name), (*name).to_owned())).collect();
         UsedTopicNames { names, normalized }
@@ -126,7 +126,12 @@ struct NewTopicPlan {
 }
 
 impl NewTopicPlan {
-    fn to_result(&self, draft: &DecisionBuilder, version: i16, result: CreatableTopicResult) -> CreatableTopicResult {
+    fn to_result(
+        &self,
+        draft: &ControllerDecisionBuilder,
+        version: i16,
+        result: CreatableTopicResult,
+    ) -> CreatableTopicResult {
         let result = result.with_topic_id(self.id.0);
         if version < 5 {
             return result;
@@ -139,7 +144,7 @@ impl NewTopicPlan {
             .with_configs(Some(entries.into_iter().map(config_to_wire).collect()))
     }
 
-    fn write_records(self, draft: &mut DecisionBuilder) {
+    fn write_records(self, draft: &mut ControllerDecisionBuilder) {
         let id = self.id;
         draft.push_record(MetadataRecord::Topic { name: self.name.clone(), id });
         for (key, value) in self.configs {
@@ -160,20 +165,25 @@ fn config_to_wire(entry: ConfigEntry) -> CreatableTopicConfigs {
         .with_config_source(entry.source as i8)
 }
 
-fn push_partition_records(draft: &mut DecisionBuilder, topic: TopicId, first: i32, partitions: Vec<PartitionState>) {
+fn push_partition_records(
+    draft: &mut ControllerDecisionBuilder,
+    topic: TopicId,
+    first: i32,
+    partitions: Vec<PartitionState>,
+) {
     for (partition, state) in (first..).zip(partitions) {
         draft.emit(EventKind::LeaderElected {
             partition: PartitionId::new(topic, partition),
             leader: state.leader,
             leader_epoch: state.leader_epoch,
-            reason: ElectionReason::Created,
+            reason: PartitionElectionReason::Created,
         });
         draft.push_record(MetadataRecord::Partition { topic, partition, state });
     }
 }
 
 fn plan_topic<'a>(
-    draft: &DecisionBuilder,
+    draft: &ControllerDecisionBuilder,
     rng: &mut Prng,
     used: &mut UsedTopicNames<'a>,
     partitions_left: &mut usize,
@@ -206,7 +216,7 @@ fn too_many_partitions_error() -> ApiError {
 }
 
 fn place_topic(
-    draft: &DecisionBuilder,
+    draft: &ControllerDecisionBuilder,
     rng: &mut Prng,
     partitions_left: usize,
     requested: &CreatableTopic,
@@ -231,7 +241,7 @@ fn place_topic(
 }
 
 fn place_partitions(
-    draft: &DecisionBuilder,
+    draft: &ControllerDecisionBuilder,
     rng: &mut Prng,
     count: usize,
     factor: usize,
@@ -255,7 +265,7 @@ fn place_partitions(
 }
 
 fn plan_manual_partitions(
-    draft: &DecisionBuilder,
+    draft: &ControllerDecisionBuilder,
     partitions_left: usize,
     requested: &CreatableTopic,
 ) -> Result<Vec<PartitionState>, ApiError> {
@@ -292,7 +302,7 @@ fn plan_manual_partitions(
 }
 
 fn plan_manual_partition(
-    draft: &DecisionBuilder,
+    draft: &ControllerDecisionBuilder,
     number: i32,
     replicas: Vec<BrokerId>,
 ) -> Result<PartitionState, ApiError> {
@@ -309,7 +319,7 @@ fn plan_manual_partition(
 
 /// Whether requested replicas are valid: registered brokers, each once, as many as in other partitions.
 pub(super) fn validate_assignment(
-    draft: &DecisionBuilder,
+    draft: &ControllerDecisionBuilder,
     replicas: &[BrokerId],
     factor: Option<usize>,
 ) -> Result<(), ApiError> {
@@ -379,7 +389,7 @@ pub(super) fn create_partitions(
 }
 
 fn plan_added_partitions(
-    draft: &DecisionBuilder,
+    draft: &ControllerDecisionBuilder,
     rng: &mut Prng,
     partitions_left: &mut usize,
     requested: &CreatePartitionsTopic,
@@ -489,7 +499,7 @@ pub(super) fn delete_topics(context: &mut AdminContext, request: &DeleteTopicsRe
 }
 
 fn find_topic<'a>(
-    draft: &DecisionBuilder<'a>,
+    draft: &ControllerDecisionBuilder<'a>,
     name: Option<&TopicName>,
     id: TopicId,
 ) -> Result<&'a TopicImage, ApiError> {

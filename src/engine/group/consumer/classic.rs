@@ -6,8 +6,10 @@ use crate::config::ClusterConfig;
 use crate::group::classic::CONSUMER_PROTOCOL_TYPE;
 use crate::group::consumer::classic_conversion::to_topic_ids;
 use crate::group::consumer::image::ConsumerGroupImage;
-use crate::group::consumer::record::{ClassicMemberMetadata, ConsumerGroupMember, CurrentAssignment, MemberState};
-use crate::group::consumer::update::ConsumerGroupUpdate;
+use crate::group::consumer::record::{
+    ClassicMemberMetadata, ConsumerGroupMember, CurrentAssignment, MemberReconciliationState,
+};
+use crate::group::consumer::update::ConsumerGroupUpdater;
 use crate::group::member::JoinGroupParams;
 use crate::group::session::SyncGroupParams;
 use kafkarium_protocol::consumer_protocol::{ConsumerSubscription, decode_subscription};
@@ -47,7 +49,7 @@ pub fn check_join(
 /// # Errors
 /// `UNKNOWN_MEMBER_ID`, `FENCED_INSTANCE_ID`, or the error of a regular expression in the group.
 pub fn join(
-    update: &mut ConsumerGroupUpdate,
+    update: &mut ConsumerGroupUpdater,
     id: &Arc<str>,
     join: &JoinGroupParams,
     subscription: &ConsumerSubscription,
@@ -132,7 +134,7 @@ pub fn check_sync(classic: &ClassicMemberMetadata, sync: &SyncGroupParams) -> Re
 /// Whether a member has to rejoin before SyncGroup. One that revokes partitions has already rejoined.
 pub fn must_rejoin_before_sync(image: &ConsumerGroupImage, id: &str) -> bool {
     let current = image.current_assignment(id);
-    image.epoch() > current.epoch && current.state != MemberState::UnrevokedPartitions
+    image.epoch() > current.epoch && current.state != MemberReconciliationState::UnrevokedPartitions
 }
 
 /// Whether a member has to rejoin: the group has changed, it has to revoke partitions, or awaited ones are free.
@@ -144,6 +146,6 @@ pub fn must_rejoin(image: &ConsumerGroupImage, id: &str) -> bool {
         partitions.any(|(topic, number)| image.partition_owner(topic, number).is_some())
     };
     current.epoch < image.epoch()
-        || current.state == MemberState::UnrevokedPartitions
-        || (current.state == MemberState::UnreleasedPartitions && !is_waiting())
+        || current.state == MemberReconciliationState::UnrevokedPartitions
+        || (current.state == MemberReconciliationState::UnreleasedPartitions && !is_waiting())
 }

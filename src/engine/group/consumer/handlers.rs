@@ -2,20 +2,20 @@
 //! responses wait until they are committed (KIP-848).
 
 use crate::coordinator::CoordinatorContext;
-use crate::group::classic::{CONSUMER_PROTOCOL_TYPE, RebalanceInfo};
+use crate::group::classic::{CONSUMER_PROTOCOL_TYPE, RebalanceStart};
 use crate::group::consumer::heartbeat::{self, ConsumerHeartbeatResult, LEAVE_EPOCH};
 use crate::group::consumer::image::{ConsumerGroupImage, ConsumerGroupState, STATIC_LEAVE_EPOCH};
-use crate::group::consumer::record::{ConsumerGroupRecord, MemberState, PartitionSet};
+use crate::group::consumer::record::{ConsumerGroupRecord, MemberReconciliationState, PartitionSet};
 use crate::group::consumer::timers::{GroupRuntimeState, MemberTimer};
-use crate::group::consumer::update::{ConsumerGroupUpdate, ConsumerHeartbeat, GroupError, GroupUpdateEnv};
+use crate::group::consumer::update::{ConsumerGroupUpdater, ConsumerHeartbeat, GroupError, GroupUpdateEnv};
 use crate::group::consumer::{classic, classic_conversion, migration};
 use crate::group::member::JoinGroupParams;
-use crate::group::membership::RebalanceProgress;
+use crate::group::membership::GroupStabilityStatus;
 use crate::group::record::GroupRecord;
 use crate::group::responses::{self, JoinGroupResult, join_error_response};
 use crate::group::session::SyncGroupParams;
 use crate::group::shard::GroupShard;
-use crate::group::{GroupKind, GroupOutcome, GroupPostCommit};
+use crate::group::{GroupOperationResult, GroupWriteFollowUp, ModernGroupKind};
 use crate::io::{Ctx, RequestToken};
 use crate::time::Instant;
 use bytes::Bytes;
@@ -26,8 +26,8 @@ use kafkarium_protocol::messages::to_str_bytes;
 use std::borrow::Cow;
 use std::sync::Arc;
 
-fn rebalance_progress(image: &ConsumerGroupImage) -> RebalanceProgress {
-    RebalanceProgress {
+fn rebalance_progress(image: &ConsumerGroupImage) -> GroupStabilityStatus {
+    GroupStabilityStatus {
         epoch: image.epoch(),
         is_stable: image.state() == ConsumerGroupState::Stable,
         members: image.members().len(),
@@ -53,13 +53,13 @@ impl GroupShard {
         cx: &Ctx,
         context: &CoordinatorContext<'a>,
         id: &Arc<str>,
-    ) -> ConsumerGroupUpdate<'a> {
+    ) -> ConsumerGroupUpdater<'a> {
         let env = GroupUpdateEnv { config: context.env.config, metadata: context.env.image, wall_ms: cx.wall.0 };
         let image = match self.appended.group(id) {
             Some(group) => Cow::Borrowed(&group.consumer),
             None => Cow::Owned(ConsumerGroupImage::default()),
         };
-        ConsumerGroupUpdate::new(id, env, image)
+        ConsumerGroupUpdater::new(id, env, image)
     }
 
     fn has_consumer_protocol_member(&self, id: &str) -> bool {
@@ -117,7 +117,7 @@ impl GroupShard {
         };
         let after = rebalance_progress(update.image());
         let response = heartbeat_response(context, id, heartbeat, &result);
-        let mut outcome = GroupOutcome::respond_after_commit(update.into_records(), token, response);
+        let mut outcome = GroupOperationResult::respond_after_commit(update.into_records(), token, response);
         outcome.events = after.events_since(before, id, &cause);
         if let Some(waiting) = self.classic_groups.get_mut(id).filter(|_| !outcome.records.is_empty()) {
             // The group becomes a consumer group: classic members with waiting requests have to rejoin.
@@ -132,7 +132,7 @@ impl GroupShard {
     /// There is no consumer group yet: converts a classic group, or removes it if it is empty.
     fn upgrade_or_delete_classic(
         &self,
-        update: &mut ConsumerGroupUpdate,
+        update: &mut ConsumerGroupUpdater,
         id: &Arc<str>,
         heartbeat: &ConsumerHeartbeat,
     ) -> Result<(), GroupError> {
@@ -175,7 +175,7 @@ impl GroupShard {
         group.cancel_timer(&heartbeat.member, MemberTimer::Join);
         group.cancel_timer(&heartbeat.member, MemberTimer::Sync);
         group.set_assignment_pending(&heartbeat.member, result.is_acquiring);
-        if result.current.state == MemberState::UnrevokedPartitions {
+        if result.current.state == MemberReconciliationState::UnrevokedPartitions {
             let timeout_ms = u64::try_from(member.rebalance_timeout_ms).unwrap_or(0);
             if result.has_state_changed {
                 // Each new revocation restarts the rebalance timeout.
@@ -203,7 +203,7 @@ impl GroupShard {
         let response = ConsumerGroupHeartbeatResponse::default()
             .with_member_id(Some(to_str_bytes(&heartbeat.member)))
             .with_member_epoch(heartbeat.epoch);
-        let follow_ups = vec![GroupPostCommit::Respond { token, response: response.into() }];
+        let follow_ups = vec![GroupWriteFollowUp::Respond { token, response: response.into() }];
         if heartbeat.epoch == STATIC_LEAVE_EPOCH {
             let mut update = self.begin_consumer_update(cx, context, id);
             heartbeat::leave_temporarily(&mut update, &member);
@@ -211,7 +211,11 @@ impl GroupShard {
             if let Some(group) = self.consumers.get_mut(id) {
                 group.cancel_timer(&member, MemberTimer::Revocation);
             }
-            self.apply_outcome(cx, context, GroupOutcome { records, follow_ups, ..GroupOutcome::default() });
+            self.apply_outcome(
+                cx,
+                context,
+                GroupOperationResult { records, follow_ups, ..GroupOperationResult::default() },
+            );
         } else {
             let cause = format!("{member} left");
             self.remove_members(cx, context, id, &[member], &cause, follow_ups);
@@ -227,13 +231,17 @@ impl GroupShard {
         id: &Arc<str>,
         members: &[Arc<str>],
         cause: &str,
-        follow_ups: Vec<GroupPostCommit>,
+        follow_ups: Vec<GroupWriteFollowUp>,
     ) {
         let mut update = self.begin_consumer_update(cx, context, id);
         let before = rebalance_progress(update.image());
         if migration::may_downgrade(update.image(), members, context.env.config) {
             let records = migration::downgrade_records(id, update, members);
-            self.apply_outcome(cx, context, GroupOutcome { records, follow_ups, ..GroupOutcome::default() });
+            self.apply_outcome(
+                cx,
+                context,
+                GroupOperationResult { records, follow_ups, ..GroupOperationResult::default() },
+            );
             let cause = format!("{cause}, the last member of the consumer protocol");
             self.with_classic_group(cx, context, id, |group, at, out| group.prepare_rebalance(at, cause, out));
             return;
@@ -241,9 +249,13 @@ impl GroupShard {
         heartbeat::fence_members(&mut update, members);
         let after = rebalance_progress(update.image());
         let (records, events) = (update.into_records(), after.events_since(before, id, cause));
-        self.apply_outcome(cx, context, GroupOutcome { records, follow_ups, events, ..GroupOutcome::default() });
+        self.apply_outcome(
+            cx,
+            context,
+            GroupOperationResult { records, follow_ups, events, ..GroupOperationResult::default() },
+        );
         self.record_epoch_change(cx, context, id, (before.epoch, after.epoch), cause.to_owned(), None);
-        self.clear_member_timers(GroupKind::Consumer, id, members);
+        self.clear_member_timers(ModernGroupKind::Consumer, id, members);
     }
 
     /// Records that the topics were checked and the group epoch changed. If the records could not be written, the next
@@ -264,7 +276,7 @@ impl GroupShard {
             group.mark_topics_checked(context.env.image.end_offset);
         }
         if after > before {
-            group.record_rebalance(RebalanceInfo { at: cx.now, generation: before, cause });
+            group.record_rebalance(RebalanceStart { at: cx.now, generation: before, cause });
         }
     }
 
@@ -303,16 +315,24 @@ impl GroupShard {
         if migration::may_downgrade(update.image(), &[], context.env.config) && self.has_consumer_protocol_member(id) {
             // A static member rejoined with the classic protocol, and was the last one with the consumer protocol.
             let records = migration::downgrade_records(id, update, &[]);
-            let follow_ups = vec![GroupPostCommit::Respond { token: join.request.token, response: response.into() }];
-            self.apply_outcome(cx, context, GroupOutcome { records, follow_ups, ..GroupOutcome::default() });
+            let follow_ups = vec![GroupWriteFollowUp::Respond { token: join.request.token, response: response.into() }];
+            self.apply_outcome(
+                cx,
+                context,
+                GroupOperationResult { records, follow_ups, ..GroupOperationResult::default() },
+            );
             let cause = format!("{member} joined, and no member uses the consumer protocol any more");
             self.with_classic_group(cx, context, id, |group, at, out| group.prepare_rebalance(at, cause, out));
             return;
         }
         let after = rebalance_progress(update.image());
         let cause = format!("{member} {}", if is_new { "joined" } else { "joined again" });
-        let outcome = GroupOutcome::respond_after_commit(update.into_records(), join.request.token, response);
-        self.apply_outcome(cx, context, GroupOutcome { events: after.events_since(before, id, &cause), ..outcome });
+        let outcome = GroupOperationResult::respond_after_commit(update.into_records(), join.request.token, response);
+        self.apply_outcome(
+            cx,
+            context,
+            GroupOperationResult { events: after.events_since(before, id, &cause), ..outcome },
+        );
         self.record_epoch_change(cx, context, id, (before.epoch, after.epoch), cause, None);
         if let Some(group) = self.consumers.get_mut(id) {
             group.cancel_timer(member, MemberTimer::Join);
@@ -358,7 +378,11 @@ impl GroupShard {
             group.set_timer(&sync.member, MemberTimer::Session, session);
         }
         self.reschedule(id);
-        self.apply_outcome(cx, context, GroupOutcome::respond_after_commit(Vec::new(), sync.request.token, response));
+        self.apply_outcome(
+            cx,
+            context,
+            GroupOperationResult::respond_after_commit(Vec::new(), sync.request.token, response),
+        );
         Ok(())
     }
 
@@ -417,9 +441,13 @@ impl GroupShard {
             removed.extend(found.ok().filter(|found| !removed.contains(found)));
         }
         let (token, response) = build_response(&errors);
-        let follow_ups = vec![GroupPostCommit::Respond { token, response: response.into() }];
+        let follow_ups = vec![GroupWriteFollowUp::Respond { token, response: response.into() }];
         if removed.is_empty() {
-            return self.apply_outcome(cx, context, GroupOutcome { follow_ups, ..GroupOutcome::default() });
+            return self.apply_outcome(
+                cx,
+                context,
+                GroupOperationResult { follow_ups, ..GroupOperationResult::default() },
+            );
         }
         let cause = format!("{} left", removed.iter().map(|member| &**member).collect::<Vec<_>>().join(", "));
         self.remove_members(cx, context, id, &removed, &cause, follow_ups);

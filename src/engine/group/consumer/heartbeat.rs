@@ -10,9 +10,10 @@
 use crate::group::consumer::image::{ConsumerGroupImage, STATIC_LEAVE_EPOCH};
 use crate::group::consumer::reconcile::difference;
 use crate::group::consumer::record::{
-    ConsumerGroupMember, ConsumerGroupRecord, CurrentAssignment, MemberState, PartitionSet, iter_partitions,
+    ConsumerGroupMember, ConsumerGroupRecord, CurrentAssignment, MemberReconciliationState, PartitionSet,
+    iter_partitions,
 };
-use crate::group::consumer::update::{ConsumerGroupUpdate, ConsumerHeartbeat, GroupError};
+use crate::group::consumer::update::{ConsumerGroupUpdater, ConsumerHeartbeat, GroupError};
 use kafkarium_protocol::error::ErrorCode;
 use std::sync::Arc;
 
@@ -38,7 +39,7 @@ pub struct ConsumerHeartbeatResult {
 /// # Errors
 /// The error for the client.
 pub fn handle_heartbeat(
-    update: &mut ConsumerGroupUpdate,
+    update: &mut ConsumerGroupUpdater,
     heartbeat: &ConsumerHeartbeat,
     has_new_topics: bool,
     has_waited: bool,
@@ -72,13 +73,13 @@ pub fn handle_heartbeat(
 /// Kafka's coordinator considers them revoked by then, so that for a moment two members read them.
 fn is_assignment_pending(current: &CurrentAssignment, target: &PartitionSet, owned: &PartitionSet) -> bool {
     let to_revoke = difference(&current.assigned, target);
-    current.state != MemberState::UnrevokedPartitions
+    current.state != MemberReconciliationState::UnrevokedPartitions
         && difference(&to_revoke, owned) == to_revoke
         && !to_revoke.is_empty()
 }
 
 /// Checks a member's id and epoch. A static member may replace one that has left.
-fn validate_member(update: &mut ConsumerGroupUpdate, heartbeat: &ConsumerHeartbeat) -> Result<(), GroupError> {
+fn validate_member(update: &mut ConsumerGroupUpdater, heartbeat: &ConsumerHeartbeat) -> Result<(), GroupError> {
     let joins = heartbeat.epoch == 0;
     let Some(instance) = &heartbeat.instance else {
         if joins {
@@ -209,7 +210,7 @@ pub fn leaving_member(image: &ConsumerGroupImage, heartbeat: &ConsumerHeartbeat)
 }
 
 /// A static member leaves temporarily: it keeps its partitions until its session expires.
-pub fn leave_temporarily(update: &mut ConsumerGroupUpdate, id: &Arc<str>) {
+pub fn leave_temporarily(update: &mut ConsumerGroupUpdater, id: &Arc<str>) {
     let current = update.image().current_assignment(id);
     // When it rejoins it may commit with any epoch, so its partitions count as assigned since epoch 0.
     let assignment_epochs = iter_partitions(&current.assigned).map(|partition| (partition, 0)).collect();
@@ -223,7 +224,7 @@ pub fn leave_temporarily(update: &mut ConsumerGroupUpdate, id: &Arc<str>) {
 }
 
 /// Removes members and their assignments, and raises the group epoch.
-pub fn fence_members(update: &mut ConsumerGroupUpdate, ids: &[Arc<str>]) {
+pub fn fence_members(update: &mut ConsumerGroupUpdater, ids: &[Arc<str>]) {
     for id in ids {
         update.remove_member(id);
     }

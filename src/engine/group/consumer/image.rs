@@ -5,8 +5,8 @@
 //! partition counts. In an image from decisions no partition has two owners.
 
 use crate::group::consumer::record::{
-    ConsumerGroupMember, ConsumerGroupRecord, CurrentAssignment, GroupEpoch, MemberState, PartitionSet, ResolvedRegex,
-    iter_partitions,
+    ConsumerGroupMember, ConsumerGroupRecord, CurrentAssignment, GroupEpoch, MemberReconciliationState, PartitionSet,
+    ResolvedRegex, iter_partitions,
 };
 use crate::group::insert_or_remove;
 use kafkarium_protocol::ids::TopicId;
@@ -140,9 +140,9 @@ impl ConsumerGroupImage {
 
     /// Whether a member has its target assignment.
     pub fn is_member_reconciled(&self, member: &str) -> bool {
-        self.assignments
-            .get(member)
-            .is_some_and(|current| current.state == MemberState::Stable && current.epoch == self.target_epoch())
+        self.assignments.get(member).is_some_and(|current| {
+            current.state == MemberReconciliationState::Stable && current.epoch == self.target_epoch()
+        })
     }
 
     /// The state of the group.

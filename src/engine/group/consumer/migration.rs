@@ -9,10 +9,10 @@ use crate::group::classic::{CONSUMER_PROTOCOL_TYPE, ClassicGroup};
 use crate::group::consumer::classic_conversion::{read_assignment, to_topic_ids, write_assignment};
 use crate::group::consumer::image::ConsumerGroupImage;
 use crate::group::consumer::record::{
-    ClassicMemberMetadata, ConsumerGroupMember, ConsumerGroupRecord, CurrentAssignment, GroupEpoch, MemberState,
-    iter_partitions,
+    ClassicMemberMetadata, ConsumerGroupMember, ConsumerGroupRecord, CurrentAssignment, GroupEpoch,
+    MemberReconciliationState, iter_partitions,
 };
-use crate::group::consumer::update::{ConsumerGroupUpdate, GroupError};
+use crate::group::consumer::update::{ConsumerGroupUpdater, GroupError};
 use crate::group::member::ClassicGroupMember;
 use crate::group::record::{ClassicGroupMetadata, GenerationMember, GroupRecord};
 use bytes::Bytes;
@@ -45,7 +45,7 @@ pub fn check_upgrade(group: &ClassicGroup, config: &ClusterConfig) -> Result<(),
 /// # Errors
 /// `GROUP_ID_NOT_FOUND` if a member's subscription cannot be read, or if a custom assignor gave it data, which the
 /// coordinator's assignors ignore (`ConsumerGroup.fromClassicGroup`).
-pub fn upgrade(update: &mut ConsumerGroupUpdate, group: &ClassicGroup) -> Result<(), GroupError> {
+pub fn upgrade(update: &mut ConsumerGroupUpdater, group: &ClassicGroup) -> Result<(), GroupError> {
     // librdkafka sends data with `cooperative-sticky`, too.
     let is_custom = group.protocol().is_none_or(|name| !ASSIGNORS.contains(&&**name));
     if is_custom && group.members().any(|member| has_user_data(member.assignment.clone())) {
@@ -85,7 +85,7 @@ pub fn upgrade(update: &mut ConsumerGroupUpdate, group: &ClassicGroup) -> Result
         let current = CurrentAssignment {
             epoch,
             previous_epoch: epoch,
-            state: MemberState::Stable,
+            state: MemberReconciliationState::Stable,
             assignment_epochs: iter_partitions(&assigned).map(|partition| (partition, epoch)).collect(),
             assigned: assigned.clone(),
             ..CurrentAssignment::default()
@@ -133,7 +133,7 @@ pub fn may_downgrade(image: &ConsumerGroupImage, without: &[Arc<str>], config: &
 }
 
 /// The records that convert a consumer group to a classic group of the remaining members.
-pub fn downgrade_records(group: &Arc<str>, update: ConsumerGroupUpdate, without: &[Arc<str>]) -> Vec<GroupRecord> {
+pub fn downgrade_records(group: &Arc<str>, update: ConsumerGroupUpdater, without: &[Arc<str>]) -> Vec<GroupRecord> {
     let (image, env) = (update.image().clone(), update.env());
     let mut records = update.into_records();
     let consumer = |record| GroupRecord::Consumer { group: Arc::clone(group), record };

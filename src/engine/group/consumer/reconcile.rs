@@ -4,7 +4,9 @@
 //! Invariant: a partition is assigned to a member only when no other member owns it or still has to revoke it. So no
 //! partition has two owners.
 
-use crate::group::consumer::record::{AssignmentEpochs, CurrentAssignment, MemberState, PartitionSet, iter_partitions};
+use crate::group::consumer::record::{
+    AssignmentEpochs, CurrentAssignment, MemberReconciliationState, PartitionSet, iter_partitions,
+};
 use kafkarium_protocol::ids::TopicId;
 use std::collections::BTreeSet;
 
@@ -23,12 +25,14 @@ impl AssignmentReconciler<'_> {
     /// The member's state after the step; unchanged if it has to wait.
     pub fn reconcile(&self, current: &CurrentAssignment) -> CurrentAssignment {
         match current.state {
-            MemberState::Stable if current.epoch == self.target_epoch => current.clone(),
-            MemberState::UnrevokedPartitions if self.still_owns(&current.pending_revocation) => current.clone(),
-            MemberState::Stable | MemberState::UnreleasedPartitions | MemberState::UnrevokedPartitions => {
-                self.next_assignment(current, current.epoch)
+            MemberReconciliationState::Stable if current.epoch == self.target_epoch => current.clone(),
+            MemberReconciliationState::UnrevokedPartitions if self.still_owns(&current.pending_revocation) => {
+                current.clone()
             }
-            MemberState::Unknown => self.next_assignment(current, self.target_epoch),
+            MemberReconciliationState::Stable
+            | MemberReconciliationState::UnreleasedPartitions
+            | MemberReconciliationState::UnrevokedPartitions => self.next_assignment(current, current.epoch),
+            MemberReconciliationState::Unknown => self.next_assignment(current, self.target_epoch),
         }
     }
 
@@ -47,7 +51,7 @@ impl AssignmentReconciler<'_> {
             return CurrentAssignment {
                 epoch,
                 previous_epoch: current.epoch,
-                state: MemberState::UnrevokedPartitions,
+                state: MemberReconciliationState::UnrevokedPartitions,
                 assigned: retained,
                 pending_revocation: to_revoke,
                 assignment_epochs,
@@ -62,7 +66,11 @@ impl AssignmentReconciler<'_> {
         CurrentAssignment {
             epoch: self.target_epoch,
             previous_epoch: current.epoch,
-            state: if is_waiting { MemberState::UnreleasedPartitions } else { MemberState::Stable },
+            state: if is_waiting {
+                MemberReconciliationState::UnreleasedPartitions
+            } else {
+                MemberReconciliationState::Stable
+            },
             assignment_epochs: self.assignment_epochs(current, iter_partitions(&assigned)),
             assigned,
             pending_revocation: PartitionSet::new(),
@@ -163,23 +171,26 @@ mod tests {
     #[test]
     fn a_new_member_gets_free_partitions_and_waits_for_the_rest() {
         let joined = step(&CurrentAssignment::default(), 3, &[0, 1], Some(&[]), &[1]);
-        assert_eq!((joined.epoch, joined.state), (3, MemberState::UnreleasedPartitions));
+        assert_eq!((joined.epoch, joined.state), (3, MemberReconciliationState::UnreleasedPartitions));
         assert_eq!(joined.assigned, partition_set(&[0]));
         assert_eq!(step(&joined, 3, &[0, 1], None, &[0, 1]).assigned, partition_set(&[0]), "still not free");
         let done = step(&joined, 3, &[0, 1], None, &[0]);
-        assert_eq!((done.epoch, done.state, done.assigned), (3, MemberState::Stable, partition_set(&[0, 1])));
+        assert_eq!(
+            (done.epoch, done.state, done.assigned),
+            (3, MemberReconciliationState::Stable, partition_set(&[0, 1]))
+        );
     }
 
     #[test]
     fn revocation_comes_first_and_keeps_the_epoch() {
         let revoking = step(&stable(3, &[0, 1]), 4, &[0, 2], None, &[0, 1]);
-        assert_eq!((revoking.epoch, revoking.state), (3, MemberState::UnrevokedPartitions));
+        assert_eq!((revoking.epoch, revoking.state), (3, MemberReconciliationState::UnrevokedPartitions));
         assert_eq!((&revoking.assigned, &revoking.pending_revocation), (&partition_set(&[0]), &partition_set(&[1])));
         // It did not report its partitions, or still owns it.
         assert_eq!(step(&revoking, 4, &[0, 2], None, &[0, 1]), revoking);
         assert_eq!(step(&revoking, 4, &[0, 2], Some(&[0, 1]), &[0, 1]), revoking);
         let done = step(&revoking, 4, &[0, 2], Some(&[0]), &[0, 1]);
-        assert_eq!((done.epoch, done.previous_epoch, done.state), (4, 3, MemberState::Stable));
+        assert_eq!((done.epoch, done.previous_epoch, done.state), (4, 3, MemberReconciliationState::Stable));
         assert_eq!((done.assigned, done.pending_revocation), (partition_set(&[0, 2]), partition_set(&[])));
         assert_eq!(
             (revoking.assignment_epochs, done.assignment_epochs),
@@ -191,7 +202,10 @@ mod tests {
     fn a_revoked_partition_that_returns_to_the_target_is_assigned_at_once() {
         let revoking = step(&stable(3, &[0, 1]), 4, &[0], None, &[0, 1]);
         let done = step(&revoking, 5, &[0, 1], Some(&[0]), &[0, 1]);
-        assert_eq!((done.epoch, done.state, done.assigned), (5, MemberState::Stable, partition_set(&[0, 1])));
+        assert_eq!(
+            (done.epoch, done.state, done.assigned),
+            (5, MemberReconciliationState::Stable, partition_set(&[0, 1]))
+        );
         assert_eq!(done.assignment_epochs, epoch_map(&[(0, 3), (1, 5)]), "what it read before is over");
     }
 
@@ -199,13 +213,16 @@ mod tests {
     fn a_target_that_changed_meanwhile_is_reached_after_all_revocations() {
         let revoking = step(&stable(3, &[0, 1]), 4, &[0], None, &[0, 1]);
         let again = step(&revoking, 6, &[5], Some(&[0]), &[0, 1]);
-        assert_eq!((again.epoch, again.state), (3, MemberState::UnrevokedPartitions));
+        assert_eq!((again.epoch, again.state), (3, MemberReconciliationState::UnrevokedPartitions));
         assert_eq!(
             (again.assigned.clone(), again.pending_revocation.clone()),
             (partition_set(&[]), partition_set(&[0]))
         );
         let done = step(&again, 6, &[5], Some(&[]), &[0]);
-        assert_eq!((done.epoch, done.state, done.assigned), (6, MemberState::Stable, partition_set(&[5])));
+        assert_eq!(
+            (done.epoch, done.state, done.assigned),
+            (6, MemberReconciliationState::Stable, partition_set(&[5]))
+        );
     }
 
     #[test]
@@ -213,6 +230,9 @@ mod tests {
         let current = stable(4, &[0]);
         assert_eq!(step(&current, 4, &[0], None, &[0]), current);
         let back = step(&stable(4, &[0, 1]), 5, &[0], Some(&[]), &[0, 1]);
-        assert_eq!((back.epoch, back.state, back.assigned), (5, MemberState::Stable, partition_set(&[0])));
+        assert_eq!(
+            (back.epoch, back.state, back.assigned),
+            (5, MemberReconciliationState::Stable, partition_set(&[0]))
+        );
     }
 }

@@ -5,7 +5,7 @@
 //! another hash function, so a log that Kafka has written causes one additional rebalance.
 
 use crate::coordinator::fields::{
-    MalformedRecordError, RecordFieldReader, encode_key, put_length, put_string, put_varint,
+    CoordinatorDecodeError, CoordinatorRecordReader, encode_key, put_length, put_string, put_varint,
 };
 use bytes::{BufMut, Bytes, BytesMut};
 use kafkarium_protocol::ids::TopicId;
@@ -65,9 +65,9 @@ pub struct ConsumerGroupMember {
     pub classic: Option<ClassicMemberMetadata>,
 }
 
-/// A member's progress towards its target (`MemberState`).
+/// A member's progress towards its target (`MemberReconciliationState`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub enum MemberState {
+pub enum MemberReconciliationState {
     /// It has its target assignment.
     #[default]
     Stable,
@@ -79,22 +79,22 @@ pub enum MemberState {
     Unknown,
 }
 
-impl MemberState {
+impl MemberReconciliationState {
     pub(in crate::group) fn code(self) -> u8 {
         match self {
-            MemberState::Stable => 0,
-            MemberState::UnrevokedPartitions => 1,
-            MemberState::UnreleasedPartitions => 2,
-            MemberState::Unknown => 127,
+            MemberReconciliationState::Stable => 0,
+            MemberReconciliationState::UnrevokedPartitions => 1,
+            MemberReconciliationState::UnreleasedPartitions => 2,
+            MemberReconciliationState::Unknown => 127,
         }
     }
 
-    pub(in crate::group) fn from_code(number: u8) -> MemberState {
+    pub(in crate::group) fn from_code(number: u8) -> MemberReconciliationState {
         match number {
-            0 => MemberState::Stable,
-            1 => MemberState::UnrevokedPartitions,
-            2 => MemberState::UnreleasedPartitions,
-            _ => MemberState::Unknown,
+            0 => MemberReconciliationState::Stable,
+            1 => MemberReconciliationState::UnrevokedPartitions,
+            2 => MemberReconciliationState::UnreleasedPartitions,
+            _ => MemberReconciliationState::Unknown,
         }
     }
 }
@@ -107,7 +107,7 @@ pub struct CurrentAssignment {
     /// The previous epoch: the response with the current one may have been lost.
     pub previous_epoch: i32,
     /// Its progress towards its target.
-    pub state: MemberState,
+    pub state: MemberReconciliationState,
     /// Partitions that it owns.
     pub assigned: PartitionSet,
     /// Partitions that it has to revoke and may still use.
@@ -203,10 +203,11 @@ impl ConsumerGroupRecord {
     /// If the bytes do not match their type and version.
     pub(in crate::group) fn read(
         kind: i16,
-        key: &mut RecordFieldReader,
+        key: &mut CoordinatorRecordReader,
         value: Option<&[u8]>,
-    ) -> Result<ConsumerGroupRecord, MalformedRecordError> {
-        let mut value = value.map(|bytes| RecordFieldReader::for_value(bytes, 0)).transpose()?.map(|(_, from)| from);
+    ) -> Result<ConsumerGroupRecord, CoordinatorDecodeError> {
+        let mut value =
+            value.map(|bytes| CoordinatorRecordReader::for_value(bytes, 0)).transpose()?.map(|(_, from)| from);
         let from = value.as_mut();
         Ok(match kind {
             EPOCH_KEY => ConsumerGroupRecord::Epoch(from.map(read_epoch).transpose()?),
@@ -218,7 +219,7 @@ impl ConsumerGroupRecord {
                 ConsumerGroupRecord::Current(key.read_string()?, from.map(read_current_assignment).transpose()?)
             }
             REGEX_KEY => ConsumerGroupRecord::Regex(key.read_string()?, from.map(read_regex).transpose()?),
-            _ => return Err(MalformedRecordError),
+            _ => return Err(CoordinatorDecodeError),
         })
     }
 }
@@ -310,22 +311,24 @@ fn write_current_assignment(to: &mut BytesMut, value: &CurrentAssignment) {
     put_varint(to, 0);
 }
 
-fn read_epoch(from: &mut RecordFieldReader) -> Result<GroupEpoch, MalformedRecordError> {
+fn read_epoch(from: &mut CoordinatorRecordReader) -> Result<GroupEpoch, CoordinatorDecodeError> {
     let epoch = from.read_i32()?;
     let mut metadata_hash = 0;
     for (tag, bytes) in from.read_tagged_fields()? {
         if tag == 0 {
-            metadata_hash = RecordFieldReader::for_tagged_field(bytes).read_i64()?;
+            metadata_hash = CoordinatorRecordReader::for_tagged_field(bytes).read_i64()?;
         }
     }
     Ok(GroupEpoch { epoch, metadata_hash })
 }
 
-pub(in crate::group) fn read_names(from: &mut RecordFieldReader) -> Result<BTreeSet<Arc<str>>, MalformedRecordError> {
-    (0..from.read_array_length()?.ok_or(MalformedRecordError)?).map(|_| from.read_string()).collect()
+pub(in crate::group) fn read_names(
+    from: &mut CoordinatorRecordReader,
+) -> Result<BTreeSet<Arc<str>>, CoordinatorDecodeError> {
+    (0..from.read_array_length()?.ok_or(CoordinatorDecodeError)?).map(|_| from.read_string()).collect()
 }
 
-fn read_member(from: &mut RecordFieldReader) -> Result<ConsumerGroupMember, MalformedRecordError> {
+fn read_member(from: &mut CoordinatorRecordReader) -> Result<ConsumerGroupMember, CoordinatorDecodeError> {
     let mut member = ConsumerGroupMember {
         instance: from.read_nullable_string()?,
         rack: from.read_nullable_string()?,
@@ -339,19 +342,21 @@ fn read_member(from: &mut RecordFieldReader) -> Result<ConsumerGroupMember, Malf
     };
     for (tag, bytes) in from.read_tagged_fields()? {
         if tag == 0 {
-            member.classic = read_classic_metadata(&mut RecordFieldReader::for_tagged_field(bytes))?;
+            member.classic = read_classic_metadata(&mut CoordinatorRecordReader::for_tagged_field(bytes))?;
         }
     }
     Ok(member)
 }
 
-fn read_classic_metadata(from: &mut RecordFieldReader) -> Result<Option<ClassicMemberMetadata>, MalformedRecordError> {
+fn read_classic_metadata(
+    from: &mut CoordinatorRecordReader,
+) -> Result<Option<ClassicMemberMetadata>, CoordinatorDecodeError> {
     if from.read_i8()? != 1 {
         return Ok(None);
     }
     let session_timeout_ms = from.read_i32()?;
     let mut protocols = Vec::new();
-    for _ in 0..from.read_array_length()?.ok_or(MalformedRecordError)? {
+    for _ in 0..from.read_array_length()?.ok_or(CoordinatorDecodeError)? {
         protocols.push((from.read_string()?, from.read_bytes()?));
         from.skip_tagged_fields()?;
     }
@@ -361,16 +366,16 @@ fn read_classic_metadata(from: &mut RecordFieldReader) -> Result<Option<ClassicM
 
 /// Reads partitions. Their assignment epochs, if the record has them, go to `assignment_epochs`.
 pub(in crate::group) fn read_partitions(
-    from: &mut RecordFieldReader,
+    from: &mut CoordinatorRecordReader,
     assignment_epochs: &mut AssignmentEpochs,
-) -> Result<PartitionSet, MalformedRecordError> {
+) -> Result<PartitionSet, CoordinatorDecodeError> {
     let mut partitions = PartitionSet::new();
-    for _ in 0..from.read_array_length()?.ok_or(MalformedRecordError)? {
-        let id = TopicId(Uuid::from_slice(from.take_slice(16)?).map_err(|_| MalformedRecordError)?);
+    for _ in 0..from.read_array_length()?.ok_or(CoordinatorDecodeError)? {
+        let id = TopicId(Uuid::from_slice(from.take_slice(16)?).map_err(|_| CoordinatorDecodeError)?);
         let numbers = read_numbers(from)?;
         for (tag, bytes) in from.read_tagged_fields()? {
             if tag == 0 {
-                let epochs = read_numbers(&mut RecordFieldReader::for_tagged_field(bytes))?;
+                let epochs = read_numbers(&mut CoordinatorRecordReader::for_tagged_field(bytes))?;
                 if epochs.len() == numbers.len() {
                     assignment_epochs.extend(numbers.iter().map(|number| (id, *number)).zip(epochs));
                 }
@@ -383,28 +388,28 @@ pub(in crate::group) fn read_partitions(
     Ok(partitions)
 }
 
-pub(in crate::group) fn read_numbers(from: &mut RecordFieldReader) -> Result<Vec<i32>, MalformedRecordError> {
-    (0..from.read_array_length()?.ok_or(MalformedRecordError)?).map(|_| from.read_i32()).collect()
+pub(in crate::group) fn read_numbers(from: &mut CoordinatorRecordReader) -> Result<Vec<i32>, CoordinatorDecodeError> {
+    (0..from.read_array_length()?.ok_or(CoordinatorDecodeError)?).map(|_| from.read_i32()).collect()
 }
 
-fn read_target_epoch(from: &mut RecordFieldReader) -> Result<i32, MalformedRecordError> {
+fn read_target_epoch(from: &mut CoordinatorRecordReader) -> Result<i32, CoordinatorDecodeError> {
     let epoch = from.read_i32()?;
     from.skip_tagged_fields()?;
     Ok(epoch)
 }
 
-fn read_target(from: &mut RecordFieldReader) -> Result<PartitionSet, MalformedRecordError> {
+fn read_target(from: &mut CoordinatorRecordReader) -> Result<PartitionSet, CoordinatorDecodeError> {
     let partitions = read_partitions(from, &mut AssignmentEpochs::new())?;
     from.skip_tagged_fields()?;
     Ok(partitions)
 }
 
-fn read_current_assignment(from: &mut RecordFieldReader) -> Result<CurrentAssignment, MalformedRecordError> {
+fn read_current_assignment(from: &mut CoordinatorRecordReader) -> Result<CurrentAssignment, CoordinatorDecodeError> {
     let mut assignment_epochs = AssignmentEpochs::new();
     let mut current = CurrentAssignment {
         epoch: from.read_i32()?,
         previous_epoch: from.read_i32()?,
-        state: MemberState::from_code(from.read_i8()?.cast_unsigned()),
+        state: MemberReconciliationState::from_code(from.read_i8()?.cast_unsigned()),
         assigned: read_partitions(from, &mut assignment_epochs)?,
         pending_revocation: read_partitions(from, &mut assignment_epochs)?,
         assignment_epochs,
@@ -417,7 +422,7 @@ fn read_current_assignment(from: &mut RecordFieldReader) -> Result<CurrentAssign
     Ok(current)
 }
 
-fn read_regex(from: &mut RecordFieldReader) -> Result<ResolvedRegex, MalformedRecordError> {
+fn read_regex(from: &mut CoordinatorRecordReader) -> Result<ResolvedRegex, CoordinatorDecodeError> {
     let regex = ResolvedRegex { topics: read_names(from)?, version: from.read_i64()?, at_ms: from.read_i64()? };
     from.skip_tagged_fields()?;
     Ok(regex)
@@ -454,7 +459,7 @@ mod tests {
         let current = CurrentAssignment {
             epoch: 5,
             previous_epoch: 4,
-            state: MemberState::UnrevokedPartitions,
+            state: MemberReconciliationState::UnrevokedPartitions,
             assigned: partitions(),
             pending_revocation: PartitionSet::new(),
             assignment_epochs: AssignmentEpochs::from([
@@ -492,13 +497,13 @@ mod tests {
             for cut in 0..key.len() {
                 assert_eq!(
                     GroupRecord::read(&key[..cut], value.as_deref()),
-                    Err(MalformedRecordError),
+                    Err(CoordinatorDecodeError),
                     "{record:?} at {cut}"
                 );
             }
             for cut in 0..value.as_ref().map_or(0, Bytes::len) {
                 let cut_value = value.as_ref().map(|value| &value[..cut]);
-                assert_eq!(GroupRecord::read(&key, cut_value), Err(MalformedRecordError), "{record:?} at {cut}");
+                assert_eq!(GroupRecord::read(&key, cut_value), Err(CoordinatorDecodeError), "{record:?} at {cut}");
             }
         }
     }

@@ -1,9 +1,9 @@
 //! The part of a consumer group's state that is not in its records: timers, the last known topics, and the latest
 //! rebalances. It is lost with the coordinator; the next one starts a session for each member.
 
-use crate::group::classic::RebalanceInfo;
+use crate::group::classic::RebalanceStart;
 use crate::group::consumer::image::ConsumerGroupImage;
-use crate::group::consumer::record::MemberState;
+use crate::group::consumer::record::MemberReconciliationState;
 use crate::time::Instant;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -43,7 +43,7 @@ pub struct GroupRuntimeState {
     due: BTreeSet<(Instant, Arc<str>, MemberTimer)>,
     /// The end offset of the metadata at the last check of the topics.
     checked_metadata_end: Option<i64>,
-    rebalances: VecDeque<RebalanceInfo>,
+    rebalances: VecDeque<RebalanceStart>,
     /// Members that had not taken over their assignment at their last heartbeat.
     acquiring: BTreeSet<Arc<str>>,
 }
@@ -55,7 +55,9 @@ impl GroupRuntimeState {
         for (id, member) in image.members() {
             let classic = member.classic.as_ref().and_then(|classic| u64::try_from(classic.session_timeout_ms).ok());
             group.set_timer(id, MemberTimer::Session, now.plus_millis(classic.unwrap_or(session_timeout_ms)));
-            if image.current_assignment(id).state == MemberState::UnrevokedPartitions && member.classic.is_none() {
+            if image.current_assignment(id).state == MemberReconciliationState::UnrevokedPartitions
+                && member.classic.is_none()
+            {
                 let timeout_ms = u64::try_from(member.rebalance_timeout_ms).unwrap_or(0);
                 group.set_timer(id, MemberTimer::Revocation, now.plus_millis(timeout_ms));
             }
@@ -139,7 +141,7 @@ impl GroupRuntimeState {
     }
 
     /// Remembers a rebalance.
-    pub fn record_rebalance(&mut self, rebalance: RebalanceInfo) {
+    pub fn record_rebalance(&mut self, rebalance: RebalanceStart) {
         if self.rebalances.len() == MAX_RECENT_REBALANCES {
             self.rebalances.pop_front();
         }
@@ -147,7 +149,7 @@ impl GroupRuntimeState {
     }
 
     /// The last rebalances, the latest last.
-    pub fn recent_rebalances(&self) -> impl Iterator<Item = &RebalanceInfo> {
+    pub fn recent_rebalances(&self) -> impl Iterator<Item = &RebalanceStart> {
         self.rebalances.iter()
     }
 }

@@ -90,21 +90,21 @@ pub struct GroupUpdateEnv<'a> {
 
 /// A change of a consumer group that is being built: the resulting group, and the records that are not appended yet.
 #[derive(Debug)]
-pub struct ConsumerGroupUpdate<'a> {
+pub struct ConsumerGroupUpdater<'a> {
     group: Arc<str>,
     env: GroupUpdateEnv<'a>,
     image: Cow<'a, ConsumerGroupImage>,
     records: Vec<GroupRecord>,
 }
 
-impl<'a> ConsumerGroupUpdate<'a> {
+impl<'a> ConsumerGroupUpdater<'a> {
     /// An update without changes.
     pub fn new(
         group: &Arc<str>,
         env: GroupUpdateEnv<'a>,
         image: Cow<'a, ConsumerGroupImage>,
-    ) -> ConsumerGroupUpdate<'a> {
-        ConsumerGroupUpdate { group: Arc::clone(group), env, image, records: Vec::new() }
+    ) -> ConsumerGroupUpdater<'a> {
+        ConsumerGroupUpdater { group: Arc::clone(group), env, image, records: Vec::new() }
     }
 
     /// The group with the changes so far.

@@ -2,16 +2,16 @@
 //! are committed (KIP-932).
 
 use crate::coordinator::CoordinatorContext;
-use crate::group::classic::RebalanceInfo;
+use crate::group::classic::RebalanceStart;
 use crate::group::consumer::heartbeat::LEAVE_EPOCH;
 use crate::group::consumer::record::PartitionSet;
 use crate::group::consumer::timers::{GroupRuntimeState, MemberTimer};
 use crate::group::consumer::update::GroupError;
-use crate::group::membership::RebalanceProgress;
+use crate::group::membership::GroupStabilityStatus;
 use crate::group::shard::GroupShard;
 use crate::group::share::image::ShareGroupImage;
-use crate::group::share::update::{ShareGroupUpdate, ShareHeartbeat};
-use crate::group::{GroupKind, GroupOutcome, GroupPostCommit};
+use crate::group::share::update::{ShareGroupUpdater, ShareHeartbeat};
+use crate::group::{GroupOperationResult, GroupWriteFollowUp, ModernGroupKind};
 use crate::io::{Ctx, RequestToken};
 use crate::share::settings::share_group_config;
 use kafka_protocol::messages::ShareGroupHeartbeatResponse;
@@ -20,8 +20,8 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::messages::to_str_bytes;
 use std::sync::Arc;
 
-fn rebalance_progress(image: &ShareGroupImage) -> RebalanceProgress {
-    RebalanceProgress { epoch: image.epoch(), is_stable: image.members().len() > 0, members: image.members().len() }
+fn rebalance_progress(image: &ShareGroupImage) -> GroupStabilityStatus {
+    GroupStabilityStatus { epoch: image.epoch(), is_stable: image.members().len() > 0, members: image.members().len() }
 }
 
 impl GroupShard {
@@ -42,9 +42,9 @@ impl GroupShard {
         &self,
         context: &CoordinatorContext<'a>,
         id: &Arc<str>,
-    ) -> ShareGroupUpdate<'a> {
+    ) -> ShareGroupUpdater<'a> {
         let image = self.appended.group(id).map(|group| group.share.clone()).unwrap_or_default();
-        ShareGroupUpdate::new(id, context.env.image, image)
+        ShareGroupUpdater::new(id, context.env.image, image)
     }
 
     /// Handles a ShareGroupHeartbeat.
@@ -99,11 +99,15 @@ impl GroupShard {
             .with_member_epoch(current.epoch)
             .with_heartbeat_interval_ms(heartbeat_ms)
             .with_assignment(sends_assignment.then(|| assignment_to_wire(&current.assigned)));
-        let outcome = GroupOutcome::respond_after_commit(update.into_records(), token, response);
-        self.apply_outcome(cx, context, GroupOutcome { events: after.events_since(before, id, &cause), ..outcome });
+        let outcome = GroupOperationResult::respond_after_commit(update.into_records(), token, response);
+        self.apply_outcome(
+            cx,
+            context,
+            GroupOperationResult { events: after.events_since(before, id, &cause), ..outcome },
+        );
         self.record_share_rebalance(cx, id, (before.epoch, after.epoch), cause);
         self.initialize_share_states(cx, context, id, missing);
-        let is_in = self.has_member(GroupKind::Share, id, &heartbeat.member);
+        let is_in = self.has_member(ModernGroupKind::Share, id, &heartbeat.member);
         if let Some(group) = self.shares.get_mut(id).filter(|_| is_in) {
             group.timers.set_timer(
                 &heartbeat.member,
@@ -148,7 +152,7 @@ impl GroupShard {
         let response = ShareGroupHeartbeatResponse::default()
             .with_member_id(Some(to_str_bytes(&heartbeat.member)))
             .with_member_epoch(LEAVE_EPOCH);
-        let follow_ups = vec![GroupPostCommit::Respond { token, response: response.into() }];
+        let follow_ups = vec![GroupWriteFollowUp::Respond { token, response: response.into() }];
         let cause = format!("{} left", heartbeat.member);
         self.remove_share_members(cx, context, id, &[Arc::clone(&heartbeat.member)], &cause, follow_ups);
         Ok(())
@@ -161,22 +165,26 @@ impl GroupShard {
         id: &Arc<str>,
         members: &[Arc<str>],
         cause: &str,
-        follow_ups: Vec<GroupPostCommit>,
+        follow_ups: Vec<GroupWriteFollowUp>,
     ) {
         let mut update = self.begin_share_update(context, id);
         let before = rebalance_progress(update.image());
         update.remove_members(members);
         let after = rebalance_progress(update.image());
         let (records, events) = (update.into_records(), after.events_since(before, id, cause));
-        self.apply_outcome(cx, context, GroupOutcome { records, follow_ups, events, ..GroupOutcome::default() });
+        self.apply_outcome(
+            cx,
+            context,
+            GroupOperationResult { records, follow_ups, events, ..GroupOperationResult::default() },
+        );
         self.record_share_rebalance(cx, id, (before.epoch, after.epoch), cause.to_owned());
-        self.clear_member_timers(GroupKind::Share, id, members);
+        self.clear_member_timers(ModernGroupKind::Share, id, members);
     }
 
     fn record_share_rebalance(&mut self, cx: &Ctx, id: &str, (before, after): (i32, i32), cause: String) {
         let is_written = self.share_group(id).is_some_and(|image| image.epoch() == after);
         if let Some(group) = self.shares.get_mut(id).filter(|_| is_written && after > before) {
-            group.timers.record_rebalance(RebalanceInfo { at: cx.now, generation: before, cause });
+            group.timers.record_rebalance(RebalanceStart { at: cx.now, generation: before, cause });
         }
     }
 }

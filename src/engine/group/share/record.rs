@@ -2,7 +2,7 @@
 //! keys have the old encoding, their values are flexible from version 0 on.
 
 use crate::coordinator::fields::{
-    MalformedRecordError, RecordFieldReader, encode_key, put_length, put_string, put_varint,
+    CoordinatorDecodeError, CoordinatorRecordReader, encode_key, put_length, put_string, put_varint,
 };
 use crate::group::consumer::record::{
     AssignmentEpochs, GroupEpoch, PartitionSet, put_nullable, read_names, read_numbers, read_partitions, write_names,
@@ -145,15 +145,16 @@ impl ShareGroupRecord {
     /// If the bytes do not match their type and version.
     pub(in crate::group) fn read(
         kind: i16,
-        key: &mut RecordFieldReader,
+        key: &mut CoordinatorRecordReader,
         value: Option<&[u8]>,
-    ) -> Result<ShareGroupRecord, MalformedRecordError> {
-        let mut value = value.map(|bytes| RecordFieldReader::for_value(bytes, 0)).transpose()?.map(|(_, from)| from);
+    ) -> Result<ShareGroupRecord, CoordinatorDecodeError> {
+        let mut value =
+            value.map(|bytes| CoordinatorRecordReader::for_value(bytes, 0)).transpose()?.map(|(_, from)| from);
         let from = value.as_mut();
         let record = match kind {
             MEMBER_KEY => ShareGroupRecord::Member(key.read_string()?, from.map(read_member).transpose()?),
             EPOCH_KEY => ShareGroupRecord::Epoch(from.map(read_epoch).transpose()?),
-            TARGET_EPOCH_KEY => ShareGroupRecord::TargetEpoch(from.map(RecordFieldReader::read_i32).transpose()?),
+            TARGET_EPOCH_KEY => ShareGroupRecord::TargetEpoch(from.map(CoordinatorRecordReader::read_i32).transpose()?),
             TARGET_KEY => {
                 ShareGroupRecord::Target(key.read_string()?, from.map(read_partitions_without_epochs).transpose()?)
             }
@@ -161,7 +162,7 @@ impl ShareGroupRecord {
                 ShareGroupRecord::Current(key.read_string()?, from.map(read_current_assignment).transpose()?)
             }
             STATES_KEY => ShareGroupRecord::States(from.map(read_state_metadata).transpose()?),
-            _ => return Err(MalformedRecordError),
+            _ => return Err(CoordinatorDecodeError),
         };
         if let Some(from) = &mut value {
             from.skip_tagged_fields()?;
@@ -183,7 +184,7 @@ fn write_topics(to: &mut BytesMut, topics: &ShareStateTopics) {
     }
 }
 
-fn read_member(from: &mut RecordFieldReader) -> Result<ShareMember, MalformedRecordError> {
+fn read_member(from: &mut CoordinatorRecordReader) -> Result<ShareMember, CoordinatorDecodeError> {
     Ok(ShareMember {
         rack: from.read_nullable_string()?,
         client_id: from.read_string()?,
@@ -192,27 +193,27 @@ fn read_member(from: &mut RecordFieldReader) -> Result<ShareMember, MalformedRec
     })
 }
 
-fn read_epoch(from: &mut RecordFieldReader) -> Result<GroupEpoch, MalformedRecordError> {
+fn read_epoch(from: &mut CoordinatorRecordReader) -> Result<GroupEpoch, CoordinatorDecodeError> {
     Ok(GroupEpoch { epoch: from.read_i32()?, metadata_hash: from.read_i64()? })
 }
 
-fn read_partitions_without_epochs(from: &mut RecordFieldReader) -> Result<PartitionSet, MalformedRecordError> {
+fn read_partitions_without_epochs(from: &mut CoordinatorRecordReader) -> Result<PartitionSet, CoordinatorDecodeError> {
     read_partitions(from, &mut AssignmentEpochs::new())
 }
 
-fn read_current_assignment(from: &mut RecordFieldReader) -> Result<ShareAssignment, MalformedRecordError> {
+fn read_current_assignment(from: &mut CoordinatorRecordReader) -> Result<ShareAssignment, CoordinatorDecodeError> {
     let (epoch, previous_epoch) = (from.read_i32()?, from.read_i32()?);
     from.read_i8()?;
     Ok(ShareAssignment { epoch, previous_epoch, assigned: read_partitions_without_epochs(from)? })
 }
 
-fn read_topic_id(from: &mut RecordFieldReader) -> Result<TopicId, MalformedRecordError> {
-    Uuid::from_slice(from.take_slice(16)?).map(TopicId).map_err(|_| MalformedRecordError)
+fn read_topic_id(from: &mut CoordinatorRecordReader) -> Result<TopicId, CoordinatorDecodeError> {
+    Uuid::from_slice(from.take_slice(16)?).map(TopicId).map_err(|_| CoordinatorDecodeError)
 }
 
-fn read_topics(from: &mut RecordFieldReader) -> Result<ShareStateTopics, MalformedRecordError> {
+fn read_topics(from: &mut CoordinatorRecordReader) -> Result<ShareStateTopics, CoordinatorDecodeError> {
     let mut topics = ShareStateTopics::new();
-    for _ in 0..from.read_array_length()?.ok_or(MalformedRecordError)? {
+    for _ in 0..from.read_array_length()?.ok_or(CoordinatorDecodeError)? {
         let (id, name) = (read_topic_id(from)?, from.read_string()?);
         let partitions = read_numbers(from)?.into_iter().collect();
         from.skip_tagged_fields()?;
@@ -221,10 +222,10 @@ fn read_topics(from: &mut RecordFieldReader) -> Result<ShareStateTopics, Malform
     Ok(topics)
 }
 
-fn read_state_metadata(from: &mut RecordFieldReader) -> Result<ShareStateMetadata, MalformedRecordError> {
+fn read_state_metadata(from: &mut CoordinatorRecordReader) -> Result<ShareStateMetadata, CoordinatorDecodeError> {
     let (initializing, initialized) = (read_topics(from)?, read_topics(from)?);
     let mut deleting = BTreeMap::new();
-    for _ in 0..from.read_array_length()?.ok_or(MalformedRecordError)? {
+    for _ in 0..from.read_array_length()?.ok_or(CoordinatorDecodeError)? {
         let (id, name) = (read_topic_id(from)?, from.read_string()?);
         from.skip_tagged_fields()?;
         deleting.insert(id, name);
@@ -283,7 +284,7 @@ mod tests {
             for cut in 0..value.len() {
                 assert_eq!(
                     GroupRecord::read(&key, Some(&value[..cut])),
-                    Err(MalformedRecordError),
+                    Err(CoordinatorDecodeError),
                     "value cut at {cut}"
                 );
             }

@@ -6,7 +6,7 @@ use crate::coordinator::CoordinatorContext;
 use crate::group::record::GroupRecord;
 use crate::group::shard::GroupShard;
 use crate::group::share::record::{ShareGroupRecord, ShareStateTopic, ShareStateTopics};
-use crate::group::{GroupOutcome, GroupPostCommit};
+use crate::group::{GroupOperationResult, GroupWriteFollowUp};
 use crate::io::Ctx;
 use crate::observe::GroupEvent;
 use crate::share::state_client::{MultiShareStateOp, MultiShareStateOpKind};
@@ -30,11 +30,11 @@ impl GroupShard {
         records: Vec<GroupRecord>,
         operation: MultiShareStateOp,
     ) {
-        let follow_ups = vec![GroupPostCommit::ShareWork(Box::new(operation))];
+        let follow_ups = vec![GroupWriteFollowUp::ShareWork(Box::new(operation))];
         self.apply_outcome(
             cx,
             context,
-            GroupOutcome { records, follow_ups, waits_for_earlier: true, ..GroupOutcome::default() },
+            GroupOperationResult { records, follow_ups, waits_for_earlier: true, ..GroupOperationResult::default() },
         );
     }
 
@@ -80,7 +80,11 @@ impl GroupShard {
             states.initialized.entry(id.topic).or_insert_with(name).partitions.insert(id.partition);
         }
         update.set_state_metadata(states);
-        self.apply_outcome(cx, context, GroupOutcome { records: update.into_records(), ..GroupOutcome::default() });
+        self.apply_outcome(
+            cx,
+            context,
+            GroupOperationResult { records: update.into_records(), ..GroupOperationResult::default() },
+        );
     }
 
     /// The states of some topics were deleted, or their deletion failed.
@@ -100,7 +104,11 @@ impl GroupShard {
         states.initialized.retain(is_left);
         states.initializing.retain(is_left);
         update.set_state_metadata(states);
-        self.apply_outcome(cx, context, GroupOutcome { records: update.into_records(), ..GroupOutcome::default() });
+        self.apply_outcome(
+            cx,
+            context,
+            GroupOperationResult { records: update.into_records(), ..GroupOperationResult::default() },
+        );
     }
 
     /// Checks that administrators may change a share group: it exists and has no members.
@@ -198,11 +206,11 @@ impl GroupShard {
         }
         let of_share = |record| GroupRecord::Share { group: Arc::clone(id), record };
         let records = self.share_group(id).map(|image| image.tombstones()).unwrap_or_default();
-        let outcome = GroupOutcome {
+        let outcome = GroupOperationResult {
             records: records.into_iter().map(of_share).collect(),
-            follow_ups: vec![GroupPostCommit::GroupDeleted { request, index }],
+            follow_ups: vec![GroupWriteFollowUp::GroupDeleted { request, index }],
             events: vec![GroupEvent::Deleted { group: id.to_string() }],
-            ..GroupOutcome::default()
+            ..GroupOperationResult::default()
         };
         self.apply_outcome(cx, context, outcome);
     }

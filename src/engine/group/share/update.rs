@@ -31,17 +31,17 @@ pub struct ShareHeartbeat {
 
 /// A change of a share group that is being built: the resulting group, and the records that are not appended yet.
 #[derive(Debug)]
-pub struct ShareGroupUpdate<'a> {
+pub struct ShareGroupUpdater<'a> {
     group: Arc<str>,
     metadata: &'a MetadataImage,
     image: ShareGroupImage,
     records: Vec<GroupRecord>,
 }
 
-impl<'a> ShareGroupUpdate<'a> {
+impl<'a> ShareGroupUpdater<'a> {
     /// An update without changes.
-    pub fn new(group: &Arc<str>, metadata: &'a MetadataImage, image: ShareGroupImage) -> ShareGroupUpdate<'a> {
-        ShareGroupUpdate { group: Arc::clone(group), metadata, image, records: Vec::new() }
+    pub fn new(group: &Arc<str>, metadata: &'a MetadataImage, image: ShareGroupImage) -> ShareGroupUpdater<'a> {
+        ShareGroupUpdater { group: Arc::clone(group), metadata, image, records: Vec::new() }
     }
 
     /// The group with the changes so far.

@@ -1,21 +1,21 @@
 //! The coordinator's loop for Streams groups: requests and timers come in, decisions are appended to the log, and
 //! responses wait until they are committed.
 
-use crate::controller::configs::{StreamsGroupSettings, streams_group_settings};
+use crate::controller::configs::{ResolvedStreamsConfig, streams_group_settings};
 use crate::coordinator::CoordinatorContext;
 use crate::group::classic::ClassicGroupState;
-use crate::group::consumer::record::MemberState;
+use crate::group::consumer::record::MemberReconciliationState;
 use crate::group::consumer::timers::{GroupRuntimeState, MemberTimer};
 use crate::group::consumer::update::{GroupError, GroupUpdateEnv};
-use crate::group::membership::RebalanceProgress;
+use crate::group::membership::GroupStabilityStatus;
 use crate::group::record::GroupRecord;
 use crate::group::shard::GroupShard;
 use crate::group::streams::image::{StreamsGroupImage, StreamsGroupState};
 use crate::group::streams::rebalance_timeout_ms;
 use crate::group::streams::record::{StreamsGroupRecord, StreamsMember, SubtopologyTasks, TasksByRole};
 use crate::group::streams::topics::ConfiguredTopology;
-use crate::group::streams::update::{StreamsGroupUpdate, StreamsHeartbeat, StreamsHeartbeatResult};
-use crate::group::{GroupKind, GroupOutcome, GroupPostCommit};
+use crate::group::streams::update::{StreamsGroupUpdater, StreamsHeartbeat, StreamsHeartbeatResult};
+use crate::group::{GroupOperationResult, GroupWriteFollowUp, ModernGroupKind};
 use crate::io::{Ctx, RequestToken};
 use crate::time::Instant;
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
@@ -33,8 +33,8 @@ const STALE_TOPOLOGY: i8 = 0;
 const SHUTDOWN_APPLICATION: i8 = 4;
 const ASSIGNMENT_DELAYED: i8 = 5;
 
-fn rebalance_progress(image: &StreamsGroupImage) -> RebalanceProgress {
-    RebalanceProgress {
+fn rebalance_progress(image: &StreamsGroupImage) -> GroupStabilityStatus {
+    GroupStabilityStatus {
         epoch: image.epoch(),
         is_stable: image.state() == StreamsGroupState::Stable,
         members: image.members().len(),
@@ -60,13 +60,13 @@ impl GroupShard {
         cx: &Ctx,
         context: &CoordinatorContext<'a>,
         id: &Arc<str>,
-    ) -> StreamsGroupUpdate<'a> {
+    ) -> StreamsGroupUpdater<'a> {
         let env = GroupUpdateEnv { config: context.env.config, metadata: context.env.image, wall_ms: cx.wall.0 };
         let image = match self.appended.group(id) {
             Some(group) => Cow::Borrowed(&group.streams),
             None => Cow::Owned(StreamsGroupImage::default()),
         };
-        StreamsGroupUpdate::new(id, env, group_settings(context, id).standbys, image)
+        StreamsGroupUpdater::new(id, env, group_settings(context, id).standbys, image)
     }
 
     /// Handles a StreamsGroupHeartbeat. Returns the missing topics, if the member may create them all.
@@ -148,9 +148,9 @@ impl GroupShard {
         let after = rebalance_progress(update.image());
         let settings = group_settings(context, id);
         let response = self.streams_response(&settings, id, heartbeat, &result, update.image());
-        let outcome = GroupOutcome::respond_after_commit(update.into_records(), token, response);
+        let outcome = GroupOperationResult::respond_after_commit(update.into_records(), token, response);
         let events = after.events_since(before, id, &format!("{} showed itself", heartbeat.member));
-        self.apply_outcome(cx, context, GroupOutcome { events, ..outcome });
+        self.apply_outcome(cx, context, GroupOperationResult { events, ..outcome });
         let is_written = self.streams_group(id).is_some_and(|image| image.epoch() == after.epoch);
         let session = cx.now.plus_millis(settings.timeouts.session_timeout_ms);
         let revocation = self
@@ -165,7 +165,7 @@ impl GroupShard {
             group.record_shutdown_request(heartbeat);
             group.endpoint_epoch += i32::from(result.moves_endpoint);
             group.timers.set_timer(&heartbeat.member, MemberTimer::Session, session);
-            if result.current.state == MemberState::UnrevokedPartitions {
+            if result.current.state == MemberReconciliationState::UnrevokedPartitions {
                 let until = cx.now.plus_millis(revocation.unwrap_or(0));
                 group.timers.set_timer_if_absent(&heartbeat.member, MemberTimer::Revocation, until);
             } else {
@@ -178,7 +178,7 @@ impl GroupShard {
 
     fn streams_response(
         &self,
-        settings: &StreamsGroupSettings,
+        settings: &ResolvedStreamsConfig,
         id: &Arc<str>,
         heartbeat: &StreamsHeartbeat,
         result: &StreamsHeartbeatResult,
@@ -245,7 +245,7 @@ impl GroupShard {
         }
         let member_id = to_str_bytes(&heartbeat.member);
         let response = StreamsGroupHeartbeatResponse { member_id, member_epoch: LEAVE_EPOCH, ..Default::default() };
-        let follow_ups = vec![GroupPostCommit::Respond { token, response: response.into() }];
+        let follow_ups = vec![GroupWriteFollowUp::Respond { token, response: response.into() }];
         let cause = format!("{} left", heartbeat.member);
         self.remove_streams_members(cx, context, id, &[Arc::clone(&heartbeat.member)], &cause, follow_ups);
         Ok(())
@@ -258,20 +258,24 @@ impl GroupShard {
         id: &Arc<str>,
         members: &[Arc<str>],
         cause: &str,
-        follow_ups: Vec<GroupPostCommit>,
+        follow_ups: Vec<GroupWriteFollowUp>,
     ) {
         let mut update = self.begin_streams_update(cx, context, id);
         let before = rebalance_progress(update.image());
         update.remove_members(members);
         let after = rebalance_progress(update.image());
         let (records, events) = (update.into_records(), after.events_since(before, id, cause));
-        self.apply_outcome(cx, context, GroupOutcome { records, follow_ups, events, ..GroupOutcome::default() });
+        self.apply_outcome(
+            cx,
+            context,
+            GroupOperationResult { records, follow_ups, events, ..GroupOperationResult::default() },
+        );
         let is_empty = self.streams_group(id).is_none_or(|image| image.members().len() == 0);
         if let Some(group) = self.streams.get_mut(id).filter(|_| is_empty) {
             // A shutdown request ends with its group.
             group.shut_down_by = None;
         }
-        self.clear_member_timers(GroupKind::Streams, id, members);
+        self.clear_member_timers(ModernGroupKind::Streams, id, members);
     }
 
     /// The tombstones of an empty Streams group that another group replaces.
@@ -283,7 +287,7 @@ impl GroupShard {
 }
 
 /// The settings of a group.
-fn group_settings(context: &CoordinatorContext, id: &str) -> StreamsGroupSettings {
+fn group_settings(context: &CoordinatorContext, id: &str) -> ResolvedStreamsConfig {
     streams_group_settings(context.env.image, context.env.config, id)
 }
 

@@ -1,10 +1,10 @@
 //! The state of a Streams group in its records (KIP-1071): its epoch, its topology, its members, their target and
 //! current tasks. Only [`StreamsGroupImage::apply`] changes it.
 
-use crate::group::consumer::record::MemberState;
+use crate::group::consumer::record::MemberReconciliationState;
 use crate::group::insert_or_remove;
 use crate::group::streams::record::{
-    NOT_VALIDATED, StreamsAssignment, StreamsGroupEpoch, StreamsGroupRecord, StreamsMember, TasksByRole,
+    NOT_VALIDATED, StreamsAssignment, StreamsEpochRecord, StreamsGroupRecord, StreamsMember, TasksByRole,
 };
 use kafkarium_protocol::messages::streams::Topology;
 use std::collections::BTreeMap;
@@ -42,7 +42,7 @@ impl StreamsGroupState {
 /// current tasks.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct StreamsGroupImage {
-    epoch: Option<Arc<StreamsGroupEpoch>>,
+    epoch: Option<Arc<StreamsEpochRecord>>,
     target_epoch: Option<i32>,
     topology: Option<Arc<Topology>>,
     members: BTreeMap<Arc<str>, Arc<StreamsMember>>,
@@ -67,7 +67,7 @@ impl StreamsGroupImage {
     }
 
     /// The group epoch, with its topics and settings.
-    pub fn epoch_metadata(&self) -> Option<&StreamsGroupEpoch> {
+    pub fn epoch_metadata(&self) -> Option<&StreamsEpochRecord> {
         self.epoch.as_deref()
     }
 
@@ -117,7 +117,8 @@ impl StreamsGroupImage {
     pub fn state(&self) -> StreamsGroupState {
         let is_reconciled = |member: &Arc<str>| {
             let current = self.current_assignments.get(member);
-            current.is_some_and(|one| one.state == MemberState::Stable && one.epoch == self.target_epoch())
+            current
+                .is_some_and(|one| one.state == MemberReconciliationState::Stable && one.epoch == self.target_epoch())
         };
         if self.members.is_empty() {
             StreamsGroupState::Empty

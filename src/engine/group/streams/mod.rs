@@ -20,7 +20,7 @@ pub mod record;
 pub mod topics;
 pub mod update;
 
-use crate::group::consumer::record::MemberState;
+use crate::group::consumer::record::MemberReconciliationState;
 use crate::group::consumer::timers::{GroupRuntimeState, MemberTimer};
 use crate::group::streams::image::StreamsGroupImage;
 use crate::group::streams::record::StreamsMember;
@@ -50,7 +50,7 @@ impl StreamsGroupRuntime {
         let mut group = StreamsGroupRuntime::default();
         for (id, member) in image.members() {
             group.timers.set_timer(id, MemberTimer::Session, now.plus_millis(session_timeout_ms));
-            if image.current_assignment(id).state == MemberState::UnrevokedPartitions {
+            if image.current_assignment(id).state == MemberReconciliationState::UnrevokedPartitions {
                 group.timers.set_timer(id, MemberTimer::Revocation, now.plus_millis(rebalance_timeout_ms(member)));
             }
         }

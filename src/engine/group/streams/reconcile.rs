@@ -4,7 +4,7 @@
 //! Invariant: an active task is assigned to a member only when no other member runs it or still has to revoke it. A
 //! process never has two copies of a task.
 
-use crate::group::consumer::record::MemberState;
+use crate::group::consumer::record::MemberReconciliationState;
 use crate::group::streams::image::StreamsGroupImage;
 use crate::group::streams::record::{StreamsAssignment, SubtopologyTasks, TaskRole, TasksByRole};
 use std::collections::{BTreeMap, BTreeSet};
@@ -74,8 +74,10 @@ pub fn reconcile_step(
     others: &OtherMembersTasks,
 ) -> StreamsAssignment {
     match current.state {
-        MemberState::Stable if current.epoch == target_epoch => return current.clone(),
-        MemberState::UnrevokedPartitions if still_owns(owned, &current.pending_revocation) => return current.clone(),
+        MemberReconciliationState::Stable if current.epoch == target_epoch => return current.clone(),
+        MemberReconciliationState::UnrevokedPartitions if still_owns(owned, &current.pending_revocation) => {
+            return current.clone();
+        }
         _ => {}
     }
     let retained = TasksByRole::from_fn(|role| {
@@ -100,7 +102,7 @@ pub fn reconcile_step(
             assignment_epochs: assignment_epochs(&[&retained, &to_revoke]),
             epoch: current.epoch,
             previous_epoch: current.epoch,
-            state: MemberState::UnrevokedPartitions,
+            state: MemberReconciliationState::UnrevokedPartitions,
             assigned: retained,
             pending_revocation: to_revoke,
         };
@@ -118,7 +120,11 @@ pub fn reconcile_step(
         assignment_epochs: assignment_epochs(&[&assigned]),
         epoch: target_epoch,
         previous_epoch: current.epoch,
-        state: if is_waiting { MemberState::UnreleasedPartitions } else { MemberState::Stable },
+        state: if is_waiting {
+            MemberReconciliationState::UnreleasedPartitions
+        } else {
+            MemberReconciliationState::Stable
+        },
         assigned,
         pending_revocation: TasksByRole::default(),
     }
@@ -146,13 +152,16 @@ mod tests {
     fn revocation_comes_first() {
         let joined =
             reconcile_step(&StreamsAssignment::default(), 1, &active(&[0, 1]), Some(&active(&[])), &others(&[], &[]));
-        assert_eq!((joined.epoch, joined.state, &joined.assigned), (1, MemberState::Stable, &active(&[0, 1])));
+        assert_eq!(
+            (joined.epoch, joined.state, &joined.assigned),
+            (1, MemberReconciliationState::Stable, &active(&[0, 1]))
+        );
         let revoking = reconcile_step(&joined, 2, &active(&[0]), None, &others(&[], &[]));
-        assert_eq!((revoking.epoch, revoking.state), (1, MemberState::UnrevokedPartitions));
+        assert_eq!((revoking.epoch, revoking.state), (1, MemberReconciliationState::UnrevokedPartitions));
         assert_eq!((&revoking.assigned, &revoking.pending_revocation), (&active(&[0]), &active(&[1])));
         assert_eq!(reconcile_step(&revoking, 2, &active(&[0]), Some(&active(&[0, 1])), &others(&[], &[])), revoking);
         let done = reconcile_step(&revoking, 2, &active(&[0]), Some(&active(&[0])), &others(&[], &[]));
-        assert_eq!((done.epoch, done.previous_epoch, done.state), (2, 1, MemberState::Stable));
+        assert_eq!((done.epoch, done.previous_epoch, done.state), (2, 1, MemberReconciliationState::Stable));
         assert_eq!(done.assignment_epochs, [((Arc::from("0"), 0), 1)].into());
     }
 
@@ -167,13 +176,13 @@ mod tests {
         );
         assert_eq!(
             (waiting.epoch, waiting.state, &waiting.assigned),
-            (3, MemberState::UnreleasedPartitions, &active(&[2]))
+            (3, MemberReconciliationState::UnreleasedPartitions, &active(&[2]))
         );
         let done = reconcile_step(&waiting, 3, &active(&[0, 1, 2]), None, &others(&[], &[]));
-        assert_eq!((done.state, done.assigned), (MemberState::Stable, active(&[0, 1, 2])));
+        assert_eq!((done.state, done.assigned), (MemberReconciliationState::Stable, active(&[0, 1, 2])));
         let standby = TasksByRole { standby: tasks(&[("0", &[0])]), ..TasksByRole::default() };
         let same_process =
             reconcile_step(&StreamsAssignment::default(), 1, &standby, Some(&active(&[])), &others(&[0], &[]));
-        assert_eq!(same_process.state, MemberState::Stable, "another process runs it");
+        assert_eq!(same_process.state, MemberReconciliationState::Stable, "another process runs it");
     }
 }

@@ -4,9 +4,9 @@
 //! Kafka uses another hash function for the topics, so a log that Kafka has written causes one additional rebalance.
 
 use crate::coordinator::fields::{
-    MalformedRecordError, RecordFieldReader, encode_key, put_length, put_string, put_varint,
+    CoordinatorDecodeError, CoordinatorRecordReader, encode_key, put_length, put_string, put_varint,
 };
-use crate::group::consumer::record::{MemberState, put_nullable, read_numbers};
+use crate::group::consumer::record::{MemberReconciliationState, put_nullable, read_numbers};
 use bytes::{BufMut, Bytes, BytesMut};
 use kafkarium_protocol::messages::WireField;
 use kafkarium_protocol::messages::streams::Topology;
@@ -76,7 +76,7 @@ impl TasksByRole {
 
 /// The group epoch, with its topics and settings.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct StreamsGroupEpoch {
+pub struct StreamsEpochRecord {
     /// The number of changes of members, topology and topics.
     pub epoch: i32,
     /// A hash of the topology's topics; 0 if it is not known.
@@ -113,7 +113,7 @@ pub struct StreamsAssignment {
     /// The previous epoch: the response with the current one may have been lost.
     pub previous_epoch: i32,
     /// Its progress towards its target.
-    pub state: MemberState,
+    pub state: MemberReconciliationState,
     /// Tasks that it may run.
     pub assigned: TasksByRole,
     /// Tasks that it has to revoke and may still run.
@@ -126,7 +126,7 @@ pub struct StreamsAssignment {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum StreamsGroupRecord {
     /// The group epoch.
-    Epoch(Option<StreamsGroupEpoch>),
+    Epoch(Option<StreamsEpochRecord>),
     Member(Arc<str>, Option<StreamsMember>),
     TargetEpoch(Option<i32>),
     /// A member's target tasks.
@@ -180,30 +180,33 @@ impl StreamsGroupRecord {
     /// If the bytes do not match their type and version.
     pub(in crate::group) fn read(
         kind: i16,
-        key: &mut RecordFieldReader,
+        key: &mut CoordinatorRecordReader,
         value: Option<&[u8]>,
-    ) -> Result<StreamsGroupRecord, MalformedRecordError> {
+    ) -> Result<StreamsGroupRecord, CoordinatorDecodeError> {
         if kind == TOPOLOGY_KEY {
             let read = |bytes: &[u8]| {
-                let after_version = bytes.get(2..).ok_or(MalformedRecordError)?;
-                Topology::read_from(&mut Bytes::copy_from_slice(after_version)).map_err(|_| MalformedRecordError)
+                let after_version = bytes.get(2..).ok_or(CoordinatorDecodeError)?;
+                Topology::read_from(&mut Bytes::copy_from_slice(after_version)).map_err(|_| CoordinatorDecodeError)
             };
             return Ok(StreamsGroupRecord::Topology(value.map(read).transpose()?));
         }
-        let mut value = value.map(|bytes| RecordFieldReader::for_value(bytes, 0)).transpose()?.map(|(_, from)| from);
+        let mut value =
+            value.map(|bytes| CoordinatorRecordReader::for_value(bytes, 0)).transpose()?.map(|(_, from)| from);
         let from = value.as_mut();
         Ok(match kind {
             EPOCH_KEY => StreamsGroupRecord::Epoch(from.map(read_epoch).transpose()?),
             MEMBER_KEY => StreamsGroupRecord::Member(key.read_string()?, from.map(read_member).transpose()?),
-            TARGET_EPOCH_KEY => StreamsGroupRecord::TargetEpoch(from.map(RecordFieldReader::read_i32).transpose()?),
+            TARGET_EPOCH_KEY => {
+                StreamsGroupRecord::TargetEpoch(from.map(CoordinatorRecordReader::read_i32).transpose()?)
+            }
             TARGET_KEY => {
-                let read = |from: &mut RecordFieldReader| read_tasks(from, &mut BTreeMap::new());
+                let read = |from: &mut CoordinatorRecordReader| read_tasks(from, &mut BTreeMap::new());
                 StreamsGroupRecord::Target(key.read_string()?, from.map(read).transpose()?)
             }
             CURRENT_KEY => {
                 StreamsGroupRecord::Current(key.read_string()?, from.map(read_current_assignment).transpose()?)
             }
-            _ => return Err(MalformedRecordError),
+            _ => return Err(CoordinatorDecodeError),
         })
     }
 }
@@ -217,7 +220,7 @@ fn write_pairs(to: &mut BytesMut, pairs: &BTreeMap<Arc<str>, Arc<str>>) {
     }
 }
 
-fn read_pairs(from: &mut RecordFieldReader) -> Result<BTreeMap<Arc<str>, Arc<str>>, MalformedRecordError> {
+fn read_pairs(from: &mut CoordinatorRecordReader) -> Result<BTreeMap<Arc<str>, Arc<str>>, CoordinatorDecodeError> {
     let mut pairs = BTreeMap::new();
     for _ in 0..from.read_array_length()?.unwrap_or(0) {
         pairs.insert(from.read_string()?, from.read_string()?);
@@ -226,7 +229,7 @@ fn read_pairs(from: &mut RecordFieldReader) -> Result<BTreeMap<Arc<str>, Arc<str
     Ok(pairs)
 }
 
-fn write_epoch(to: &mut BytesMut, value: &StreamsGroupEpoch) {
+fn write_epoch(to: &mut BytesMut, value: &StreamsEpochRecord) {
     to.put_i32(value.epoch);
     to.put_i64(value.metadata_hash);
     let mut configs = BytesMut::new();
@@ -242,17 +245,17 @@ fn write_epoch(to: &mut BytesMut, value: &StreamsGroupEpoch) {
     to.put_slice(&configs);
 }
 
-fn read_epoch(from: &mut RecordFieldReader) -> Result<StreamsGroupEpoch, MalformedRecordError> {
+fn read_epoch(from: &mut CoordinatorRecordReader) -> Result<StreamsEpochRecord, CoordinatorDecodeError> {
     let (epoch, metadata_hash) = (from.read_i32()?, from.read_i64()?);
     let (mut validated_topology_epoch, mut configs) = (NOT_VALIDATED, BTreeMap::new());
     for (tag, bytes) in from.read_tagged_fields()? {
         match tag {
-            0 => validated_topology_epoch = RecordFieldReader::for_tagged_field(bytes).read_i32()?,
-            1 => configs = read_pairs(&mut RecordFieldReader::for_tagged_field(bytes))?,
+            0 => validated_topology_epoch = CoordinatorRecordReader::for_tagged_field(bytes).read_i32()?,
+            1 => configs = read_pairs(&mut CoordinatorRecordReader::for_tagged_field(bytes))?,
             _ => {}
         }
     }
-    Ok(StreamsGroupEpoch { epoch, metadata_hash, validated_topology_epoch, configs })
+    Ok(StreamsEpochRecord { epoch, metadata_hash, validated_topology_epoch, configs })
 }
 
 fn write_member(to: &mut BytesMut, member: &StreamsMember) {
@@ -276,7 +279,7 @@ fn write_member(to: &mut BytesMut, member: &StreamsMember) {
     put_varint(to, 0);
 }
 
-fn read_member(from: &mut RecordFieldReader) -> Result<StreamsMember, MalformedRecordError> {
+fn read_member(from: &mut CoordinatorRecordReader) -> Result<StreamsMember, CoordinatorDecodeError> {
     let mut member = StreamsMember {
         instance: from.read_nullable_string()?,
         rack: from.read_nullable_string()?,
@@ -321,16 +324,16 @@ fn write_tasks(to: &mut BytesMut, tasks: &TasksByRole, assignment_epochs: Option
 }
 
 fn read_tasks(
-    from: &mut RecordFieldReader,
+    from: &mut CoordinatorRecordReader,
     assignment_epochs: &mut BTreeMap<(Arc<str>, i32), i32>,
-) -> Result<TasksByRole, MalformedRecordError> {
+) -> Result<TasksByRole, CoordinatorDecodeError> {
     let mut read = || {
         let mut tasks = SubtopologyTasks::new();
-        for _ in 0..from.read_array_length()?.ok_or(MalformedRecordError)? {
+        for _ in 0..from.read_array_length()?.ok_or(CoordinatorDecodeError)? {
             let (subtopology, numbers) = (from.read_string()?, read_numbers(from)?);
             for (tag, bytes) in from.read_tagged_fields()? {
                 if tag == 0 {
-                    let epochs = read_numbers(&mut RecordFieldReader::for_tagged_field(bytes))?;
+                    let epochs = read_numbers(&mut CoordinatorRecordReader::for_tagged_field(bytes))?;
                     let task_ids = numbers.iter().map(|number| (Arc::clone(&subtopology), *number));
                     assignment_epochs.extend(task_ids.zip(epochs));
                 }
@@ -353,12 +356,12 @@ fn write_current_assignment(to: &mut BytesMut, value: &StreamsAssignment) {
     put_varint(to, 0);
 }
 
-fn read_current_assignment(from: &mut RecordFieldReader) -> Result<StreamsAssignment, MalformedRecordError> {
+fn read_current_assignment(from: &mut CoordinatorRecordReader) -> Result<StreamsAssignment, CoordinatorDecodeError> {
     let mut assignment_epochs = BTreeMap::new();
     let current = StreamsAssignment {
         epoch: from.read_i32()?,
         previous_epoch: from.read_i32()?,
-        state: MemberState::from_code(from.read_i8()?.cast_unsigned()),
+        state: MemberReconciliationState::from_code(from.read_i8()?.cast_unsigned()),
         assigned: read_tasks(from, &mut assignment_epochs)?,
         pending_revocation: read_tasks(from, &mut assignment_epochs)?,
         assignment_epochs,
@@ -401,7 +404,7 @@ pub(in crate::group) mod tests {
             assignment_epochs: assignment_epochs.into(),
             ..StreamsAssignment::default()
         };
-        let epoch = StreamsGroupEpoch {
+        let epoch = StreamsEpochRecord {
             epoch: 4,
             metadata_hash: 9,
             validated_topology_epoch: 0,
@@ -410,7 +413,10 @@ pub(in crate::group) mod tests {
         let records = [
             (StreamsGroupRecord::Epoch(Some(epoch.clone())), StreamsGroupRecord::Epoch(None)),
             (
-                StreamsGroupRecord::Epoch(Some(StreamsGroupEpoch { validated_topology_epoch: NOT_VALIDATED, ..epoch })),
+                StreamsGroupRecord::Epoch(Some(StreamsEpochRecord {
+                    validated_topology_epoch: NOT_VALIDATED,
+                    ..epoch
+                })),
                 StreamsGroupRecord::Epoch(None),
             ),
             (

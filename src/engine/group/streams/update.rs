@@ -11,7 +11,7 @@ use crate::group::streams::assignor::{TaskAssignorMember, assign};
 use crate::group::streams::image::StreamsGroupImage;
 use crate::group::streams::reconcile::{OtherMembersTasks, iter_tasks, reconcile_step};
 use crate::group::streams::record::{
-    NOT_VALIDATED, StreamsAssignment, StreamsGroupEpoch, StreamsGroupRecord, StreamsMember, TaskRole, TasksByRole,
+    NOT_VALIDATED, StreamsAssignment, StreamsEpochRecord, StreamsGroupRecord, StreamsMember, TaskRole, TasksByRole,
 };
 use crate::group::streams::topics::{ConfiguredTopology, configure_topics, topic_names};
 use kafkarium_protocol::error::ErrorCode;
@@ -65,7 +65,7 @@ pub struct StreamsHeartbeatResult {
 
 /// A change of a Streams group that is being built: the resulting group, and the records that are not appended yet.
 #[derive(Debug)]
-pub struct StreamsGroupUpdate<'a> {
+pub struct StreamsGroupUpdater<'a> {
     group: Arc<str>,
     env: GroupUpdateEnv<'a>,
     standbys: usize,
@@ -74,15 +74,15 @@ pub struct StreamsGroupUpdate<'a> {
     records: Vec<GroupRecord>,
 }
 
-impl<'a> StreamsGroupUpdate<'a> {
+impl<'a> StreamsGroupUpdater<'a> {
     /// An update without changes. `standbys` is the number of standby replicas of each stateful task.
     pub fn new(
         group: &Arc<str>,
         env: GroupUpdateEnv<'a>,
         standbys: usize,
         image: Cow<'a, StreamsGroupImage>,
-    ) -> StreamsGroupUpdate<'a> {
-        StreamsGroupUpdate { group: Arc::clone(group), env, standbys, is_delayed: false, image, records: Vec::new() }
+    ) -> StreamsGroupUpdater<'a> {
+        StreamsGroupUpdater { group: Arc::clone(group), env, standbys, is_delayed: false, image, records: Vec::new() }
     }
 
     /// Postpones the assignment of tasks.
@@ -256,14 +256,14 @@ impl<'a> StreamsGroupUpdate<'a> {
     /// Raises the group epoch if the group, its topology, topics or settings have changed.
     fn raise_epoch_if_changed(&mut self, has_changed: bool, topology: &ConfiguredTopology) {
         let newest = self.image.topology().map_or(0, |topology| topology.epoch);
-        let epoch_metadata = StreamsGroupEpoch {
+        let epoch_metadata = StreamsEpochRecord {
             epoch: self.image.epoch(),
             metadata_hash: topology.metadata_hash,
             validated_topology_epoch: if topology.is_ready() { newest } else { NOT_VALIDATED },
             configs: BTreeMap::from([(Arc::from(NUM_STANDBY_REPLICAS), Arc::from(self.standbys.to_string()))]),
         };
         if has_changed || self.image.epoch_metadata() != Some(&epoch_metadata) {
-            self.push(StreamsGroupRecord::Epoch(Some(StreamsGroupEpoch {
+            self.push(StreamsGroupRecord::Epoch(Some(StreamsEpochRecord {
                 epoch: epoch_metadata.epoch + 1,
                 ..epoch_metadata
             })));
@@ -320,7 +320,7 @@ impl<'a> StreamsGroupUpdate<'a> {
             self.push(StreamsGroupRecord::Member(Arc::clone(id), None));
         }
         if let Some(epoch_metadata) = self.image.epoch_metadata().cloned() {
-            self.push(StreamsGroupRecord::Epoch(Some(StreamsGroupEpoch {
+            self.push(StreamsGroupRecord::Epoch(Some(StreamsEpochRecord {
                 epoch: epoch_metadata.epoch + 1,
                 ..epoch_metadata
             })));

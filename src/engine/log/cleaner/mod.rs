@@ -57,7 +57,7 @@ pub struct CleanerStats {
 
 /// The progress of a pass after a slice.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum CleaningProgress {
+pub enum CleaningStepResult {
     /// The pass is not complete.
     InProgress,
     Done(CleanerStats),
@@ -208,9 +208,9 @@ impl PartitionLog {
         cx: &mut Ctx<'_>,
         cleaning: &mut CleaningPass,
         config: &TopicConfig,
-    ) -> Result<CleaningProgress, LogReadError> {
+    ) -> Result<CleaningStepResult, LogReadError> {
         if (cleaning.log, cleaning.truncations) != (self.id, self.truncations) {
-            return Ok(CleaningProgress::Aborted);
+            return Ok(CleaningStepResult::Aborted);
         }
         cleaning.position = cleaning.position.max(self.start_offset);
         let mut batches = match cleaning.position < cleaning.end {
@@ -226,18 +226,18 @@ impl PartitionLog {
             if is_over {
                 cleaning.begin_rewriting(self.start_offset);
                 if cleaning.end <= cleaning.first_dirty {
-                    return Ok(CleaningProgress::Aborted);
+                    return Ok(CleaningStepResult::Aborted);
                 }
                 // The state of producers must not depend on batches that change now.
                 self.write_checkpoint(cx);
             }
-            return Ok(CleaningProgress::InProgress);
+            return Ok(CleaningStepResult::InProgress);
         }
         if batches.is_empty() {
-            return Ok(CleaningProgress::Done(self.end_cleaning(cx, cleaning)));
+            return Ok(CleaningStepResult::Done(self.end_cleaning(cx, cleaning)));
         }
         self.rewrite_batches(cx, cleaning, config, &batches);
-        Ok(CleaningProgress::InProgress)
+        Ok(CleaningStepResult::InProgress)
     }
 
     fn rewrite_batches(

@@ -44,9 +44,9 @@ fn clean_up_to(fixture: &mut TestLog, high_watermark: i64) -> Option<CleanerStat
     let mut cleaning = fixture.harness.step(|cx| log.begin_cleaning(cx, high_watermark, config));
     loop {
         match fixture.harness.step(|cx| log.continue_cleaning(cx, &mut cleaning, config)).expect("readable") {
-            CleaningProgress::InProgress => {}
-            CleaningProgress::Done(done) => return Some(done),
-            CleaningProgress::Aborted => return None,
+            CleaningStepResult::InProgress => {}
+            CleaningStepResult::Done(done) => return Some(done),
+            CleaningStepResult::Aborted => return None,
         }
     }
 }
@@ -225,7 +225,7 @@ fn a_truncated_log_lists_no_transaction_whose_marker_is_removed() {
     let log = &mut fixture.log;
     while matches!(
         fixture.harness.step(|cx| log.continue_cleaning(cx, &mut cleaning, &config)),
-        Ok(CleaningProgress::InProgress)
+        Ok(CleaningStepResult::InProgress)
     ) {}
     fixture.harness.advance(1_001);
     put(&mut fixture, &[("x", Some("4"))]);
@@ -317,7 +317,7 @@ fn a_truncation_aborts_the_current_pass() {
     let mut cleaning = fixture.harness.step(|cx| log.begin_cleaning(cx, 3, config));
     fixture.harness.step(|cx| log.truncate(cx, 1, crate::observe::TruncationReason::DivergingEpoch)).expect("cut");
     let progress = fixture.harness.step(|cx| log.continue_cleaning(cx, &mut cleaning, config)).expect("readable");
-    assert_eq!(progress, CleaningProgress::Aborted);
+    assert_eq!(progress, CleaningStepResult::Aborted);
 }
 
 #[test]
@@ -407,7 +407,7 @@ proptest! {
                         None => fixture.harness.step(|cx| log.begin_cleaning(cx, end, config)),
                     };
                     let progress = fixture.harness.step(|cx| log.continue_cleaning(cx, &mut pass, config)).expect("readable");
-                    cleaning = (progress == CleaningProgress::InProgress).then_some(pass);
+                    cleaning = (progress == CleaningStepResult::InProgress).then_some(pass);
                 }
                 Action::Wait(milliseconds) => fixture.harness.advance(milliseconds),
                 Action::Trim(forward) => {

@@ -15,7 +15,7 @@ use crate::log::segments::LogSegments;
 use crate::log::time_index::TimeIndex;
 use crate::log::transactions::AbortedTransaction;
 use crate::mutant::Mutant;
-use crate::observe::{EventKind, ProducerDetail, TruncationReason};
+use crate::observe::{EventKind, ProducerStateDetail, TruncationReason};
 use crate::time::WallTime;
 use kafkarium_protocol::batch::BatchHeader;
 use kafkarium_protocol::ids::{EpochEnd, LogId, PartitionId};
@@ -357,7 +357,7 @@ impl PartitionLog {
     }
 
     /// The remembered producers with their last offsets, by id.
-    pub fn producer_details(&self) -> impl Iterator<Item = ProducerDetail> + '_ {
+    pub fn producer_details(&self) -> impl Iterator<Item = ProducerStateDetail> + '_ {
         self.producers.details()
     }
 

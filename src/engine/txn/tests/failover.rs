@@ -4,7 +4,7 @@ use super::*;
 use kafkarium_protocol::peer::{PeerRequest, PeerResponse, TxnMarker, WriteTxnMarkersRequest};
 
 /// The state of all transactional ids on their coordinators.
-fn states(world: &World) -> Vec<crate::txn::snapshot::TransactionSnapshot> {
+fn states(world: &World) -> Vec<crate::txn::snapshot::TransactionalIdSnapshot> {
     world.alive().into_iter().flat_map(|id| world.process(id).transaction_coordinators().snapshot()).collect()
 }
 

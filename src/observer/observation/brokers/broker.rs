@@ -5,12 +5,12 @@
 //!
 //! Not here: its replicas (`partitions`).
 
-use super::super::partition::BrokerUpState;
+use super::super::partition::BrokerAvailability;
 use super::super::partitions::BrokerPartitionCounts;
 use crate::meter::{RateMeter, TimeSeriesRing};
 use crate::view::{BrokerCard, BrokerState, FaultBadge, NextBrokerTimer, OutageSummary, QuorumRoleView};
 use kafkarium_engine::controller::image::MetadataImage;
-use kafkarium_engine::observe::{BrokerSnapshot, EventId, QuorumNodeStatus};
+use kafkarium_engine::observe::{BrokerSnapshot, CausalEventId, QuorumNodeStatus};
 use kafkarium_protocol::ids::BrokerId;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -42,7 +42,7 @@ pub(crate) struct BrokerOutage {
     pub(crate) back_at_ms: Option<u64>,
     /// The event that began it.
     #[serde(rename = "fact")]
-    pub(crate) start_event: Option<EventId>,
+    pub(crate) start_event: Option<CausalEventId>,
     /// A replica was elected since then that may lack acknowledged records.
     pub(crate) was_unclean: bool,
 }
@@ -62,10 +62,10 @@ pub(crate) struct ObservedBroker {
     pub(crate) since_ms: u64,
     /// The event that led to this state.
     #[serde(rename = "fact")]
-    pub(crate) state_event: Option<EventId>,
+    pub(crate) state_event: Option<CausalEventId>,
     was_unfenced: bool,
     pub(crate) fenced_at_ms: Option<u64>,
-    pub(crate) fencing: Option<EventId>,
+    pub(crate) fencing: Option<CausalEventId>,
     /// When the controller will fence it without a further heartbeat, as the controller reported last.
     pub(crate) session_ends_ms: Option<u64>,
     #[serde(rename = "loss")]
@@ -127,7 +127,7 @@ impl ObservedBroker {
     }
 
     /// The host changed the state of its process, or the process ended by itself.
-    pub(crate) fn set_host_state(&mut self, at_ms: u64, state: BrokerState, start_event: Option<EventId>) {
+    pub(crate) fn set_host_state(&mut self, at_ms: u64, state: BrokerState, start_event: Option<CausalEventId>) {
         let is_outage = state.is_dead() || matches!(state, BrokerState::Suspended | BrokerState::Stopping);
         let was_down = self.host_state.is_dead() || self.host_state == BrokerState::Suspended;
         match &mut self.outage {
@@ -224,14 +224,14 @@ impl ObservedBroker {
         }
     }
 
-    pub(crate) fn liveness(&self) -> BrokerUpState {
+    pub(crate) fn liveness(&self) -> BrokerAvailability {
         match &self.state {
             BrokerState::Running | BrokerState::Fenced | BrokerState::Stopping => {
-                BrokerUpState::Up { is_back: self.is_back }
+                BrokerAvailability::Up { is_back: self.is_back }
             }
-            BrokerState::Starting => BrokerUpState::Starting,
-            BrokerState::Suspended => BrokerUpState::Suspended,
-            _ => BrokerUpState::Dead,
+            BrokerState::Starting => BrokerAvailability::Starting,
+            BrokerState::Suspended => BrokerAvailability::Suspended,
+            _ => BrokerAvailability::Dead,
         }
     }
 

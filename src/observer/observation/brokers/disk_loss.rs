@@ -4,7 +4,7 @@
 
 use super::super::Observer;
 use crate::view::{DiskLoss, Explanation, ExplanationStep, TimelineEventKind};
-use kafkarium_engine::observe::EventId;
+use kafkarium_engine::observe::CausalEventId;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -15,7 +15,7 @@ const SHOWN_FOR_MS: u64 = 120_000;
 #[derive(Debug, Clone, Serialize, Deserialize)]
 struct DiskLossEntry {
     at_ms: u64,
-    event: EventId,
+    event: CausalEventId,
     from: i64,
     until: Option<i64>,
     is_certain: bool,
@@ -31,7 +31,7 @@ impl Observer {
     /// A broker's disk has lost records, permanently if no other replica has them.
     pub(crate) fn record_disk_loss(
         &mut self,
-        event: EventId,
+        event: CausalEventId,
         partition: PartitionId,
         from: i64,
         until: Option<i64>,

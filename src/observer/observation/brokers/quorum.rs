@@ -10,10 +10,10 @@ use super::super::Observer;
 use super::super::metadata_text::{TopicNameResolver, describe_record};
 use super::broker::ObservedBroker;
 use crate::view::{
-    BrokerState, CandidateVotes, ElectionStatus, FaultKind, InFlightQuorumRequest, LeaderTerm, MetadataRecordRow,
-    NextBrokerTimer, QuorumMemberView, QuorumReachability, QuorumState, QuorumView, VoteHistoryEntry, VoteState,
+    BrokerState, CandidateVotes, FaultKind, InFlightQuorumRequest, LeaderTerm, MetadataRecordRow, NextBrokerTimer,
+    QuorumMemberView, QuorumOutage, QuorumReachability, QuorumState, QuorumView, VoteHistoryEntry, VoterAnswer,
 };
-use kafkarium_engine::observe::{BrokerSnapshot, EventId, QuorumNodeStatus, QuorumRole};
+use kafkarium_engine::observe::{BrokerSnapshot, CausalEventId, QuorumNodeStatus, QuorumRole};
 use kafkarium_engine::quorum::{MetadataLogEntry, QuorumRequestSummary, VoteDecision, VoteRejection};
 use kafkarium_protocol::ids::BrokerId;
 use serde::{Deserialize, Serialize};
@@ -30,7 +30,7 @@ const TERMS_MAX: usize = 64;
 const VOTES_MAX: usize = 32;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-struct MetadataRecordText {
+struct ObservedMetadataRecord {
     epoch: i32,
     at_ms: u64,
     /// Shared, because each new record copies the list.
@@ -43,11 +43,11 @@ struct MetadataRecordText {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct ObservedQuorum {
     #[serde(with = "crate::once")]
-    records: Arc<BTreeMap<i64, MetadataRecordText>>,
+    records: Arc<BTreeMap<i64, ObservedMetadataRecord>>,
     #[serde(with = "crate::once")]
     terms: Arc<Vec<LeaderTerm>>,
     /// The event of the last election.
-    pub(crate) elected: Option<EventId>,
+    pub(crate) elected: Option<CausalEventId>,
     /// The last reported voters.
     voters: Vec<BrokerId>,
 }
@@ -91,7 +91,7 @@ impl ObservedQuorum {
                     }
                 }
                 _ => {
-                    let line = MetadataRecordText {
+                    let line = ObservedMetadataRecord {
                         epoch: one.epoch,
                         at_ms,
                         text: describe_record(&one.record, names).into(),
@@ -131,7 +131,14 @@ impl ObservedQuorum {
     }
 
     /// Handles the event that a broker has a new role.
-    pub(crate) fn on_role_change(&mut self, event: EventId, at_ms: u64, from: QuorumRole, to: QuorumRole, epoch: i32) {
+    pub(crate) fn on_role_change(
+        &mut self,
+        event: CausalEventId,
+        at_ms: u64,
+        from: QuorumRole,
+        to: QuorumRole,
+        epoch: i32,
+    ) {
         if to == QuorumRole::Leader {
             self.elected = Some(event);
             self.start_term(event.broker, epoch, at_ms);
@@ -312,10 +319,10 @@ impl Observer {
 
     fn metadata_record_rows(&self, replicas: &[QuorumMemberView], committed: i64) -> Vec<MetadataRecordRow> {
         // Uncommitted records of a former leader that are in no log any more are left out.
-        let is_held = |(offset, line): &(&i64, &MetadataRecordText)| {
+        let is_held = |(offset, line): &(&i64, &ObservedMetadataRecord)| {
             replicas.iter().any(|log| log.epoch_at(**offset) == Some(line.epoch))
         };
-        let to_view = |(offset, line): (&i64, &MetadataRecordText)| MetadataRecordRow {
+        let to_view = |(offset, line): (&i64, &ObservedMetadataRecord)| MetadataRecordRow {
             offset: *offset,
             epoch: line.epoch,
             at_ms: line.at_ms,
@@ -369,15 +376,15 @@ impl Observer {
                 *to == voter && matches!(request, QuorumRequestSummary::Vote { epoch, .. } if *epoch == known.epoch)
             });
             if known.votes_granted.contains(&voter) {
-                VoteState::Granted
+                VoterAnswer::Granted
             } else if known.votes_refused.contains(&voter) {
-                VoteState::Refused(self.rejection_reason(candidate, voter, known.epoch, is_pre_vote))
+                VoterAnswer::Refused(self.rejection_reason(candidate, voter, known.epoch, is_pre_vote))
             } else if let Some(reason) = self.unreachable_reason(candidate, voter) {
-                VoteState::Silent(reason)
+                VoterAnswer::Silent(reason)
             } else if is_requested {
-                VoteState::Requested
+                VoterAnswer::Requested
             } else {
-                VoteState::Unknown
+                VoterAnswer::Unknown
             }
         };
         CandidateVotes {
@@ -426,15 +433,15 @@ impl Observer {
         votes
     }
 
-    fn past_vote_state(&self, voter: BrokerId, candidate: BrokerId, epoch: i32) -> VoteState {
+    fn past_vote_state(&self, voter: BrokerId, candidate: BrokerId, epoch: i32) -> VoterAnswer {
         let known = self.quorum_node_status(voter).filter(|known| known.epoch == epoch);
         match known.map(|known| known.voted_for) {
-            Some(Some(other)) if other == candidate => VoteState::Granted,
-            Some(Some(other)) if other == voter => VoteState::Refused("it chose itself".to_owned()),
-            Some(Some(other)) => VoteState::Refused(format!("it chose {other}")),
+            Some(Some(other)) if other == candidate => VoterAnswer::Granted,
+            Some(Some(other)) if other == voter => VoterAnswer::Refused("it chose itself".to_owned()),
+            Some(Some(other)) => VoterAnswer::Refused(format!("it chose {other}")),
             // It follows without a vote.
-            Some(None) => VoteState::Unknown,
-            None => self.unreachable_reason(candidate, voter).map_or(VoteState::Unknown, VoteState::Silent),
+            Some(None) => VoterAnswer::Unknown,
+            None => self.unreachable_reason(candidate, voter).map_or(VoterAnswer::Unknown, VoterAnswer::Silent),
         }
     }
 
@@ -486,7 +493,7 @@ impl Observer {
     }
 
     /// Why the quorum cannot decide now; `None` while it can.
-    pub(crate) fn election_status(&self) -> Option<ElectionStatus> {
+    pub(crate) fn election_status(&self) -> Option<QuorumOutage> {
         if self.is_attached {
             // An attached cluster does not report votes, nor which brokers reach each other.
             return None;
@@ -509,7 +516,7 @@ impl Observer {
         let timer = |broker: &ObservedBroker| broker.quorum.as_ref()?.timer.map(|timer| timer.at.as_millis());
         let others = up.iter().filter(|broker| cut_off.is_none_or(|leader| leader.id != broker.id));
         let next = others.filter_map(|broker| Some((timer(broker)?, broker.id))).min();
-        Some(ElectionStatus {
+        Some(QuorumOutage {
             epoch: candidates.first().map_or(epoch, |(_, known)| {
                 election_epoch(known.epoch, known.role == QuorumRole::Prospective).max(epoch)
             }),

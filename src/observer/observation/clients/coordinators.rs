@@ -5,7 +5,7 @@
 //! Not here: members, offsets and lag.
 
 use super::super::Observer;
-use super::super::partition::{BrokerUpState, LivenessByBroker, liveness_of};
+use super::super::partition::{BrokerAvailability, LivenessByBroker, liveness_of};
 use crate::view::{GroupsView, GroupsViewRequest, OpenTransaction, TransactionRow};
 use kafkarium_command::CompletionCandidate;
 use kafkarium_engine::observe::BrokerSnapshot;
@@ -228,7 +228,7 @@ fn replace_if_changed<T: PartialEq>(known: &mut BTreeMap<BrokerId, Arc<Vec<T>>>,
 }
 
 fn is_up(liveness: &LivenessByBroker, broker: BrokerId) -> bool {
-    matches!(liveness_of(liveness, broker), BrokerUpState::Up { .. })
+    matches!(liveness_of(liveness, broker), BrokerAvailability::Up { .. })
 }
 
 /// `no members`, `1 member`, `2 members`.

@@ -6,7 +6,7 @@
 //! Not here: the ring buffer (`event_ring`).
 
 use super::super::numbers::format_thousands;
-use super::super::partition::{BrokerUpState, EventRef, liveness_of};
+use super::super::partition::{BrokerAvailability, EventRef, liveness_of};
 use super::super::{LedgerReport, Observer};
 use super::event_ring::NewClusterEvent;
 use crate::view::{BrokerState, PartitionName, TimelineEventKind as TimelineKind, shorten_member_ids};
@@ -14,7 +14,7 @@ use kafkarium_command::access::AclResource;
 use kafkarium_command::values::join_ids;
 use kafkarium_engine::log::CleanerStats;
 use kafkarium_engine::observe::{
-    BrokerEvent, ElectionReason, EventId, EventKind, GroupEvent, QuorumRole, TruncationReason,
+    BrokerEvent, CausalEventId, EventKind, GroupEvent, PartitionElectionReason, QuorumRole, TruncationReason,
 };
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 
@@ -217,7 +217,7 @@ impl Observer {
         )
     }
 
-    fn on_group_event(&mut self, event: EventId, change: &GroupEvent) -> Option<EventDescription> {
+    fn on_group_event(&mut self, event: CausalEventId, change: &GroupEvent) -> Option<EventDescription> {
         Some(match change {
             GroupEvent::Rebalancing { group, cause, .. } => {
                 self.groups.record_rebalance_event(group, event);
@@ -240,7 +240,7 @@ impl Observer {
         })
     }
 
-    fn on_broker_event(&mut self, event: EventId, at_ms: u64, kind: &EventKind) -> Option<EventDescription> {
+    fn on_broker_event(&mut self, event: CausalEventId, at_ms: u64, kind: &EventKind) -> Option<EventDescription> {
         let reporter = event.broker;
         Some(match kind {
             EventKind::BrokerFenced { broker: id } => {
@@ -299,12 +299,12 @@ impl Observer {
 
     /// The cause of an event that names none: the host's action on the broker. A session expires because the broker is silent, and only
     /// the host knows why it is.
-    fn infer_cause(&self, kind: &EventKind) -> Option<EventId> {
+    fn infer_cause(&self, kind: &EventKind) -> Option<CausalEventId> {
         match kind {
             EventKind::BrokerFenced { broker } => {
                 let known = self.brokers.get(broker)?;
                 match liveness_of(&self.liveness, *broker) {
-                    BrokerUpState::Up { .. } => self.events.ongoing_fault_of(*broker).map(|entry| entry.event),
+                    BrokerAvailability::Up { .. } => self.events.ongoing_fault_of(*broker).map(|entry| entry.event),
                     _ => known.state_event,
                 }
             }
@@ -320,9 +320,9 @@ impl Observer {
         id: PartitionId,
         leader: Option<BrokerId>,
         epoch: i32,
-        reason: ElectionReason,
+        reason: PartitionElectionReason,
     ) -> Option<EventDescription> {
-        if reason == ElectionReason::Created {
+        if reason == PartitionElectionReason::Created {
             return None;
         }
         let deposed = self.update_partition(id, |partition| {
@@ -330,7 +330,7 @@ impl Observer {
             Some(partition.set_leader(mark.at_ms, leader, epoch))
         })?;
         self.record_leader_change(deposed, mark.at_ms);
-        if matches!(reason, ElectionReason::Unclean | ElectionReason::LastKnownLeader) {
+        if matches!(reason, PartitionElectionReason::Unclean | PartitionElectionReason::LastKnownLeader) {
             let losses = self.brokers.values_mut().filter_map(|broker| broker.outage.as_mut());
             losses.for_each(|loss| loss.was_unclean = true);
         }
@@ -340,9 +340,9 @@ impl Observer {
             Some(leader) => {
                 self.events.end_for_partition(TimelineKind::LeaderLost, id, mark.at_ms);
                 let how = match reason {
-                    ElectionReason::Unclean => ", elected out of sync: records may be lost",
-                    ElectionReason::EligibleLeaderReplica => ", from the ELR",
-                    ElectionReason::Preferred => ", its preferred replica",
+                    PartitionElectionReason::Unclean => ", elected out of sync: records may be lost",
+                    PartitionElectionReason::EligibleLeaderReplica => ", from the ELR",
+                    PartitionElectionReason::Preferred => ", its preferred replica",
                     _ => "",
                 };
                 EventDescription::new(

@@ -10,7 +10,7 @@
 use super::event_log::EventLog;
 use crate::event_buffer::{EventBuffer, NumberedEvent};
 use crate::view::{PartitionName, Timeline, TimelineEvent, TimelineEventKind};
-use kafkarium_engine::observe::EventId;
+use kafkarium_engine::observe::CausalEventId;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
@@ -32,8 +32,8 @@ const MERGE_WINDOW_MS: u64 = 300;
 pub(crate) struct ClusterEvent {
     /// Its number, from 1.
     pub(crate) id: u64,
-    pub(crate) event: EventId,
-    pub(crate) cause: Option<EventId>,
+    pub(crate) event: CausalEventId,
+    pub(crate) cause: Option<CausalEventId>,
     pub(crate) at_ms: u64,
     /// Only in an attached cluster: it happened after this time.
     pub(crate) since_ms: Option<u64>,
@@ -54,8 +54,8 @@ pub(crate) struct ClusterEvent {
 /// A cluster event before it is added to the ring.
 #[derive(Debug, Clone)]
 pub(crate) struct NewClusterEvent {
-    pub(crate) event: EventId,
-    pub(crate) cause: Option<EventId>,
+    pub(crate) event: CausalEventId,
+    pub(crate) cause: Option<CausalEventId>,
     pub(crate) at_ms: u64,
     pub(crate) kind: TimelineEventKind,
     pub(crate) text: String,
@@ -141,7 +141,7 @@ enum EventCauseLink {
     #[serde(rename = "Fact")]
     Entry(u64),
     /// Its cause, because it has no entry.
-    Cause(Option<EventId>),
+    Cause(Option<CausalEventId>),
 }
 
 /// A bounded buffer of cluster events with their causes and durations. Similar events are merged.
@@ -150,8 +150,8 @@ pub(crate) struct EventRing {
     ring: EventBuffer<ClusterEvent, EVENTS_MAX>,
     /// In a state of a recording, the ring also has later events.
     last_id: u64,
-    links: HashMap<EventId, EventCauseLink>,
-    order: VecDeque<EventId>,
+    links: HashMap<CausalEventId, EventCauseLink>,
+    order: VecDeque<CausalEventId>,
     /// The ongoing entries, by kind and partition.
     #[serde(with = "crate::once")]
     #[serde(rename = "open")]
@@ -170,12 +170,12 @@ pub(crate) struct EventRing {
 
 impl EventRing {
     /// A new id for an event of the host.
-    pub(crate) fn allocate_host_event_id(&mut self) -> EventId {
+    pub(crate) fn allocate_host_event_id(&mut self) -> CausalEventId {
         self.last_host_event += 1;
-        EventId { broker: EventId::HOST, seq: self.last_host_event }
+        CausalEventId { broker: CausalEventId::HOST, seq: self.last_host_event }
     }
 
-    fn insert_cause_link(&mut self, event: EventId, link: EventCauseLink) {
+    fn insert_cause_link(&mut self, event: CausalEventId, link: EventCauseLink) {
         if self.links.insert(event, link).is_none() {
             self.order.push_back(event);
         }
@@ -187,7 +187,7 @@ impl EventRing {
     }
 
     /// Stores the cause of an event without an entry.
-    pub(crate) fn link_cause(&mut self, event: EventId, cause: Option<EventId>) {
+    pub(crate) fn link_cause(&mut self, event: CausalEventId, cause: Option<CausalEventId>) {
         self.insert_cause_link(event, EventCauseLink::Cause(cause));
     }
 
@@ -247,7 +247,7 @@ impl EventRing {
 
     /// A broker names its previous event as the cause of the next one in a step. For decisions about several partitions that is not the
     /// cause: it is what made the controller decide.
-    fn decision_cause(&self, new: &NewClusterEvent) -> Option<EventId> {
+    fn decision_cause(&self, new: &NewClusterEvent) -> Option<CausalEventId> {
         let event = new.cause.filter(|cause| is_controller_decision(new.kind) && cause.broker == new.event.broker);
         let before = event.and_then(|event| self.entry_or_nearest_cause(event).ok().flatten());
         match before.filter(|entry| is_controller_decision(entry.kind) && entry.at_ms == new.at_ms) {
@@ -288,7 +288,7 @@ impl EventRing {
     }
 
     /// Ends the ongoing entry of an event.
-    pub(crate) fn end(&mut self, event: EventId, at_ms: u64) {
+    pub(crate) fn end(&mut self, event: CausalEventId, at_ms: u64) {
         if let Some(EventCauseLink::Entry(id)) = self.links.get(&event).copied() {
             self.end_by_id(id, at_ms);
         }
@@ -307,7 +307,7 @@ impl EventRing {
     }
 
     /// The entry of an event, or else that of its nearest cause that has one. `Err`: it is no longer kept.
-    pub(crate) fn entry_or_nearest_cause(&self, event: EventId) -> Result<Option<&ClusterEvent>, ()> {
+    pub(crate) fn entry_or_nearest_cause(&self, event: CausalEventId) -> Result<Option<&ClusterEvent>, ()> {
         let mut event = event;
         // A chain is never longer than the links that are kept. A loop would be a bug elsewhere, and must not block the console.
         for _ in 0..LINKS_MAX {
@@ -321,7 +321,7 @@ impl EventRing {
     }
 
     /// The entries that follow from an event, directly or not, up to a time, oldest first.
-    pub(crate) fn consequences_of(&self, from: EventId, until_ms: u64) -> Vec<&ClusterEvent> {
+    pub(crate) fn consequences_of(&self, from: CausalEventId, until_ms: u64) -> Vec<&ClusterEvent> {
         let Ok(Some(first)) = self.entry_or_nearest_cause(from) else { return Vec::new() };
         let (mut known, mut found) = (BTreeSet::from([first.id]), Vec::new());
         for entry in self.ring.after(first.id).filter(|entry| entry.at_ms <= until_ms) {
@@ -446,7 +446,7 @@ mod tests {
         events: &mut EventRing,
         at_ms: u64,
         kind: TimelineEventKind,
-        cause: Option<EventId>,
+        cause: Option<CausalEventId>,
         number: Option<i32>,
     ) -> NewClusterEvent {
         NewClusterEvent {

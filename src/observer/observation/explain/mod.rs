@@ -15,10 +15,12 @@ use super::broker::{BrokerOutage, ObservedBroker};
 use super::describe::UNAUTHORIZED_TEXT;
 use super::event_ring::ClusterEvent;
 use super::numbers::format_thousands;
-use super::partition::{BrokerUpState, ObservedPartition, liveness_of};
-use crate::view::{BrokerState, ExplainSubject, Explanation, ExplanationStep, PartitionSeverity, TimelineEventKind};
+use super::partition::{BrokerAvailability, ObservedPartition, liveness_of};
+use crate::view::{
+    BrokerState, Explanation, ExplanationStep, ExplanationSubject, PartitionSeverity, TimelineEventKind,
+};
 use kafkarium_command::timeouts::{format_with_kafka_default, kafka_default_config};
-use kafkarium_engine::observe::EventId;
+use kafkarium_engine::observe::CausalEventId;
 use kafkarium_protocol::ids::BrokerId;
 
 /// How long a loss that is over is still explained while there is no other problem, in milliseconds.
@@ -28,29 +30,29 @@ const STEPS_MAX: usize = 12;
 
 impl Observer {
     /// The causes of something; `None` if there is nothing to explain.
-    pub(super) fn explain(&self, about: &ExplainSubject) -> Option<Explanation> {
+    pub(super) fn explain(&self, about: &ExplanationSubject) -> Option<Explanation> {
         let mut explanation = match about {
-            ExplainSubject::Headline => self.explain_worst_problem()?,
-            ExplainSubject::Partition(name) => {
+            ExplanationSubject::Headline => self.explain_worst_problem()?,
+            ExplanationSubject::Partition(name) => {
                 let partition = self.partitions.by_name(&name.topic, name.partition)?;
                 let mut explanation = self.explain_partition(partition);
                 explanation.steps.extend(self.explain_follower_reads(partition));
                 explanation
             }
-            ExplainSubject::Broker(broker) => self.explain_broker(*broker)?,
-            ExplainSubject::Group(name) => self.explain_group(name)?,
-            ExplainSubject::Application(name) => self.explain_application(name)?,
-            ExplainSubject::Quorum => self.explain_quorum(),
-            ExplainSubject::Faults => self.explain_faults()?,
-            ExplainSubject::Clock => self.explain_paused_clock(),
-            ExplainSubject::Transaction(id) => self.explain_transaction(id)?,
+            ExplanationSubject::Broker(broker) => self.explain_broker(*broker)?,
+            ExplanationSubject::Group(name) => self.explain_group(name)?,
+            ExplanationSubject::Application(name) => self.explain_application(name)?,
+            ExplanationSubject::Quorum => self.explain_quorum(),
+            ExplanationSubject::Faults => self.explain_faults()?,
+            ExplanationSubject::Clock => self.explain_paused_clock(),
+            ExplanationSubject::Transaction(id) => self.explain_transaction(id)?,
         };
         explanation.about = about.clone();
         Some(explanation)
     }
 
     /// The steps that lead to an event, the first cause first, and whether the first ones are no longer kept.
-    fn cause_chain(&self, from: Option<EventId>) -> (Vec<ExplanationStep>, bool) {
+    fn cause_chain(&self, from: Option<CausalEventId>) -> (Vec<ExplanationStep>, bool) {
         let (mut steps, mut next) = (Vec::new(), from);
         let mut last_id = u64::MAX;
         while let Some(event) = next {
@@ -108,12 +110,12 @@ impl Observer {
     pub(super) fn build_explanation(
         &self,
         question: String,
-        from: Option<EventId>,
+        from: Option<CausalEventId>,
         expected: Option<ExplanationStep>,
     ) -> Explanation {
         let (mut steps, truncated) = self.cause_chain(from);
         steps.extend(expected);
-        Explanation { about: ExplainSubject::Headline, question, steps, truncated }
+        Explanation { about: ExplanationSubject::Headline, question, steps, truncated }
     }
 
     fn explain_partition(&self, partition: &ObservedPartition) -> Explanation {
@@ -316,7 +318,7 @@ impl Observer {
     }
 
     /// Adds the effects of an event after its causes: the fencing, new leaders and smaller ISRs.
-    fn add_consequence_steps(&self, explanation: &mut Explanation, event: EventId) {
+    fn add_consequence_steps(&self, explanation: &mut Explanation, event: CausalEventId) {
         use TimelineEventKind::{
             ControllerElected, ControllerLost, Fenced, HighWatermarkStalled, IsrShrunk, LeaderElected, LeaderLost,
         };
@@ -359,22 +361,24 @@ impl Observer {
     /// What a replica that is out of sync waits for.
     fn expected_rejoin_step(&self, partition: &ObservedPartition, missing: BrokerId) -> Option<ExplanationStep> {
         let text = match liveness_of(&self.liveness, missing) {
-            BrokerUpState::Up { .. } if self.is_cut_from(partition.counted.leader, missing) => format!(
+            BrokerAvailability::Up { .. } if self.is_cut_from(partition.counted.leader, missing) => format!(
                 "{missing} joins the ISR when the link to its leader is healed and it has fetched what it missed."
             ),
-            BrokerUpState::Up { .. } if self.is_cut_from(self.controller, missing) => {
+            BrokerAvailability::Up { .. } if self.is_cut_from(self.controller, missing) => {
                 format!("{missing} is fenced until its link to the controller is healed: then it joins the ISR.")
             }
-            BrokerUpState::Up { .. } => {
+            BrokerAvailability::Up { .. } => {
                 let (behind, _) = partition.replica_lag(missing);
                 let records = if behind == 1 { "1 record".to_owned() } else { format!("{behind} records") };
                 format!("{missing} fetches what it misses, {records} now, and joins the ISR when it has caught up.")
             }
-            BrokerUpState::Starting => format!("{missing} starts: it fetches what it misses, then it joins the ISR."),
-            BrokerUpState::Suspended => {
+            BrokerAvailability::Starting => {
+                format!("{missing} starts: it fetches what it misses, then it joins the ISR.")
+            }
+            BrokerAvailability::Suspended => {
                 format!("{missing} joins the ISR when it is resumed and has fetched what it missed.")
             }
-            BrokerUpState::Dead => {
+            BrokerAvailability::Dead => {
                 format!("{missing} joins the ISR when it is started and has fetched what it missed.")
             }
         };
@@ -453,7 +457,7 @@ impl Observer {
 
     fn expected_return_step(&self, partition: &ObservedPartition) -> Option<ExplanationStep> {
         let last = partition.last_complete_replica()?;
-        let is_down = !matches!(liveness_of(&self.liveness, last), BrokerUpState::Up { .. });
+        let is_down = !matches!(liveness_of(&self.liveness, last), BrokerAvailability::Up { .. });
         let text = format!("Only {last} can have every acknowledged record. It leads when it is back.");
         is_down.then_some(ExplanationStep {
             at_ms: self.time.at_ms,

@@ -4,7 +4,7 @@
 //! Invariants: as in `explain`. A step is marked as observed or expected.
 
 use super::super::Observer;
-use crate::view::{ElectionStatus, Explanation, ExplanationStep, TimelineEventKind, VoteState};
+use crate::view::{Explanation, ExplanationStep, QuorumOutage, TimelineEventKind, VoterAnswer};
 use kafkarium_command::values::join_ids;
 use kafkarium_protocol::ids::BrokerId;
 
@@ -31,9 +31,9 @@ impl Observer {
         ExplanationStep { at_ms: self.time.at_ms, kind, text, expected: false }
     }
 
-    fn election_steps(&self, election: &ElectionStatus) -> Vec<ExplanationStep> {
+    fn election_steps(&self, election: &QuorumOutage) -> Vec<ExplanationStep> {
         let mut steps = Vec::new();
-        let ElectionStatus { voters, needed, up, reachable, .. } = election;
+        let QuorumOutage { voters, needed, up, reachable, .. } = election;
         if reachable < needed {
             let subject = if up < needed {
                 format!("{up} of {voters} voters run")
@@ -52,9 +52,9 @@ impl Observer {
         }
         for ballot in self.votes_by_candidate(&self.voters()).iter().filter(|ballot| !ballot.is_won).take(2) {
             let refused = ballot.votes.iter().filter_map(|(voter, vote)| match vote {
-                VoteState::Refused(reason) => Some(format!("{voter} refuses: {reason}")),
-                VoteState::Silent(reason) => Some(format!("{voter} does not answer: {reason}")),
-                VoteState::Granted | VoteState::Requested | VoteState::Unknown => None,
+                VoterAnswer::Refused(reason) => Some(format!("{voter} refuses: {reason}")),
+                VoterAnswer::Silent(reason) => Some(format!("{voter} does not answer: {reason}")),
+                VoterAnswer::Granted | VoterAnswer::Requested | VoterAnswer::Unknown => None,
             });
             let refused: Vec<String> = refused.collect();
             let what = if ballot.is_pre_vote { "asks for pre-votes in" } else { "is a candidate in" };
@@ -97,7 +97,7 @@ impl Observer {
             self.build_explanation(format!("Why is {controller} the controller?"), self.quorum.elected, None);
         let ballots = self.votes_by_candidate(&self.voters());
         if let Some(won) = ballots.iter().find(|ballot| ballot.candidate == controller) {
-            let granted = won.votes.iter().filter(|(_, vote)| *vote == VoteState::Granted).map(|(voter, _)| *voter);
+            let granted = won.votes.iter().filter(|(_, vote)| *vote == VoterAnswer::Granted).map(|(voter, _)| *voter);
             let granted: Vec<BrokerId> = granted.collect();
             let text = format!("It has the votes of {} in epoch {}.", join_ids(&granted), won.epoch);
             let at_ms = self.quorum.led_since_ms(controller).unwrap_or(self.time.at_ms);

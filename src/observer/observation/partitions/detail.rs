@@ -8,13 +8,13 @@
 //! Not here: the rows of the Cluster screen (`partition`), and texts.
 
 use super::super::Observer;
-use super::partition::{BrokerUpState, ObservedPartition, ObservedReplica, liveness_of};
+use super::partition::{BrokerAvailability, ObservedPartition, ObservedReplica, liveness_of};
 use crate::view::{
     PartitionDetailRequest, PartitionDetailView, ProducerDetailView, ReplicaLogView, ReplicaView, TruncationStage,
     TruncationView, epoch_at,
 };
 use kafkarium_engine::io::{LogReader, StoreLogSummary};
-use kafkarium_engine::observe::{BatchSummary, BrokerSnapshot, LogDetail, PartitionOffsetRange, ReplicaRole};
+use kafkarium_engine::observe::{BatchSummary, BrokerSnapshot, PartitionOffsetRange, ReplicaLogOutline, ReplicaRole};
 use kafkarium_engine::replica::moves::current_logs;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use serde::{Deserialize, Serialize};
@@ -39,7 +39,7 @@ struct CachedLogDetail {
     epochs: Arc<[(i32, i64)]>,
     /// The rest of the report.
     #[serde(rename = "inside")]
-    detail: LogDetail,
+    detail: ReplicaLogOutline,
 }
 
 /// A truncation that happened.
@@ -85,7 +85,7 @@ impl PartitionDetailTracker {
         }
     }
 
-    fn store_report(&mut self, broker: BrokerId, detail: &LogDetail) {
+    fn store_report(&mut self, broker: BrokerId, detail: &ReplicaLogOutline) {
         let is_same = |report: &Arc<CachedLogDetail>| {
             let known = &report.detail;
             (known.partition, known.from, known.last_stable_offset, known.producer_count)
@@ -96,7 +96,7 @@ impl PartitionDetailTracker {
         };
         if !self.reports.get(&broker).is_some_and(is_same) {
             let (batches, epochs) = (detail.batches.as_slice().into(), detail.epochs.as_slice().into());
-            let detail = LogDetail { batches: Vec::new(), epochs: Vec::new(), ..detail.clone() };
+            let detail = ReplicaLogOutline { batches: Vec::new(), epochs: Vec::new(), ..detail.clone() };
             self.reports.insert(broker, Arc::new(CachedLogDetail { batches, epochs, detail }));
         }
     }
@@ -207,7 +207,7 @@ impl Observer {
         }
         // A store has no list of producers and open transactions: the broker's last report of them remains.
         let known = self.xray.reports.get(&broker).map(|report| &report.detail);
-        let detail = LogDetail {
+        let detail = ReplicaLogOutline {
             partition: range.partition,
             last_stable_offset: known.map_or(UNKNOWN_OFFSET, |known| known.last_stable_offset),
             from: range.from,
@@ -301,7 +301,7 @@ impl Observer {
         let leader_epoch = partition.state.leader_epoch;
         let coming = replicas.iter().find_map(|replica| Some((replica, replica.diverges_at?, replica.log_end?)));
         if let Some((replica, to, from)) = coming {
-            let is_up = matches!(liveness_of(&self.liveness, replica.broker), BrokerUpState::Up { .. });
+            let is_up = matches!(liveness_of(&self.liveness, replica.broker), BrokerAvailability::Up { .. });
             let knows = replica.leader_epoch.is_some_and(|epoch| epoch >= leader_epoch);
             let stage = if is_up && knows { TruncationStage::FindingDivergence } else { TruncationStage::Diverged };
             let epoch = replica.epoch_at(from - 1);

@@ -18,7 +18,7 @@ use crate::view::{
 };
 use kafkarium_engine::observe::ReplicaSnapshot;
 use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
-use partition::{LivenessByBroker, ObservedPartition, ObservedReplicaUpdate, PartitionRates};
+use partition::{LivenessByBroker, ObservedPartition, ObservedReplicaUpdate, PartitionRateMeters};
 use ranked_set::RankedSet;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
@@ -46,7 +46,7 @@ pub(crate) struct BrokerPartitionCounts {
 
 /// The rows in the order and with the filter of the last request.
 #[derive(Debug, Clone, Default)]
-struct PartitionListing {
+struct SortedPartitionRows {
     sort: PartitionSort,
     filter: String,
     /// Internal topics whose partitions have a row each; `None`: all.
@@ -84,9 +84,9 @@ fn collapsed_row(name: &PartitionName, folded: CollapsedPartitions) -> Partition
     }
 }
 
-impl PartitionListing {
-    fn new_unsorted() -> PartitionListing {
-        PartitionListing { is_unsorted: true, ..PartitionListing::default() }
+impl SortedPartitionRows {
+    fn new_unsorted() -> SortedPartitionRows {
+        SortedPartitionRows { is_unsorted: true, ..SortedPartitionRows::default() }
     }
 
     fn is_built_for(&self, request: &ViewRequest) -> bool {
@@ -175,19 +175,19 @@ impl PartitionListing {
 
 /// All counts and rankings.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-struct PartitionCounters {
+struct PartitionAggregates {
     shares: BTreeMap<BrokerId, BrokerPartitionCounts>,
     totals: PartitionTotals,
     under_replicated: u32,
     /// All partitions that are not healthy, worst first.
     #[serde(with = "crate::once")]
     attention: Arc<BTreeSet<(PartitionSeverity, bool, PartitionName)>>,
-    #[serde(skip, default = "PartitionListing::new_unsorted")]
-    listing: PartitionListing,
+    #[serde(skip, default = "SortedPartitionRows::new_unsorted")]
+    listing: SortedPartitionRows,
     topics: ObservedTopics,
 }
 
-impl PartitionCounters {
+impl PartitionAggregates {
     /// Adds a partition to the counts and rankings, or removes it.
     fn add_or_remove(&mut self, partition: &ObservedPartition, add: bool) {
         let counted = &partition.counted;
@@ -245,10 +245,10 @@ pub(crate) struct ObservedPartitions {
     /// Only changes with the topics, so copies share it.
     #[serde(with = "crate::once")]
     names: Arc<BTreeMap<PartitionName, PartitionId>>,
-    tally: PartitionCounters,
+    tally: PartitionAggregates,
     /// The measurements behind the rates.
     #[serde(skip)]
-    rates: BTreeMap<PartitionId, PartitionRates>,
+    rates: BTreeMap<PartitionId, PartitionRateMeters>,
     /// How many rows were built or compared for views. A test compares it with the size of the window.
     #[serde(skip)]
     pub(super) rows_touched: usize,
@@ -429,11 +429,11 @@ impl ObservedPartitions {
     }
 
     fn rebuild_listing(&mut self, request: &ViewRequest) {
-        let mut listing = PartitionListing {
+        let mut listing = SortedPartitionRows {
             sort: request.sort,
             filter: request.filter.clone(),
             opened: request.opened.clone(),
-            ..PartitionListing::default()
+            ..SortedPartitionRows::default()
         };
         self.rows_touched += self.map.len();
         let passing = self.map.values().filter(|partition| listing.matches_filter(&partition.name));

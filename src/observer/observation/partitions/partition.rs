@@ -10,7 +10,7 @@ use crate::meter::RateMeter;
 use crate::view::{CollapsedPartitions, PartitionName, PartitionRow, PartitionSeverity, ReplicaStatus, ReplicaView};
 use kafkarium_command::values::join_ids;
 use kafkarium_engine::controller::record::PartitionState;
-use kafkarium_engine::observe::{self, ElectionReason, EventId, ReplicaSnapshot};
+use kafkarium_engine::observe::{self, CausalEventId, PartitionElectionReason, ReplicaSnapshot};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -21,7 +21,7 @@ pub(crate) const STALL_MS: u64 = 300;
 
 /// The state of a broker, as far as its replicas depend on it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum BrokerUpState {
+pub(crate) enum BrokerAvailability {
     /// It answers.
     Up {
         /// It has come back and has not caught up yet.
@@ -34,14 +34,14 @@ pub(crate) enum BrokerUpState {
 }
 
 /// The states of all brokers.
-pub(crate) type LivenessByBroker = BTreeMap<BrokerId, BrokerUpState>;
+pub(crate) type LivenessByBroker = BTreeMap<BrokerId, BrokerAvailability>;
 
-pub(crate) fn liveness_of(liveness: &LivenessByBroker, broker: BrokerId) -> BrokerUpState {
-    liveness.get(&broker).copied().unwrap_or(BrokerUpState::Dead)
+pub(crate) fn liveness_of(liveness: &LivenessByBroker, broker: BrokerId) -> BrokerAvailability {
+    liveness.get(&broker).copied().unwrap_or(BrokerAvailability::Dead)
 }
 
 fn is_up(liveness: &LivenessByBroker, broker: BrokerId) -> bool {
-    matches!(liveness_of(liveness, broker), BrokerUpState::Up { .. })
+    matches!(liveness_of(liveness, broker), BrokerAvailability::Up { .. })
 }
 
 /// A broker's last report of its replica.
@@ -62,7 +62,7 @@ pub(crate) struct ObservedReplica {
 
 /// The measurements behind a partition's rates. They are not part of it, so that measuring alone changes no recorded data.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct PartitionRates {
+pub(crate) struct PartitionRateMeters {
     watermark: RateMeter,
     end: RateMeter,
 }
@@ -71,12 +71,12 @@ pub(crate) struct PartitionRates {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ObservedReplicaUpdate {
     report: ObservedReplica,
-    of_leader: Option<LeaderProgress>,
+    of_leader: Option<LeaderOffsetProgress>,
 }
 
 /// The data that only the leader reports.
 #[derive(Debug, Clone, Copy)]
-struct LeaderProgress {
+struct LeaderOffsetProgress {
     stalled_since_ms: Option<u64>,
     watermark_per_s: u64,
     end_per_s: u64,
@@ -86,7 +86,7 @@ struct LeaderProgress {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct EventRef {
     pub(crate) at_ms: u64,
-    pub(crate) event: EventId,
+    pub(crate) event: CausalEventId,
 }
 
 /// What a partition adds to the totals.
@@ -123,7 +123,7 @@ pub(crate) struct ObservedPartition {
     pub(crate) leader_since_ms: u64,
     /// The last leader, even if there is none now.
     pub(crate) last_leader: Option<BrokerId>,
-    pub(crate) election: Option<(EventRef, ElectionReason)>,
+    pub(crate) election: Option<(EventRef, PartitionElectionReason)>,
     pub(crate) isr_change: Option<EventRef>,
     /// The ISR in the last event, which the text of the next one compares with.
     #[serde(rename = "isr_told")]
@@ -209,7 +209,7 @@ impl ObservedPartition {
     /// The changes that follow from a broker's report of its replica; `None`: there are none.
     pub(crate) fn compute_replica_update(
         &self,
-        rates: &mut PartitionRates,
+        rates: &mut PartitionRateMeters,
         at_ms: u64,
         broker: BrokerId,
         replica: &ReplicaSnapshot,
@@ -249,7 +249,7 @@ impl ObservedPartition {
         rates.watermark.record(at_ms, watermark);
         rates.end.record(at_ms, end);
         let (watermark_per_s, end_per_s) = (rates.watermark.per_second(), rates.end.per_second());
-        let of_leader = Some(LeaderProgress { stalled_since_ms, watermark_per_s, end_per_s });
+        let of_leader = Some(LeaderOffsetProgress { stalled_since_ms, watermark_per_s, end_per_s });
         (!is_unchanged).then_some(ObservedReplicaUpdate { report, of_leader })
     }
 
@@ -400,11 +400,13 @@ impl ObservedPartition {
         let in_isr = self.state.isr.contains(&broker);
         let report = self.replica_report(broker);
         let is_back = match liveness_of(liveness, broker) {
-            BrokerUpState::Dead if self.last_complete_replica() == Some(broker) => return ReplicaStatus::LastComplete,
-            BrokerUpState::Dead => return ReplicaStatus::Dead,
-            BrokerUpState::Suspended => return ReplicaStatus::Suspended,
-            BrokerUpState::Starting => return ReplicaStatus::CatchingUp,
-            BrokerUpState::Up { is_back } => is_back,
+            BrokerAvailability::Dead if self.last_complete_replica() == Some(broker) => {
+                return ReplicaStatus::LastComplete;
+            }
+            BrokerAvailability::Dead => return ReplicaStatus::Dead,
+            BrokerAvailability::Suspended => return ReplicaStatus::Suspended,
+            BrokerAvailability::Starting => return ReplicaStatus::CatchingUp,
+            BrokerAvailability::Up { is_back } => is_back,
         };
         if leader == Some(broker) {
             ReplicaStatus::Leader
@@ -464,7 +466,7 @@ impl ObservedPartition {
         match (severity, self.blocking_broker(severity, liveness)) {
             (PartitionSeverity::NoLeader, waits_for) => match (self.state.leader, waits_for) {
                 (_, Some(broker)) if self.state.leader.is_none() => format!("waits for {broker}"),
-                (Some(leader), _) if liveness_of(liveness, leader) == BrokerUpState::Suspended => {
+                (Some(leader), _) if liveness_of(liveness, leader) == BrokerAvailability::Suspended => {
                     format!("{leader} is suspended")
                 }
                 (Some(leader), _) => format!("{leader} is down"),

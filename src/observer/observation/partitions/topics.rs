@@ -11,8 +11,8 @@ use super::ranked_set::RankedSet;
 use crate::meter::TimeSeriesRing;
 use crate::partition_name::is_internal;
 use crate::view::{
-    PartitionSeverity, PipelineTopic, PlacementPreview, PlacementPreviewRequest, SettingSource, TopicDetail, TopicRow,
-    TopicSetting, TopicSort, TopicTotals, TopicsView, TopicsViewRequest,
+    AllTopicsTotals, PartitionSeverity, PipelineTopic, PlacementPreview, PlacementPreviewRequest, SettingSource,
+    TopicDetail, TopicRow, TopicSetting, TopicSort, TopicsView, TopicsViewRequest,
 };
 use kafkarium_engine::config::ClusterConfig;
 use kafkarium_engine::controller::config_entries;
@@ -82,7 +82,7 @@ type TopicRowKey = (u64, PartitionSeverity, bool, Arc<str>);
 
 /// The rows that match a filter, in order.
 #[derive(Debug, Clone, Default)]
-struct TopicListing {
+struct SortedTopicRows {
     internal: bool,
     filter: String,
     sort: TopicSort,
@@ -91,9 +91,9 @@ struct TopicListing {
     is_unsorted: bool,
 }
 
-impl TopicListing {
-    fn new_unsorted() -> TopicListing {
-        TopicListing { is_unsorted: true, ..TopicListing::default() }
+impl SortedTopicRows {
+    fn new_unsorted() -> SortedTopicRows {
+        SortedTopicRows { is_unsorted: true, ..SortedTopicRows::default() }
     }
 
     fn sort_key(&self, name: &Arc<str>, topic: &TopicCounters) -> TopicRowKey {
@@ -121,10 +121,10 @@ impl TopicListing {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct ObservedTopics {
     known: CowMap<Arc<str>, TopicCounters>,
-    own: TopicTotals,
-    internal: TopicTotals,
-    #[serde(skip, default = "TopicListing::new_unsorted")]
-    listing: TopicListing,
+    own: AllTopicsTotals,
+    internal: AllTopicsTotals,
+    #[serde(skip, default = "SortedTopicRows::new_unsorted")]
+    listing: SortedTopicRows,
     sampled_at: Option<u64>,
     /// How many rows were built or compared for views. A test compares it with the size of the window.
     #[serde(skip)]
@@ -220,7 +220,7 @@ impl ObservedTopics {
         image: &MetadataImage,
         cluster: &ClusterConfig,
     ) -> TopicsView {
-        let TopicListing { internal, filter, sort, is_unsorted, .. } = &self.listing;
+        let SortedTopicRows { internal, filter, sort, is_unsorted, .. } = &self.listing;
         if *is_unsorted || (request.internal, &request.filter, request.sort) != (*internal, filter, *sort) {
             self.rebuild_listing(request);
         }
@@ -238,8 +238,8 @@ impl ObservedTopics {
             rows: window,
             first_row: request.first_row,
             total: rows.len(),
-            own: TopicTotals { bytes: self.own.bytes.or(Some(0)), ..self.own },
-            internal: TopicTotals { bytes: self.internal.bytes.or(Some(0)), ..self.internal },
+            own: AllTopicsTotals { bytes: self.own.bytes.or(Some(0)), ..self.own },
+            internal: AllTopicsTotals { bytes: self.internal.bytes.or(Some(0)), ..self.internal },
             selected_index,
             detail: detail
                 .map(|row| Box::new(TopicDetail { settings: topic_settings(&row.name, image, cluster), row })),
@@ -248,11 +248,11 @@ impl ObservedTopics {
 
     fn rebuild_listing(&mut self, request: &TopicsViewRequest) {
         let (internal, filter, sort) = (request.internal, request.filter.clone(), request.sort);
-        let listing = TopicListing { internal, filter, sort, ..TopicListing::default() };
+        let listing = SortedTopicRows { internal, filter, sort, ..SortedTopicRows::default() };
         self.rows_touched += self.known.len();
         let passing = self.known.iter().filter(|(name, _)| listing.matches_filter(name));
         let rows = passing.map(|(name, topic)| listing.sort_key(name, topic)).collect();
-        self.listing = TopicListing { rows, ..listing };
+        self.listing = SortedTopicRows { rows, ..listing };
     }
 
     fn row(

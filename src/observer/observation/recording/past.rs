@@ -9,7 +9,7 @@
 use super::super::groups::ObservedGroups;
 use super::super::{ClusterTime, Observer, STRIP_EVERY_MS};
 use crate::meter::TimeSeriesRing;
-use crate::rules::RuleChecker;
+use crate::rules::InvariantChecker;
 use crate::view::{AttachedClusterStatus, ClockMode, ClusterView, HostCapabilities, HostInfo, Timeline, ViewRequest};
 use kafkarium_engine::controller::image::{MetadataImage, TopicImage};
 use std::collections::BTreeMap;
@@ -45,7 +45,7 @@ impl Observer {
             settings: self.settings.clone(),
             unknown_since_ms: self.unknown_since_ms,
             // Rules are not checked there.
-            rules: RuleChecker::default(),
+            rules: InvariantChecker::default(),
             broken: self.broken.clone(),
             controller: self.controller,
             no_controller_since_ms: self.no_controller_since_ms,

@@ -34,7 +34,7 @@ pub const LIMITS: RecordingLimits = RecordingLimits { span_ms: 600_000, frames: 
 
 /// A recorded state.
 #[derive(Debug)]
-struct RecordedFrame {
+struct RecordedState {
     at_ms: u64,
     /// The newest event that it shows.
     last_event_id: u64,
@@ -57,7 +57,7 @@ pub struct Recording {
 #[derive(Debug)]
 pub struct StateRecorder {
     limits: RecordingLimits,
-    frames: VecDeque<RecordedFrame>,
+    frames: VecDeque<RecordedState>,
     memory_bytes: usize,
     /// The index up to which the older half has been thinned.
     thinned: usize,
@@ -85,7 +85,7 @@ impl StateRecorder {
         for observer in frames {
             let (at_ms, last_event_id) = (observer.time().at_ms, observer.events.last_id());
             let is_first_after_event = recorder.frames.back().is_none_or(|before| last_event_id > before.last_event_id);
-            recorder.frames.push_back(RecordedFrame { at_ms, last_event_id, is_first_after_event, bytes: 0, observer });
+            recorder.frames.push_back(RecordedState { at_ms, last_event_id, is_first_after_event, bytes: 0, observer });
         }
         recorder
     }
@@ -132,7 +132,7 @@ impl StateRecorder {
             None => observer.unshared_bytes(&observer.empty_clone()),
         };
         self.memory_bytes += bytes;
-        self.frames.push_back(RecordedFrame { at_ms, last_event_id, is_first_after_event, bytes, observer });
+        self.frames.push_back(RecordedState { at_ms, last_event_id, is_first_after_event, bytes, observer });
         while self.frames.front().is_some_and(|oldest| oldest.at_ms + self.limits.span_ms < at_ms) {
             self.remove(0);
             self.thinned = self.thinned.saturating_sub(1);

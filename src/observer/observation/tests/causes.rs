@@ -10,11 +10,11 @@ fn an_outage_is_explained_from_the_kill_to_the_new_leaders_and_isrs() {
     let mut host = FakeHost::new(6);
     host.kill_2();
     host.report_snapshots();
-    let steps = host.explain(ExplainSubject::Headline);
+    let steps = host.explain(ExplanationSubject::Headline);
     assert_eq!(steps[..2], ["Why is broker 2 down?", "Broker 2 was killed (kill −9)."]);
     assert!(steps[2].contains("the controller fences 2") && steps.len() == 3, "{steps:?}");
     host.fail_over();
-    let steps = host.explain(ExplainSubject::Headline);
+    let steps = host.explain(ExplanationSubject::Headline);
     assert!(
         steps[2].starts_with("The controller received no heartbeat from broker 2"),
         "the detection is missing: {steps:?}"
@@ -34,7 +34,7 @@ fn a_reported_fencing_is_not_expected_any_more() {
     let death = host.view().health.last_outage.expect("2 died");
     assert_eq!(death.fence_at_ms, None);
     host.fail_over();
-    let steps = host.explain(ExplainSubject::Headline);
+    let steps = host.explain(ExplanationSubject::Headline);
     assert!(steps.iter().all(|step| !step.contains("If nothing changes")), "{steps:?}");
     assert!(
         steps.iter().any(|step| step.starts_with("The controller received no heartbeat from broker 2")),
@@ -47,7 +47,7 @@ fn after_recovery_the_latest_outage_is_explained_to_its_end() {
     let mut host = FakeHost::new(6);
     assert!(
         host.observer
-            .view(&ViewRequest { explain: Some(ExplainSubject::Headline), ..ViewRequest::default() })
+            .view(&ViewRequest { explain: Some(ExplanationSubject::Headline), ..ViewRequest::default() })
             .explanation
             .is_none()
     );
@@ -65,7 +65,7 @@ fn after_recovery_the_latest_outage_is_explained_to_its_end() {
         host.advance(500);
         host.report_snapshots();
     }
-    let steps = host.explain(ExplainSubject::Headline);
+    let steps = host.explain(ExplanationSubject::Headline);
     assert_eq!(steps[..2], ["What did the loss of broker 2 lead to?", "Broker 2 was killed (kill −9)."]);
     assert!(steps.iter().any(|step| step.contains("so none is lost")), "{steps:?}");
     let end = &steps[steps.len() - 2..];
@@ -92,7 +92,7 @@ fn a_lost_controller_is_explained_with_its_successor() {
     };
     host.event(broker_id(3), None, became);
     host.report_snapshots();
-    let steps = host.explain(ExplainSubject::Broker(broker_id(1)));
+    let steps = host.explain(ExplanationSubject::Broker(broker_id(1)));
     assert_eq!(steps[1], "Broker 1 was killed (kill −9).");
     assert!(steps.iter().any(|step| step == "No controller: 1 was it."), "{steps:?}");
     assert!(steps.iter().any(|step| step == "3 is the controller, epoch 2."), "{steps:?}");
@@ -113,7 +113,7 @@ fn a_restarted_broker_is_explained_with_its_remaining_lag() {
     host.advance(500);
     host.report_snapshots();
     host.report_snapshots();
-    let steps = host.explain(ExplainSubject::Headline);
+    let steps = host.explain(ExplanationSubject::Headline);
     assert_eq!(steps[..2], ["Why is 2 not in sync in orders-0?", "Broker 2 was killed (kill −9)."]);
     let last = steps.last().expect("something is expected");
     assert_eq!(last, "2 fetches what it misses, 40 records now, and joins the ISR when it has caught up.");
@@ -125,10 +125,10 @@ fn a_past_explanation_ends_where_it_did_then() {
     host.kill_2();
     host.report_snapshots();
     recorder.record_if_due(&host.observer);
-    let (died_ms, then) = (host.now_ms, host.explain(ExplainSubject::Headline));
+    let (died_ms, then) = (host.now_ms, host.explain(ExplanationSubject::Headline));
     host.fail_over();
     recorder.record_if_due(&host.observer);
-    let (led_ms, later) = (host.now_ms, host.explain(ExplainSubject::Headline));
+    let (led_ms, later) = (host.now_ms, host.explain(ExplanationSubject::Headline));
     host.observer.set_broker_state(broker_id(2), BrokerState::Starting, None);
     host.observer.set_broker_state(broker_id(2), BrokerState::Running, None);
     host.down.clear();
@@ -138,10 +138,10 @@ fn a_past_explanation_ends_where_it_did_then() {
         host.report_snapshots();
         recorder.record_if_due(&host.observer);
     }
-    assert_ne!(host.explain(ExplainSubject::Headline)[0], then[0]);
+    assert_ne!(host.explain(ExplanationSubject::Headline)[0], then[0]);
     for (at_ms, steps) in [(died_ms, then), (led_ms, later)] {
         let request =
-            ViewRequest { explain: Some(ExplainSubject::Headline), at_ms: Some(at_ms), ..ViewRequest::default() };
+            ViewRequest { explain: Some(ExplanationSubject::Headline), at_ms: Some(at_ms), ..ViewRequest::default() };
         let explanation = recorder
             .view_at(&mut host.observer, &request, at_ms)
             .and_then(|view| view.explanation)
@@ -171,7 +171,7 @@ fn a_stalled_high_watermark_names_the_slow_replica_until_it_moves() {
     let view = host.view();
     assert_eq!((view.totals.stalled, view.rows.rows[0].reason.as_str()), (1, "waits for 3"));
     assert_eq!(view.health.worst[0].waits_for, Some(broker_id(3)));
-    let explanation = host.explain(ExplainSubject::Partition(PartitionName::new("orders", 0)));
+    let explanation = host.explain(ExplanationSubject::Partition(PartitionName::new("orders", 0)));
     assert_eq!(explanation[1], "Broker 3 disk +200 ms.");
     assert!(
         explanation[3].contains("leaves the ISR (replica.lag.time.max.ms: 1 s here, 30 s in Kafka)"),
@@ -199,7 +199,7 @@ fn a_full_disk_is_named_before_the_crash_and_a_start_is_predicted_to_fail() {
     host.observer.set_broker_state(broker_id(2), BrokerState::Crashed { message: "no space left".into() }, None);
     host.down.push(broker_id(2));
     host.report_snapshots();
-    let steps = host.explain(ExplainSubject::Broker(broker_id(2)));
+    let steps = host.explain(ExplanationSubject::Broker(broker_id(2)));
     assert_eq!(steps[1], "Disk of 2 full: a write fails, and a broker that cannot write ends.", "{steps:?}");
     assert!(steps[2].to_lowercase().contains("crashed"), "{steps:?}");
     assert!(host.view().brokers[1].cannot_start());
@@ -220,7 +220,7 @@ fn tolerated_faults_are_each_explained_with_their_effect() {
     let cut = FaultDescription::new(FaultKind::Cut, "link 1 ⇄ 3 cut".into(), "link heal 1 3");
     host.observer
         .set_faults(active_faults::to_displayed_faults(vec![skewed, cut], |text| u64::from(text.starts_with("link"))));
-    for about in [ExplainSubject::Faults, ExplainSubject::Headline] {
+    for about in [ExplanationSubject::Faults, ExplanationSubject::Headline] {
         let steps = host.explain(about);
         assert_eq!(steps[0], "What do the 2 active faults do?");
         assert!(steps[1].starts_with("Clock of 2 +5 s: it stamps records"), "{steps:?}");

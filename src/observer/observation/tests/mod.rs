@@ -4,11 +4,11 @@ use super::*;
 use crate::ledger::AckedRecordLoss;
 use crate::observation::partition::PartitionContribution;
 use crate::view::{
-    ClockMode, EffectSeverity, ExplainSubject, PartitionName, PartitionSeverity, PartitionSort, QuorumRoleView,
+    ClockMode, EffectSeverity, ExplanationSubject, PartitionName, PartitionSeverity, PartitionSort, QuorumRoleView,
     TopicSort, TopicsViewRequest,
 };
 use kafkarium_client::metadata::TopicPartition;
-use kafkarium_command::predicate::{ClusterMetric, ClusterStateSource as _, PartitionMetric, ReplicaListKind};
+use kafkarium_command::predicate::{ClusterMetric, PartitionMetric, PredicateValueSource as _, ReplicaListKind};
 use kafkarium_command::{Acks, BrokerSelector, CompletionSource as _, PartitionArg, complete, parse_line};
 use kafkarium_engine::config::Timing;
 use kafkarium_engine::controller::image::{BrokerImage, TopicImage};
@@ -18,7 +18,7 @@ use kafkarium_engine::group::record::CommittedOffset;
 use kafkarium_engine::group::snapshot::{GroupMemberSnapshot, GroupSnapshot};
 use kafkarium_engine::io::StoreLogSummary;
 use kafkarium_engine::observe::{
-    self, BrokerEvent, BrokerSnapshot, ElectionReason, QuorumNodeStatus, QuorumRole as Role, ReplicaRole,
+    self, BrokerEvent, BrokerSnapshot, PartitionElectionReason, QuorumNodeStatus, QuorumRole as Role, ReplicaRole,
     ReplicaSnapshot, TruncationReason,
 };
 use kafkarium_engine::time::Instant;
@@ -204,15 +204,15 @@ impl FakeHost {
         }
     }
 
-    fn event(&mut self, broker: BrokerId, cause: Option<EventId>, kind: observe::EventKind) -> EventId {
+    fn event(&mut self, broker: BrokerId, cause: Option<CausalEventId>, kind: observe::EventKind) -> CausalEventId {
         self.seqs += 1;
-        let id = EventId { broker, seq: self.seqs };
+        let id = CausalEventId { broker, seq: self.seqs };
         self.observer.apply_event(&BrokerEvent { id, cause, at: Instant::from_millis(self.now_ms), kind });
         id
     }
 
     /// Kills broker 2. The controller has not noticed yet.
-    fn kill_2(&mut self) -> EventId {
+    fn kill_2(&mut self) -> CausalEventId {
         self.advance(100);
         let event = self.observer.set_broker_state(broker_id(2), BrokerState::Killed, None);
         self.down.push(broker_id(2));
@@ -236,7 +236,7 @@ impl FakeHost {
                     (state.leader, state.leader_epoch) = (Some(leader), state.leader_epoch + 1);
                 });
                 let leader_epoch = self.image.partition(id).expect("it is there").leader_epoch;
-                let (leader, reason) = (Some(leader), ElectionReason::InSync);
+                let (leader, reason) = (Some(leader), PartitionElectionReason::InSync);
                 let elected = observe::EventKind::LeaderElected { partition: id, leader, leader_epoch, reason };
                 cause = self.event(broker_id(1), Some(cause), elected);
             }
@@ -257,7 +257,7 @@ impl FakeHost {
         reported.map(|reported| (reported.severity, reported.text)).expect("a prediction")
     }
 
-    fn explain(&mut self, about: ExplainSubject) -> Vec<String> {
+    fn explain(&mut self, about: ExplanationSubject) -> Vec<String> {
         let request = ViewRequest { explain: Some(about), ..ViewRequest::default() };
         let explanation = self.observer.view(&request).explanation.expect("there is an explanation");
         let question = std::iter::once(explanation.question);
@@ -351,7 +351,7 @@ fn a_death_is_the_cause_of_the_new_leaders() {
     let mut host = FakeHost::new(6);
     host.kill_2();
     host.fail_over();
-    let explanation = host.explain(ExplainSubject::Partition(PartitionName::new("orders", 1)));
+    let explanation = host.explain(ExplanationSubject::Partition(PartitionName::new("orders", 1)));
     assert_eq!(explanation[0], "Why is 2 not in sync in orders-1?");
     assert_eq!(explanation[1], "Broker 2 was killed (kill −9).");
     assert!(
@@ -360,14 +360,14 @@ fn a_death_is_the_cause_of_the_new_leaders() {
     );
     assert_eq!(explanation.len(), 5);
     assert_eq!(explanation[4], "2 joins the ISR when it is started and has fetched what it missed.");
-    assert_eq!(host.explain(ExplainSubject::Headline)[0], "Why is broker 2 down?");
+    assert_eq!(host.explain(ExplanationSubject::Headline)[0], "Why is broker 2 down?");
 }
 
 #[test]
 fn before_the_fencing_the_next_step_is_marked_as_expected() {
     let mut host = FakeHost::new(6);
     host.kill_2();
-    let explanation = host.explain(ExplainSubject::Partition(PartitionName::new("orders", 1)));
+    let explanation = host.explain(ExplanationSubject::Partition(PartitionName::new("orders", 1)));
     assert_eq!(explanation[0], "Why does orders-1 have no leader?");
     assert!(
         explanation[2].contains("fences 2 (broker.session.timeout.ms: 0.6 s here, 9 s in Kafka)"),
@@ -444,7 +444,7 @@ fn the_last_complete_copy_is_marked_and_waited_for() {
         partition: orders(1),
         leader: None,
         leader_epoch: 1,
-        reason: ElectionReason::NoneEligible,
+        reason: PartitionElectionReason::NoneEligible,
     };
     host.event(broker_id(1), None, lost);
     host.report_snapshots();
@@ -458,7 +458,7 @@ fn the_last_complete_copy_is_marked_and_waited_for() {
     assert_eq!(last.role, crate::view::ReplicaStatus::LastComplete);
     let worst = &view.health.worst[0];
     assert_eq!((worst.severity, worst.waits_for), (PartitionSeverity::NoLeader, Some(broker_id(2))));
-    assert!(host.explain(ExplainSubject::Headline).last().is_some_and(|text| !text.is_empty()));
+    assert!(host.explain(ExplanationSubject::Headline).last().is_some_and(|text| !text.is_empty()));
 }
 
 #[test]
@@ -539,7 +539,7 @@ fn the_time_without_a_controller_is_shown() {
     let view = host.view();
     assert_eq!(view.health.no_controller_since_ms, Some(since));
     assert_eq!(view.health.last_outage.and_then(|death| death.fence_at_ms), None, "there is no controller to fence it");
-    assert_eq!(host.explain(ExplainSubject::Headline)[1], "Broker 1 was killed (kill −9).");
+    assert_eq!(host.explain(ExplanationSubject::Headline)[1], "Broker 1 was killed (kill −9).");
     host.controller = broker_id(3);
     host.advance(100);
     host.report_snapshots();
@@ -740,12 +740,12 @@ fn rows_can_be_filtered_sorted_and_selected() {
 fn a_change_is_of_state_or_progress_or_nothing() {
     let mut host = FakeHost::new(3);
     host.view();
-    assert_eq!(host.observer.change_since_last_view(), ViewChange::Nothing);
+    assert_eq!(host.observer.change_since_last_view(), ViewUpdateKind::Nothing);
     host.advance(100);
     host.report_snapshots();
-    assert_eq!(host.observer.change_since_last_view(), ViewChange::Progress);
+    assert_eq!(host.observer.change_since_last_view(), ViewUpdateKind::Progress);
     host.kill_2();
-    assert_eq!(host.observer.change_since_last_view(), ViewChange::State);
+    assert_eq!(host.observer.change_since_last_view(), ViewUpdateKind::State);
 }
 
 /// With 10,000 partitions a view touches only the rows in its window, also during a failover.
@@ -775,7 +775,7 @@ fn a_view_touches_only_the_rows_in_its_window() {
 fn elections_that_are_never_committed_are_forgotten() {
     let mut host = FakeHost::new(3);
     let committed = host.view().rows.rows;
-    let reason = ElectionReason::InSync;
+    let reason = PartitionElectionReason::InSync;
     for number in 0..3 {
         let reported =
             observe::EventKind::LeaderElected { partition: orders(number), leader: None, leader_epoch: 7, reason };

@@ -49,7 +49,7 @@ fn a_past_view_is_unchanged_by_later_events() {
     let killed = recorded.host.kill_2();
     recorded.advance(50, 3);
     let dying = (recorded.host.now_ms, recorded.host.view());
-    let explanation = ViewRequest { explain: Some(ExplainSubject::Headline), ..ViewRequest::default() };
+    let explanation = ViewRequest { explain: Some(ExplanationSubject::Headline), ..ViewRequest::default() };
     let explained = recorded.host.observer.view(&explanation);
     recorded.host.fail_over();
     (0..40).for_each(|_| recorded.advance(250, 6));
@@ -246,7 +246,7 @@ fn a_file_shows_every_moment_as_the_recording_does() {
     };
     let partition = PartitionName::new("orders", 1);
     let requests = [
-        ViewRequest { explain: Some(ExplainSubject::Headline), quorum: true, ..ViewRequest::default() },
+        ViewRequest { explain: Some(ExplanationSubject::Headline), quorum: true, ..ViewRequest::default() },
         ViewRequest { topics: Some(topics), groups: Some(GroupsViewRequest::default()), ..ViewRequest::default() },
         ViewRequest {
             filter: "-1".into(),

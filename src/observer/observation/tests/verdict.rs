@@ -1,12 +1,12 @@
 //! Tests the rules of replication for live clusters.
 
 use super::*;
-use crate::view::RulesVerdict;
+use crate::view::InvariantVerdict;
 
 #[test]
 fn a_violation_is_reported_once_and_a_gap_makes_the_result_unknown() {
     let mut host = FakeHost::new(3);
-    assert_eq!(host.view().verdict, RulesVerdict::default());
+    assert_eq!(host.view().verdict, InvariantVerdict::default());
     host.observer.record_event_gap();
     assert_eq!(host.view().verdict.unknown_since_ms, Some(host.now_ms));
     let kind =

@@ -6,16 +6,16 @@
 
 use super::{CommandForm, CommandFormKind};
 use crate::numbers::format_bytes;
-use crate::overlays::fields::{FieldValidation, FormField};
+use crate::overlays::fields::{FieldValidationResult, FormField};
 use kafkarium_client::sasl::SaslMechanism;
 use kafkarium_client::secret::Secret;
 use kafkarium_command::access::{
-    AclChange, AclFilter, AclOperations, AclResource, QuotaTarget, parse_principal, resource_type_name,
+    AclChangeArgs, AclOperations, AclResource, AclResourceFilter, QuotaTarget, parse_principal, resource_type_name,
 };
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_command::{AclCommand, Command, QuotaCommand};
 use kafkarium_engine::access::acl::{Acl, Operation, PatternType, Permission, ResourceType, WILDCARD};
-use kafkarium_observer::view::NewPassword;
+use kafkarium_observer::view::NewScramCredential;
 
 const KINDS: &[&str] = &["topic", "group", "cluster", "transactional-id", "delegation-token", "user"];
 const PATTERNS: &[&str] = &["exactly this name", "every name that begins so"];
@@ -86,19 +86,19 @@ pub(super) fn build_fields(subject: CommandFormKind, acl: Option<&Acl>) -> Vec<F
 }
 
 /// Validates a field.
-pub(super) fn validate_field(form: &CommandForm, subject: CommandFormKind, label: &str) -> FieldValidation {
+pub(super) fn validate_field(form: &CommandForm, subject: CommandFormKind, label: &str) -> FieldValidationResult {
     let value = form.trimmed_value(label);
     let to_validation = |outcome: Result<String, String>| match outcome {
-        Ok(meaning) if meaning.is_empty() || meaning == value => FieldValidation::Valid,
-        Ok(meaning) => FieldValidation::Info(meaning),
-        Err(reason) => FieldValidation::Invalid(reason.split(": ").last().unwrap_or_default().to_owned()),
+        Ok(meaning) if meaning.is_empty() || meaning == value => FieldValidationResult::Valid,
+        Ok(meaning) => FieldValidationResult::Info(meaning),
+        Err(reason) => FieldValidationResult::Invalid(reason.split(": ").last().unwrap_or_default().to_owned()),
     };
     match (subject, label) {
         (CommandFormKind::Quota, _) => validate_quota(form, label),
         (CommandFormKind::Password, "user" | "password") if form.raw_value(label).is_empty() => {
-            FieldValidation::Invalid("is missing".to_owned())
+            FieldValidationResult::Invalid("is missing".to_owned())
         }
-        (CommandFormKind::Password, _) => FieldValidation::Valid,
+        (CommandFormKind::Password, _) => FieldValidationResult::Valid,
         (_, "user") => to_validation(parse_principal(value)),
         (CommandFormKind::Explain, "operation") => {
             to_validation(value.parse::<Operation>().map(|_| String::new()).map_err(invalid_operation_message))
@@ -106,9 +106,9 @@ pub(super) fn validate_field(form: &CommandForm, subject: CommandFormKind, label
         (_, "operation") => {
             to_validation(value.parse::<AclOperations>().map(|_| String::new()).map_err(invalid_operation_message))
         }
-        (_, "name") if form.trimmed_value("resource") == "cluster" => FieldValidation::Valid,
-        (_, "name") if value.is_empty() => FieldValidation::Invalid("which one? * is every one".to_owned()),
-        _ => FieldValidation::Valid,
+        (_, "name") if form.trimmed_value("resource") == "cluster" => FieldValidationResult::Valid,
+        (_, "name") if value.is_empty() => FieldValidationResult::Invalid("which one? * is every one".to_owned()),
+        _ => FieldValidationResult::Valid,
     }
 }
 
@@ -117,32 +117,36 @@ fn invalid_operation_message(_: String) -> String {
     "no such operation".to_owned()
 }
 
-fn validate_quota(form: &CommandForm, label: &str) -> FieldValidation {
+fn validate_quota(form: &CommandForm, label: &str) -> FieldValidationResult {
     let is_of_address = form.trimmed_value("quota") == "connection_creation_rate";
     let has = |label: &str| !form.trimmed_value(label).is_empty();
     match label {
         "address" if is_of_address && !has("address") => {
-            FieldValidation::Invalid("which? * is every other one".to_owned())
+            FieldValidationResult::Invalid("which? * is every other one".to_owned())
         }
-        "address" if !is_of_address && has("address") => FieldValidation::Invalid("not with this quota".to_owned()),
-        "user" | "client" if is_of_address && has(label) => FieldValidation::Invalid("not with this quota".to_owned()),
+        "address" if !is_of_address && has("address") => {
+            FieldValidationResult::Invalid("not with this quota".to_owned())
+        }
+        "user" | "client" if is_of_address && has(label) => {
+            FieldValidationResult::Invalid("not with this quota".to_owned())
+        }
         "user" if !is_of_address && !has("user") && !has("client") => {
-            FieldValidation::Invalid("a user or a client".to_owned())
+            FieldValidationResult::Invalid("a user or a client".to_owned())
         }
         "limit" => match form.trimmed_value("limit").parse::<f64>() {
             Ok(limit) if limit.is_finite() && limit > 0.0 && form.trimmed_value("quota").ends_with("byte_rate") => {
-                FieldValidation::Info(format!("{}/s", format_bytes(limit as u64)))
+                FieldValidationResult::Info(format!("{}/s", format_bytes(limit as u64)))
             }
-            Ok(limit) if limit.is_finite() && limit > 0.0 => FieldValidation::Valid,
-            _ => FieldValidation::Invalid("a number above 0".to_owned()),
+            Ok(limit) if limit.is_finite() && limit > 0.0 => FieldValidationResult::Valid,
+            _ => FieldValidationResult::Invalid("a number above 0".to_owned()),
         },
-        _ => FieldValidation::Valid,
+        _ => FieldValidationResult::Valid,
     }
 }
 
 /// The resource that a form names.
 fn parse_resource(form: &CommandForm) -> Option<AclResource> {
-    let AclFilter { kind, .. } = form.trimmed_value("resource").parse().ok()?;
+    let AclResourceFilter { kind, .. } = form.trimmed_value("resource").parse().ok()?;
     match kind? {
         ResourceType::Cluster => Some(AclResource::cluster()),
         kind => Some(AclResource { kind, name: form.trimmed_value("name").to_owned() }),
@@ -160,7 +164,7 @@ pub(super) fn build_command(form: &CommandForm, subject: CommandFormKind) -> Opt
             resource: parse_resource(form)?,
             host: given("from host"),
         })),
-        CommandFormKind::Acl => Some(Command::Acl(AclCommand::Add(AclChange {
+        CommandFormKind::Acl => Some(Command::Acl(AclCommand::Add(AclChangeArgs {
             principal: user()?,
             operations: form.trimmed_value("operation").parse().ok()?,
             resource: parse_resource(form)?,
@@ -180,9 +184,9 @@ pub(super) fn build_command(form: &CommandForm, subject: CommandFormKind) -> Opt
 }
 
 /// The password that a form sets.
-pub(super) fn build_password_change(form: &CommandForm) -> NewPassword {
+pub(super) fn build_password_change(form: &CommandForm) -> NewScramCredential {
     let is_shorter = form.trimmed_value("logs in by") == MECHANISMS[1];
-    NewPassword {
+    NewScramCredential {
         user: form.trimmed_value("user").to_owned(),
         mechanism: if is_shorter { SaslMechanism::ScramSha256 } else { SaslMechanism::ScramSha512 },
         password: Secret::from(form.raw_value("password")),

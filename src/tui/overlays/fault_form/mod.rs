@@ -15,11 +15,11 @@
 
 mod access_form;
 
-use super::fields::{FieldValidation, FormField, FormFieldValue};
+use super::fields::{FieldValidationResult, FormField, FormFieldValue};
 use super::{draw_dialog_frame, palette};
 use crate::commands::is_valid_lesson_name;
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
-use crate::msg::{Cmd, CommandPreview, DialogResponse};
+use crate::msg::{Cmd, CommandEffectPreview, DialogResponse};
 use crate::pen::{Pen, wrap};
 use crate::text_input::{edit_input, insert_text};
 use crate::theme::ColorRole;
@@ -73,7 +73,7 @@ pub struct CommandForm {
     /// The faults of the link when the form was opened.
     before: LinkFaults,
     lag_time_max_ms: Option<u64>,
-    forecast: Option<CommandPreview>,
+    forecast: Option<CommandEffectPreview>,
     /// The options with which Kafka's own tools connect; empty: they cannot.
     server: String,
 }
@@ -199,56 +199,57 @@ impl CommandForm {
     }
 
     /// Validates a field.
-    pub fn validate_field(&self, label: &str) -> FieldValidation {
+    pub fn validate_field(&self, label: &str) -> FieldValidationResult {
         if self.subject.is_access() {
             return access_form::validate_field(self, self.subject, label);
         }
         let value = self.trimmed_value(label);
         let invalid =
-            |message: String| FieldValidation::Invalid(message.split(": ").last().unwrap_or_default().to_owned());
+            |message: String| FieldValidationResult::Invalid(message.split(": ").last().unwrap_or_default().to_owned());
         match label {
             "delay" | "jitter" | "each write" if !value.is_empty() => match parse_duration(value) {
                 Err(message) => invalid(message),
                 Ok(time) if label == "delay" && self.exceeds_lag_time(time) => {
-                    FieldValidation::Warning("followers leave the ISR".to_owned())
+                    FieldValidationResult::Warning("followers leave the ISR".to_owned())
                 }
-                Ok(_) => FieldValidation::Valid,
+                Ok(_) => FieldValidationResult::Valid,
             },
-            "each write" => FieldValidation::Invalid("how long?".to_owned()),
+            "each write" => FieldValidationResult::Invalid("how long?".to_owned()),
             "loss" | "reorder" if !value.is_empty() => match parse_percentage(value) {
                 Err(message) => invalid(message),
                 Ok(Percentage { per_million: 1_000_000 }) if label == "loss" => {
-                    FieldValidation::Warning("all of them: like a cut".to_owned())
+                    FieldValidationResult::Warning("all of them: like a cut".to_owned())
                 }
-                Ok(Percentage { per_million: 0 }) => FieldValidation::Valid,
-                Ok(share) => {
-                    FieldValidation::Info(format!("one of {}", (1_000_000 + share.per_million / 2) / share.per_million))
-                }
+                Ok(Percentage { per_million: 0 }) => FieldValidationResult::Valid,
+                Ok(share) => FieldValidationResult::Info(format!(
+                    "one of {}",
+                    (1_000_000 + share.per_million / 2) / share.per_million
+                )),
             },
             "rate" if !value.is_empty() => match value.parse::<ByteRate>() {
                 Err(message) => invalid(message),
-                Ok(_) => FieldValidation::Valid,
+                Ok(_) => FieldValidationResult::Valid,
             },
             "ahead by" => match value.parse::<SkewMillis>() {
                 Err(message) => invalid(message),
-                Ok(skew) if skew.millis == 0 => FieldValidation::Info("right again".to_owned()),
-                Ok(skew) if skew.millis < 0 => FieldValidation::Info("behind".to_owned()),
-                Ok(_) => FieldValidation::Info("ahead".to_owned()),
+                Ok(skew) if skew.millis == 0 => FieldValidationResult::Info("right again".to_owned()),
+                Ok(skew) if skew.millis < 0 => FieldValidationResult::Info("behind".to_owned()),
+                Ok(_) => FieldValidationResult::Info("ahead".to_owned()),
             },
             "name" if !is_valid_lesson_name(value) => {
-                FieldValidation::Invalid("letters, digits, dot, dash and underscore".to_owned())
+                FieldValidationResult::Invalid("letters, digits, dot, dash and underscore".to_owned())
             }
-            "name" => FieldValidation::Info(format!("{value}.md")),
+            "name" => FieldValidationResult::Info(format!("{value}.md")),
             "offset" if !value.is_empty() && self.trimmed_value("partition").is_empty() => {
-                FieldValidation::Invalid("of which partition?".to_owned())
+                FieldValidationResult::Invalid("of which partition?".to_owned())
             }
             "partition" | "offset" if !value.is_empty() => {
                 match self.command_lines().first().map(|line| parse_line(line)) {
                     Some(Err(error)) => invalid(error.to_string().lines().next().unwrap_or_default().to_owned()),
-                    _ => FieldValidation::Valid,
+                    _ => FieldValidationResult::Valid,
                 }
             }
-            _ => FieldValidation::Valid,
+            _ => FieldValidationResult::Valid,
         }
     }
 
@@ -257,7 +258,9 @@ impl CommandForm {
     }
 
     fn first_invalid_field(&self) -> Option<usize> {
-        self.fields.iter().position(|field| matches!(self.validate_field(field.label), FieldValidation::Invalid(_)))
+        self.fields
+            .iter()
+            .position(|field| matches!(self.validate_field(field.label), FieldValidationResult::Invalid(_)))
     }
 
     /// The commands of the form, in their order.
@@ -360,7 +363,7 @@ impl CommandForm {
     }
 
     /// Takes the effect of a line.
-    pub fn set_preview(&mut self, forecast: CommandPreview) {
+    pub fn set_preview(&mut self, forecast: CommandEffectPreview) {
         self.forecast = Some(forecast);
     }
 

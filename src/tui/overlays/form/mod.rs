@@ -27,7 +27,7 @@ use std::time::Duration;
 use tui_input::Input;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum TopicFormKind {
+pub enum TopicActionKind {
     /// Send records.
     Produce,
     /// Read records.
@@ -52,8 +52,8 @@ struct CurrentTopicConfig {
 
 /// The state of a form that produces, consumes, creates a topic or alters one.
 #[derive(Debug, Clone)]
-pub struct TopicForm {
-    pub kind: TopicFormKind,
+pub struct TopicActionForm {
+    pub kind: TopicActionKind,
     fields: Vec<FormField>,
     focus: usize,
     topics: Vec<TopicSummary>,
@@ -86,13 +86,13 @@ const MIN_ISR_HELP: &str = "In-sync replicas that acks=all needs. Empty: the clu
 const SETTINGS_HELP: &str = "Any other setting: segment.bytes=1048576 max.message.bytes=2000000 …";
 
 fn build_fields(
-    kind: TopicFormKind,
+    kind: TopicActionKind,
     topic: &str,
     brokers: usize,
     current: Option<&CurrentTopicConfig>,
 ) -> Vec<FormField> {
     match (kind, current) {
-        (TopicFormKind::Produce, _) => vec![
+        (TopicActionKind::Produce, _) => vec![
             FormField::new_text("topic", topic, "The topic. Tab: next field. ↑ ↓ change a choice."),
             FormField::new_text(
                 "key",
@@ -114,13 +114,13 @@ fn build_fields(
             ),
             FormField::new_text("headers", "", "Names and values: trace=7f3a source=web"),
         ],
-        (TopicFormKind::Consume, _) => {
+        (TopicActionKind::Consume, _) => {
             vec![
                 FormField::new_text("topic", topic, "The topic."),
                 FormField::new_choice("from", FROM, 0, "Where to start reading."),
             ]
         }
-        (TopicFormKind::AlterTopic, Some(current)) => {
+        (TopicActionKind::AlterTopic, Some(current)) => {
             let cleanup = CLEANUP.iter().position(|policy| *policy == current.cleanup).unwrap_or(0);
             vec![
                 FormField::new_text("partitions", current.partitions.to_string(), "It can grow, never shrink."),
@@ -130,7 +130,7 @@ fn build_fields(
                 FormField::new_text("settings", "", SETTINGS_HELP),
             ]
         }
-        (TopicFormKind::NewTopic | TopicFormKind::AlterTopic, _) => vec![
+        (TopicActionKind::NewTopic | TopicActionKind::AlterTopic, _) => vec![
             FormField::new_text("name", topic, "Letters, digits, dot, dash, underscore."),
             FormField::new_text("partitions", "6", "The number of partitions. It can grow later, never shrink."),
             FormField::new_text(
@@ -164,16 +164,16 @@ impl CurrentTopicConfig {
     }
 }
 
-impl TopicForm {
+impl TopicActionForm {
     /// A form for a topic (empty: none chosen yet).
-    pub fn new(kind: TopicFormKind, topic: &str, view: &ClusterView) -> TopicForm {
-        TopicForm::from_current_config(kind, topic, None, view)
+    pub fn new(kind: TopicActionKind, topic: &str, view: &ClusterView) -> TopicActionForm {
+        TopicActionForm::from_current_config(kind, topic, None, view)
     }
 
     /// The form that alters a topic; with a setting (`segment.bytes=…`) the cursor is there.
-    pub fn for_alter(detail: &TopicDetail, setting: Option<&str>, view: &ClusterView) -> TopicForm {
-        let mut form = TopicForm::from_current_config(
-            TopicFormKind::AlterTopic,
+    pub fn for_alter(detail: &TopicDetail, setting: Option<&str>, view: &ClusterView) -> TopicActionForm {
+        let mut form = TopicActionForm::from_current_config(
+            TopicActionKind::AlterTopic,
             "",
             Some(CurrentTopicConfig::from_detail(detail)),
             view,
@@ -187,8 +187,8 @@ impl TopicForm {
     }
 
     /// The form that sends a record again. The user may edit it.
-    pub fn for_resend(topic: &str, record: &DisplayRecord, view: &ClusterView) -> TopicForm {
-        let mut form = TopicForm::from_current_config(TopicFormKind::Produce, topic, None, view);
+    pub fn for_resend(topic: &str, record: &DisplayRecord, view: &ClusterView) -> TopicActionForm {
+        let mut form = TopicActionForm::from_current_config(TopicActionKind::Produce, topic, None, view);
         let text_of = |part: &Option<String>| part.clone().unwrap_or_default();
         let headers: Vec<String> = record.headers.iter().map(|(name, value)| format!("{name}={value}")).collect();
         // A negative partition means: by the key.
@@ -214,15 +214,15 @@ impl TopicForm {
     }
 
     fn from_current_config(
-        kind: TopicFormKind,
+        kind: TopicActionKind,
         topic: &str,
         current: Option<CurrentTopicConfig>,
         view: &ClusterView,
-    ) -> TopicForm {
-        TopicForm {
+    ) -> TopicActionForm {
+        TopicActionForm {
             kind,
             fields: build_fields(kind, topic, view.brokers.len(), current.as_ref()),
-            focus: usize::from(kind == TopicFormKind::Produce && !topic.is_empty()),
+            focus: usize::from(kind == TopicActionKind::Produce && !topic.is_empty()),
             topics: Vec::new(),
             current,
             resend: None,
@@ -236,7 +236,7 @@ impl TopicForm {
 
     /// Whether its first field is an existing topic.
     fn has_topic_field(&self) -> bool {
-        matches!(self.kind, TopicFormKind::Produce | TopicFormKind::Consume)
+        matches!(self.kind, TopicActionKind::Produce | TopicActionKind::Consume)
     }
 
     /// The existing topics, for validation and completion.
@@ -256,10 +256,10 @@ impl TopicForm {
     pub fn placement_request(&self) -> Option<PlacementPreviewRequest> {
         let partitions: u32 = self.field_value("partitions").parse().ok()?;
         let (more, replicas) = match (self.kind, &self.current) {
-            (TopicFormKind::NewTopic, _) => {
+            (TopicActionKind::NewTopic, _) => {
                 (partitions, self.field_value("replicas").parse().ok().filter(|count| *count > 0)?)
             }
-            (TopicFormKind::AlterTopic, Some(current)) => {
+            (TopicActionKind::AlterTopic, Some(current)) => {
                 (partitions.checked_sub(current.partitions)?, current.replicas)
             }
             _ => return None,
@@ -346,13 +346,13 @@ impl TopicForm {
             return DialogResponse::stay();
         }
         match self.kind {
-            TopicFormKind::Produce => {
+            TopicActionKind::Produce => {
                 self.sent += 1;
                 let cmd = Cmd::Produce(self.build_draft());
                 // Sending one record again closes the form; otherwise the user can produce more.
                 if self.resend.is_some() { DialogResponse::close_with(cmd) } else { DialogResponse::stay_with(cmd) }
             }
-            TopicFormKind::Consume => {
+            TopicActionKind::Consume => {
                 let from = match self.field_value("from") {
                     choice if choice == FROM[1] => TailStart::Start,
                     choice if choice == FROM[2] => TailStart::End,
@@ -360,7 +360,7 @@ impl TopicForm {
                 };
                 DialogResponse::close_with(Cmd::OpenTail(self.value_at(0).to_string(), from))
             }
-            TopicFormKind::NewTopic | TopicFormKind::AlterTopic => {
+            TopicActionKind::NewTopic | TopicActionKind::AlterTopic => {
                 let cmds: Vec<Cmd> = self.command_lines().into_iter().map(Cmd::Run).collect();
                 DialogResponse { close: !cmds.is_empty(), cmds }
             }
@@ -479,15 +479,15 @@ impl TopicForm {
         let server = &self.bootstrap;
         let topic = if self.value_at(0).is_empty() { "NAME" } else { self.value_at(0) };
         match (self.kind, &self.current) {
-            (TopicFormKind::Produce, _) => vec![format!(
+            (TopicActionKind::Produce, _) => vec![format!(
                 "kafka-console-producer.sh --bootstrap-server {server} --topic {topic} --producer-property acks={}",
                 self.field_value("acks")
             )],
-            (TopicFormKind::Consume, _) => vec![format!(
+            (TopicActionKind::Consume, _) => vec![format!(
                 "kafka-console-consumer.sh --bootstrap-server {server} --topic {topic}{}",
                 if self.field_value("from") == FROM[1] { " --from-beginning" } else { "" }
             )],
-            (TopicFormKind::AlterTopic, Some(current)) => {
+            (TopicActionKind::AlterTopic, Some(current)) => {
                 let topics = self.new_partition_count().map(|count| {
                     format!(
                         "kafka-topics.sh --bootstrap-server {server} --alter --topic {} --partitions {count}",
@@ -505,7 +505,7 @@ impl TopicForm {
                 });
                 topics.into_iter().chain(configs).collect()
             }
-            (TopicFormKind::NewTopic | TopicFormKind::AlterTopic, _) => {
+            (TopicActionKind::NewTopic | TopicActionKind::AlterTopic, _) => {
                 let mut line = format!(
                     "kafka-topics.sh --bootstrap-server {server} --create --topic {topic} \
                      --partitions {} --replication-factor {}",
@@ -525,28 +525,28 @@ impl TopicForm {
 mod tests {
     use super::*;
     use crate::msg::TOPICS_MAX;
-    use crate::overlays::fields::FieldValidation;
+    use crate::overlays::fields::FieldValidationResult;
 
-    fn press(form: &mut TopicForm, code: KeyCode) -> DialogResponse {
+    fn press(form: &mut TopicActionForm, code: KeyCode) -> DialogResponse {
         form.on_key(&KeyEvent::new(code, KeyModifiers::NONE))
     }
 
     #[test]
     fn an_invalid_form_is_not_sent_and_the_focus_goes_to_the_field() {
-        let mut form = TopicForm::new(TopicFormKind::NewTopic, "", &ClusterView::default());
+        let mut form = TopicActionForm::new(TopicActionKind::NewTopic, "", &ClusterView::default());
         form.focus = 2;
         assert_eq!(press(&mut form, KeyCode::Enter), DialogResponse::stay());
         assert_eq!(form.focus, 0);
         for character in "or ders".chars() {
             press(&mut form, KeyCode::Char(character));
         }
-        assert!(matches!(form.validate_field(0), FieldValidation::Invalid(_)));
+        assert!(matches!(form.validate_field(0), FieldValidationResult::Invalid(_)));
         press(&mut form, KeyCode::Backspace);
     }
 
     #[test]
     fn a_new_topic_is_a_line_of_the_command_language() {
-        let mut form = TopicForm::new(TopicFormKind::NewTopic, "orders", &ClusterView::default());
+        let mut form = TopicActionForm::new(TopicActionKind::NewTopic, "orders", &ClusterView::default());
         form.brokers = 3;
         form.fields[2] = FormField::new_text("replicas", "3", "");
         form.fields[3] = FormField::new_text(MIN_ISR, "2", "");
@@ -559,7 +559,7 @@ mod tests {
         assert!(line.parse::<kafkarium_command::Command>().is_ok());
     }
 
-    fn submit_values(form: &mut TopicForm, values: [&str; 4]) -> Option<String> {
+    fn submit_values(form: &mut TopicActionForm, values: [&str; 4]) -> Option<String> {
         for (index, value) in [0, 1, 3, 4].into_iter().zip(values) {
             form.fields[index].content = FormFieldValue::Text(Input::new(value.to_owned()));
         }
@@ -573,8 +573,8 @@ mod tests {
 
     #[test]
     fn a_form_that_alters_names_what_it_changes_and_nothing_else() {
-        let mut form = TopicForm::from_current_config(
-            TopicFormKind::AlterTopic,
+        let mut form = TopicActionForm::from_current_config(
+            TopicActionKind::AlterTopic,
             "",
             Some(CurrentTopicConfig {
                 name: "orders".into(),
@@ -601,16 +601,16 @@ mod tests {
 
     #[test]
     fn an_unknown_topic_is_invalid_only_if_the_topic_list_is_complete() {
-        let mut form = TopicForm::new(TopicFormKind::Consume, "zebra", &ClusterView::default());
+        let mut form = TopicActionForm::new(TopicActionKind::Consume, "zebra", &ClusterView::default());
         let summaries = |count: usize| -> Vec<TopicSummary> {
             let name = |number| format!("topic-{number}").into();
             let topic = |number| TopicSummary { name: name(number), partitions: 1, replicas: 1, internal: false };
             (0..count).map(topic).collect()
         };
         form.set_topics(summaries(TOPICS_MAX - 1));
-        assert!(matches!(form.validate_field(0), FieldValidation::Invalid(_)));
+        assert!(matches!(form.validate_field(0), FieldValidationResult::Invalid(_)));
         form.set_topics(summaries(TOPICS_MAX));
-        assert_eq!(form.validate_field(0), FieldValidation::Valid);
+        assert_eq!(form.validate_field(0), FieldValidationResult::Valid);
     }
 
     /// Text cannot show the difference between an empty key and null, or blanks at the end, so fields that were not edited are sent unchanged.
@@ -623,27 +623,30 @@ mod tests {
             headers: vec![("trace id".into(), "7 f".into()), ("none".into(), String::new())],
             ..DisplayRecord::default()
         };
-        let mut form = TopicForm::for_resend("orders", &record, &ClusterView::default());
+        let mut form = TopicActionForm::for_resend("orders", &record, &ClusterView::default());
         let draft = form.build_draft();
         assert_eq!((draft.key, draft.value, draft.headers), (record.key.clone(), record.value.clone(), record.headers));
         assert_eq!((draft.partition, draft.count), (Some(2), 1));
         press(&mut form, KeyCode::Char('x'));
         assert_ne!(form.build_draft().value, record.value, "what is typed counts");
         let tombstone = DisplayRecord { key: Some("k".into()), ..DisplayRecord::default() };
-        assert_eq!(TopicForm::for_resend("orders", &tombstone, &ClusterView::default()).build_draft().value, None);
+        assert_eq!(
+            TopicActionForm::for_resend("orders", &tombstone, &ClusterView::default()).build_draft().value,
+            None
+        );
         let empty = DisplayRecord { value: Some(String::new()), ..tombstone };
         assert_eq!(
-            TopicForm::for_resend("orders", &empty, &ClusterView::default()).build_draft().value,
+            TopicActionForm::for_resend("orders", &empty, &ClusterView::default()).build_draft().value,
             Some(String::new())
         );
     }
 
     #[test]
     fn an_empty_value_with_a_key_is_a_tombstone() {
-        let mut form = TopicForm::new(TopicFormKind::Produce, "orders", &ClusterView::default());
-        assert!(matches!(form.validate_field(2), FieldValidation::Invalid(_)));
+        let mut form = TopicActionForm::new(TopicActionKind::Produce, "orders", &ClusterView::default());
+        assert!(matches!(form.validate_field(2), FieldValidationResult::Invalid(_)));
         form.fields[1] = FormField::new_text("key", "k", "");
-        assert!(matches!(form.validate_field(2), FieldValidation::Warning(_)));
+        assert!(matches!(form.validate_field(2), FieldValidationResult::Warning(_)));
         assert_eq!(form.build_draft().value, None);
     }
 }

@@ -5,10 +5,10 @@
 //!
 //! Not here: errors that only the cluster can know, such as quotas.
 
-use super::{FOREVER, MIN_ISR, RETENTION, TopicForm, TopicFormKind};
+use super::{FOREVER, MIN_ISR, RETENTION, TopicActionForm, TopicActionKind};
 use crate::msg::TOPICS_MAX;
 use crate::numbers::format_long_duration;
-use crate::overlays::fields::FieldValidation;
+use crate::overlays::fields::FieldValidationResult;
 use kafkarium_client::metadata::partition_for_key;
 use kafkarium_command::ProduceFormInput;
 use kafkarium_command::values::{KeyValueArg, parse_duration};
@@ -29,38 +29,38 @@ pub(super) fn parse_retention_ms(text: &str) -> Option<String> {
     i64::try_from(ms).ok().map(|ms| ms.to_string())
 }
 
-fn validate_number(value: &str, min: u64, max: u64) -> FieldValidation {
+fn validate_number(value: &str, min: u64, max: u64) -> FieldValidationResult {
     match value.parse::<u64>() {
-        Ok(number) if (min..=max).contains(&number) => FieldValidation::Valid,
-        _ => FieldValidation::Invalid(format!("a number from {min} to {max}")),
+        Ok(number) if (min..=max).contains(&number) => FieldValidationResult::Valid,
+        _ => FieldValidationResult::Invalid(format!("a number from {min} to {max}")),
     }
 }
 
-impl TopicForm {
+impl TopicActionForm {
     /// Validates the field at `index`.
-    pub fn validate_field(&self, index: usize) -> FieldValidation {
+    pub fn validate_field(&self, index: usize) -> FieldValidationResult {
         let value = self.value_at(index);
         match (self.kind, self.fields[index].label) {
-            (TopicFormKind::NewTopic, "name") => self.validate_name(value),
+            (TopicActionKind::NewTopic, "name") => self.validate_name(value),
             (_, "topic") => self.validate_topic(value),
             (_, "partitions") => self.validate_partitions(value),
             (_, "replicas") => self.validate_replicas(value),
-            (_, MIN_ISR) if value.is_empty() => FieldValidation::Valid,
+            (_, MIN_ISR) if value.is_empty() => FieldValidationResult::Valid,
             (_, MIN_ISR) => self.validate_min_isr(value),
-            (_, RETENTION) if value.is_empty() => FieldValidation::Valid,
+            (_, RETENTION) if value.is_empty() => FieldValidationResult::Valid,
             (_, RETENTION) => match parse_retention_ms(value) {
-                Some(ms) if ms == "0" => FieldValidation::Invalid("at least 1ms".into()),
-                Some(ms) => FieldValidation::Info(ms.parse().map_or("no limit".to_owned(), format_long_duration)),
-                None => FieldValidation::Invalid("90m, 7d, 1h 30m or forever".into()),
+                Some(ms) if ms == "0" => FieldValidationResult::Invalid("at least 1ms".into()),
+                Some(ms) => FieldValidationResult::Info(ms.parse().map_or("no limit".to_owned(), format_long_duration)),
+                None => FieldValidationResult::Invalid("90m, 7d, 1h 30m or forever".into()),
             },
             (_, "settings") => validate_settings(value),
-            (_, "partition") if value.is_empty() => FieldValidation::Valid,
+            (_, "partition") if value.is_empty() => FieldValidationResult::Valid,
             (_, "partition") => {
                 let count =
                     self.selected_topic().map_or(u64::from(PARTITIONS_MAX), |topic| u64::from(topic.partitions));
                 match validate_number(value, 0, count.saturating_sub(1)) {
-                    FieldValidation::Invalid(_) => {
-                        FieldValidation::Invalid(format!("0 to {}", count.saturating_sub(1)))
+                    FieldValidationResult::Invalid(_) => {
+                        FieldValidationResult::Invalid(format!("0 to {}", count.saturating_sub(1)))
                     }
                     validation => validation,
                 }
@@ -69,42 +69,44 @@ impl TopicForm {
             (_, "key") => self.validate_key(value),
             (_, "value") => self.validate_value(value),
             (_, "headers") => match value.split_whitespace().find(|word| !word.contains('=')) {
-                Some(word) if self.resend.is_none() => FieldValidation::Invalid(format!("{word}: write NAME=VALUE")),
-                _ => FieldValidation::Valid,
+                Some(word) if self.resend.is_none() => {
+                    FieldValidationResult::Invalid(format!("{word}: write NAME=VALUE"))
+                }
+                _ => FieldValidationResult::Valid,
             },
-            (_, "acks") if value != "all" => FieldValidation::Warning("may be lost when a broker dies".into()),
-            _ => FieldValidation::Valid,
+            (_, "acks") if value != "all" => FieldValidationResult::Warning("may be lost when a broker dies".into()),
+            _ => FieldValidationResult::Valid,
         }
     }
 
     /// The partition for the key.
-    fn validate_key(&self, key: &str) -> FieldValidation {
+    fn validate_key(&self, key: &str) -> FieldValidationResult {
         let by_hand = !self.field_value("partition").is_empty();
         match self.selected_topic().and_then(|topic| i32::try_from(topic.partitions).ok()) {
             Some(count) if !key.is_empty() && !by_hand && count > 0 => {
-                FieldValidation::Info(format!("partition {}", partition_for_key(key.as_bytes(), count)))
+                FieldValidationResult::Info(format!("partition {}", partition_for_key(key.as_bytes(), count)))
             }
-            _ => FieldValidation::Valid,
+            _ => FieldValidationResult::Valid,
         }
     }
 
-    fn validate_value(&self, value: &str) -> FieldValidation {
+    fn validate_value(&self, value: &str) -> FieldValidationResult {
         let is_unchanged = |resend: &ProduceFormInput| resend.value.as_deref() == Some(value);
         if value.is_empty() && self.resend.as_ref().is_some_and(is_unchanged) {
-            FieldValidation::Info("empty, as it was".into())
+            FieldValidationResult::Info("empty, as it was".into())
         } else if value.is_empty() && self.draft_has_no_key() {
-            FieldValidation::Invalid("a value or a key".into())
+            FieldValidationResult::Invalid("a value or a key".into())
         } else if value.is_empty() {
-            FieldValidation::Warning("a tombstone: deletes the key".into())
+            FieldValidationResult::Warning("a tombstone: deletes the key".into())
         } else if !value.starts_with(['{', '[']) {
             match value.lines().count() {
-                0 | 1 => FieldValidation::Valid,
-                lines => FieldValidation::Info(format!("{lines} lines")),
+                0 | 1 => FieldValidationResult::Valid,
+                lines => FieldValidationResult::Info(format!("{lines} lines")),
             }
         } else if serde_json::from_str::<serde::de::IgnoredAny>(value).is_ok() {
-            FieldValidation::Info("JSON".into())
+            FieldValidationResult::Info("JSON".into())
         } else {
-            FieldValidation::Warning("not valid JSON yet: sent as text".into())
+            FieldValidationResult::Warning("not valid JSON yet: sent as text".into())
         }
     }
 
@@ -112,96 +114,98 @@ impl TopicForm {
         self.field_value("key").is_empty() && self.resend.as_ref().is_none_or(|resend| resend.key.is_none())
     }
 
-    fn validate_name(&self, name: &str) -> FieldValidation {
+    fn validate_name(&self, name: &str) -> FieldValidationResult {
         let legal = |character: char| character.is_ascii_alphanumeric() || matches!(character, '.' | '_' | '-');
         if name.is_empty() {
-            FieldValidation::Invalid("needs a name".into())
+            FieldValidationResult::Invalid("needs a name".into())
         } else if self.topics.iter().any(|topic| *topic.name == *name) {
-            FieldValidation::Invalid("exists already".into())
+            FieldValidationResult::Invalid("exists already".into())
         } else if name == "." || name == ".." || name.len() > 249 || !name.chars().all(legal) {
-            FieldValidation::Invalid("letters, digits, . _ - only, at most 249".into())
+            FieldValidationResult::Invalid("letters, digits, . _ - only, at most 249".into())
         } else if name.contains('.') && name.contains('_') {
-            FieldValidation::Warning("mixes . and _: metrics cannot distinguish them".into())
+            FieldValidationResult::Warning("mixes . and _: metrics cannot distinguish them".into())
         } else {
-            FieldValidation::Valid
+            FieldValidationResult::Valid
         }
     }
 
-    fn validate_topic(&self, name: &str) -> FieldValidation {
+    fn validate_topic(&self, name: &str) -> FieldValidationResult {
         if name.is_empty() {
-            FieldValidation::Invalid("needs a topic".into())
+            FieldValidationResult::Invalid("needs a topic".into())
         } else if self.selected_topic().is_some() || self.topics.is_empty() || self.topics.len() >= TOPICS_MAX {
             // The list is incomplete, so the cluster has to check the name.
-            FieldValidation::Valid
+            FieldValidationResult::Valid
         } else {
-            FieldValidation::Invalid("there is no such topic".into())
+            FieldValidationResult::Invalid("there is no such topic".into())
         }
     }
 
-    fn validate_partitions(&self, value: &str) -> FieldValidation {
+    fn validate_partitions(&self, value: &str) -> FieldValidationResult {
         let before = self.current.as_ref().map_or(1, |subject| subject.partitions);
         match (validate_number(value, 1, u64::from(PARTITIONS_MAX)), value.parse::<u32>()) {
-            (FieldValidation::Valid, Ok(count)) if self.current.is_some() && count < before => {
-                FieldValidation::Invalid(format!("it has {before}: partitions are never taken away"))
+            (FieldValidationResult::Valid, Ok(count)) if self.current.is_some() && count < before => {
+                FieldValidationResult::Invalid(format!("it has {before}: partitions are never taken away"))
             }
-            (FieldValidation::Valid, Ok(count)) if self.current.is_some() && count > before => {
-                FieldValidation::Warning("keys go to other partitions from then on".into())
+            (FieldValidationResult::Valid, Ok(count)) if self.current.is_some() && count > before => {
+                FieldValidationResult::Warning("keys go to other partitions from then on".into())
             }
             (validation, _) => validation,
         }
     }
 
-    fn validate_replicas(&self, value: &str) -> FieldValidation {
+    fn validate_replicas(&self, value: &str) -> FieldValidationResult {
         match (validate_number(value, 1, self.brokers.max(1) as u64), value.parse::<usize>()) {
-            (FieldValidation::Invalid(_), _) => {
-                FieldValidation::Invalid(format!("1 to {}: one replica a broker", self.brokers))
+            (FieldValidationResult::Invalid(_), _) => {
+                FieldValidationResult::Invalid(format!("1 to {}: one replica a broker", self.brokers))
             }
             (_, Ok(1)) if self.brokers > 1 => {
-                FieldValidation::Warning("no other replica: a dead broker stops it".into())
+                FieldValidationResult::Warning("no other replica: a dead broker stops it".into())
             }
             (_, Ok(count)) if count > self.alive_brokers => {
-                FieldValidation::Warning(format!("{} alive: under-replicated at first", self.alive_brokers))
+                FieldValidationResult::Warning(format!("{} alive: under-replicated at first", self.alive_brokers))
             }
             (validation, _) => validation,
         }
     }
 
-    fn validate_min_isr(&self, value: &str) -> FieldValidation {
+    fn validate_min_isr(&self, value: &str) -> FieldValidationResult {
         let of_subject = self.current.as_ref().map(|subject| u64::from(subject.replicas));
         let replicas = of_subject.or_else(|| self.field_value("replicas").parse().ok()).unwrap_or(1);
         let under_replicated = self.current.as_ref().map_or(0, |subject| subject.under_replicated);
         match validate_number(value, 1, replicas) {
-            FieldValidation::Invalid(_) => FieldValidation::Invalid(format!("1 to {replicas}, its replicas")),
+            FieldValidationResult::Invalid(_) => {
+                FieldValidationResult::Invalid(format!("1 to {replicas}, its replicas"))
+            }
             _ if value.parse() == Ok(replicas) && under_replicated > 0 => {
-                FieldValidation::Warning(format!("stops acks=all at once: {under_replicated} under-replicated"))
+                FieldValidationResult::Warning(format!("stops acks=all at once: {under_replicated} under-replicated"))
             }
             _ if value.parse() == Ok(replicas) && replicas > 1 => {
-                FieldValidation::Warning("one dead broker stops acks=all".into())
+                FieldValidationResult::Warning("one dead broker stops acks=all".into())
             }
             validation => validation,
         }
     }
 
     pub(super) fn first_invalid_field(&self) -> Option<usize> {
-        (0..self.fields.len()).find(|&index| matches!(self.validate_field(index), FieldValidation::Invalid(_)))
+        (0..self.fields.len()).find(|&index| matches!(self.validate_field(index), FieldValidationResult::Invalid(_)))
     }
 }
 
 /// Every word has to be a topic setting with a valid value.
-fn validate_settings(text: &str) -> FieldValidation {
-    let mut validation = FieldValidation::Valid;
+fn validate_settings(text: &str) -> FieldValidationResult {
+    let mut validation = FieldValidationResult::Valid;
     for word in text.split_whitespace() {
         let Ok(KeyValueArg { key, value }) = word.parse() else {
-            return FieldValidation::Invalid(format!("{word}: write KEY=VALUE"));
+            return FieldValidationResult::Invalid(format!("{word}: write KEY=VALUE"));
         };
         let Some(def) = config_table::find(ConfigScope::Topic, &key) else {
-            return FieldValidation::Invalid(format!("topics have no setting {key}"));
+            return FieldValidationResult::Invalid(format!("topics have no setting {key}"));
         };
         if let Err(reason) = def.validate(&value) {
             let detail = reason.rsplit_once(": ").map_or(&*reason, |(_, detail)| detail);
-            return FieldValidation::Invalid(format!("{key}: {detail}"));
+            return FieldValidationResult::Invalid(format!("{key}: {detail}"));
         }
-        validation = FieldValidation::Info(def.doc.to_owned());
+        validation = FieldValidationResult::Info(def.doc.to_owned());
     }
     validation
 }

@@ -4,7 +4,7 @@
 //!
 //! Not here: the validation (`validation`), and the placement, which the cluster plans.
 
-use super::{TopicForm, TopicFormKind};
+use super::{TopicActionForm, TopicActionKind};
 use crate::glyphs;
 use crate::overlays::draw_dialog_frame;
 use crate::pen::{Pen, styled, width, wrap};
@@ -25,7 +25,7 @@ fn validation_width(area: Rect, label: u16) -> u16 {
     area.width.saturating_sub(label + field_width(area, label) + 1)
 }
 
-impl TopicForm {
+impl TopicActionForm {
     /// Cells for a label: as many as the longest has, and a blank.
     fn label_width(&self) -> u16 {
         self.fields.iter().map(|field| width(field.label) + 1).max().unwrap_or(0).max(LABEL_CELLS)
@@ -33,10 +33,10 @@ impl TopicForm {
 
     pub fn draw(&self, pen: &mut Pen<'_>, view: &ClusterView, area: Rect) {
         let (title, verb) = match (self.kind, &self.current) {
-            (TopicFormKind::Produce, _) => ("Produce".to_owned(), "send"),
-            (TopicFormKind::Consume, _) => ("Consume".to_owned(), "read"),
-            (TopicFormKind::AlterTopic, Some(subject)) => (format!("Alter {}", subject.name), "change"),
-            (TopicFormKind::NewTopic | TopicFormKind::AlterTopic, _) => ("New topic".to_owned(), "create"),
+            (TopicActionKind::Produce, _) => ("Produce".to_owned(), "send"),
+            (TopicActionKind::Consume, _) => ("Consume".to_owned(), "read"),
+            (TopicActionKind::AlterTopic, Some(subject)) => (format!("Alter {}", subject.name), "change"),
+            (TopicActionKind::NewTopic | TopicActionKind::AlterTopic, _) => ("New topic".to_owned(), "create"),
         };
         let button = match self.first_invalid_field() {
             Some(index) => format!("{verb} (fix {})", self.fields[index].label),

@@ -21,7 +21,7 @@ use super::{draw_dialog_frame, draw_input, masking, move_selection};
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::list::{ListState, visible_range};
 use crate::model::Model;
-use crate::msg::{Cmd, CommandPreview, DialogResponse};
+use crate::msg::{Cmd, CommandEffectPreview, DialogResponse};
 use crate::pen::{Pen, StyledText, styled, truncate_words, wrap};
 use crate::text_input::{edit_input, insert_text};
 use crate::theme::{BackgroundRole, ColorRole};
@@ -47,7 +47,7 @@ pub struct CommandPalette {
     /// Why the line is not a complete command; `None`: it is one.
     parse_error: Option<String>,
     completion: LineCompletion,
-    forecast: Option<CommandPreview>,
+    forecast: Option<CommandEffectPreview>,
     history_index: Option<usize>,
     error: Option<String>,
 }
@@ -114,7 +114,7 @@ impl CommandPalette {
     }
 
     /// Takes the effect of the line.
-    pub fn set_preview(&mut self, forecast: CommandPreview) {
+    pub fn set_preview(&mut self, forecast: CommandEffectPreview) {
         if forecast.line == self.line().trim_start() {
             self.forecast = Some(forecast);
         }

@@ -3,8 +3,8 @@
 use crate::list::ListState;
 use crate::numbers::{format_bytes, format_count};
 use crate::search::matches_search;
-use kafkarium_command::access::{AclChange, AclJson, CredentialJson, QuotaJson, QuotaTarget, resource_type_name};
-use kafkarium_command::{AclCommand, Command, CredentialCommand, QuotaCommand, Reply, UserCommand};
+use kafkarium_command::access::{AclChangeArgs, AclJson, CredentialJson, QuotaJson, QuotaTarget, resource_type_name};
+use kafkarium_command::{AclCommand, Command, QuotaCommand, Reply, ScramUserCommand, UserCommand};
 use kafkarium_engine::access::acl::ResourceType;
 use serde::de::DeserializeOwned;
 
@@ -28,7 +28,7 @@ impl AccessPane {
             AccessPane::Acls => {
                 Command::Acl(AclCommand::List { resource: Default::default(), principal: None, operation: None })
             }
-            AccessPane::Users => Command::User(UserCommand::Scram(CredentialCommand::List)),
+            AccessPane::Users => Command::User(UserCommand::Scram(ScramUserCommand::List)),
             AccessPane::Quotas => Command::Quota(QuotaCommand::List),
         }
     }
@@ -119,7 +119,7 @@ fn parse_rows<T: DeserializeOwned>(
 
 fn build_acl_row(acl: AclJson) -> AccessTableRow {
     let remove_command =
-        acl.to_acl().map(|acl| Command::Acl(AclCommand::Remove(AclChange::from_acl(&acl))).to_string());
+        acl.to_acl().map(|acl| Command::Acl(AclCommand::Remove(AclChangeArgs::from_acl(&acl))).to_string());
     let rest = if acl.pattern_type == "Prefixed" { "…" } else { "" };
     let on = match acl.resource_type.parse() {
         Ok(ResourceType::Cluster) => "the cluster".to_owned(),
@@ -137,7 +137,7 @@ fn build_acl_row(acl: AclJson) -> AccessTableRow {
 
 fn build_user_row(one: CredentialJson) -> AccessTableRow {
     let remove_command =
-        Command::User(UserCommand::Scram(CredentialCommand::Remove { name: one.user.clone() })).to_string();
+        Command::User(UserCommand::Scram(ScramUserCommand::Remove { name: one.user.clone() })).to_string();
     let times = u64::try_from(one.iterations).unwrap_or(0);
     AccessTableRow {
         cells: vec![one.user, one.mechanism, format_count(times)],

@@ -4,7 +4,7 @@ use crate::headline::sentence::{
     HeadlineSeverity, StatusHeadline, key_hint_span, new_headline, plain_span, strong_span,
 };
 use crate::numbers::{format_count, pluralize};
-use kafkarium_observer::view::{BrokerId, BrokerState, ClusterView, ExplainSubject};
+use kafkarium_observer::view::{BrokerId, BrokerState, ClusterView, ExplanationSubject};
 
 /// The rate of an attached cluster is known after this time, in milliseconds.
 const MEASURED_MS: u64 = 10_000;
@@ -40,7 +40,7 @@ pub(crate) fn healthy_headline(view: &ClusterView) -> StatusHeadline {
                 ],
             ],
         )
-        .with_subject(ExplainSubject::Faults);
+        .with_subject(ExplanationSubject::Faults);
     }
     if let Some(back) = returned_broker_leading_nothing(view) {
         return new_headline(
@@ -60,7 +60,7 @@ pub(crate) fn healthy_headline(view: &ClusterView) -> StatusHeadline {
                 ],
             ],
         )
-        .with_subject(ExplainSubject::Broker(back));
+        .with_subject(ExplanationSubject::Broker(back));
     }
     if view.totals.records_in_per_s == 0 {
         // The rate of an attached cluster is known after the second query of the offsets.

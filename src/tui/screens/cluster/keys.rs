@@ -2,14 +2,15 @@
 
 use super::update;
 use crate::keymap::{
-    CONSUME, CUT, DELETE_TOPIC, HostCapability, KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND,
+    CONSUME, CUT, DELETE_TOPIC, KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, RequiredCapability, SUSPEND,
     help_only_binding, key_binding, pause_hint_binding,
 };
 use crate::update::changes;
 
 /// The demo workload.
-pub(super) const DEMO: KeyBinding =
-    key_binding("d", "start the demo workload", update::start_demo).with_requirement(HostCapability::Demo).live_only();
+pub(super) const DEMO: KeyBinding = key_binding("d", "start the demo workload", update::start_demo)
+    .with_requirement(RequiredCapability::Demo)
+    .live_only();
 
 /// The key bindings of the screen.
 pub(super) const KEYS: &[KeyBinding] = &[
@@ -33,5 +34,5 @@ pub(super) const KEYS: &[KeyBinding] = &[
     key_binding("Tab", "", update::toggle_focus),
     key_binding("⇧Tab", "", update::toggle_focus),
     key_binding("Esc", "", update::go_back),
-    key_binding("x", "", changes::open_actions).with_requirement(HostCapability::Cluster).live_only(),
+    key_binding("x", "", changes::open_actions).with_requirement(RequiredCapability::Cluster).live_only(),
 ];

@@ -15,7 +15,7 @@ use super::{ClusterPane, keys, welcome};
 use crate::glyphs;
 use crate::keymap::ScreenKeymap;
 use crate::layout::{
-    ClusterLayout, ClusterLayoutInput, HeightBreakpoint, PartitionTableLine, ScreenLayout, WidthBreakpoint,
+    ClusterLayoutInput, ClusterScreenLayout, HeightBreakpoint, PartitionTableLine, ScreenLayout, WidthBreakpoint,
     build_table_lines,
 };
 use crate::model::Model;
@@ -33,8 +33,8 @@ use ratatui::style::Modifier;
 const FLASH_MS: u64 = 450;
 
 /// The layout for what the model shows now.
-pub fn layout(model: &Model, view: &ClusterView, frame: ScreenLayout) -> ClusterLayout {
-    ClusterLayout::new(frame, build_layout_input(model, view))
+pub fn layout(model: &Model, view: &ClusterView, frame: ScreenLayout) -> ClusterScreenLayout {
+    ClusterScreenLayout::new(frame, build_layout_input(model, view))
 }
 
 fn build_layout_input<'a>(model: &Model, view: &'a ClusterView) -> ClusterLayoutInput<'a> {
@@ -49,7 +49,7 @@ fn build_layout_input<'a>(model: &Model, view: &'a ClusterView) -> ClusterLayout
 }
 
 /// The lines of the table.
-fn visible_lines(layout: &ClusterLayout, model: &Model, view: &ClusterView) -> Vec<PartitionTableLine> {
+fn visible_lines(layout: &ClusterScreenLayout, model: &Model, view: &ClusterView) -> Vec<PartitionTableLine> {
     let rows = &view.rows;
     build_table_lines(
         model.cluster.list.first,
@@ -61,7 +61,7 @@ fn visible_lines(layout: &ClusterLayout, model: &Model, view: &ClusterView) -> V
 }
 
 /// Whether the first group has a heading: not if rows are scarce.
-pub fn shows_first_heading(layout: &ClusterLayout) -> bool {
+pub fn shows_first_heading(layout: &ClusterScreenLayout) -> bool {
     layout.frame.height != HeightBreakpoint::Short
 }
 
@@ -81,7 +81,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     }
 }
 
-fn draw_cards(pen: &mut Pen<'_>, layout: &ClusterLayout, model: &Model, view: &ClusterView) {
+fn draw_cards(pen: &mut Pen<'_>, layout: &ClusterScreenLayout, model: &Model, view: &ClusterView) {
     if layout.has_cards() {
         draw_totals(pen, layout, view);
     } else {
@@ -104,7 +104,7 @@ fn draw_cards(pen: &mut Pen<'_>, layout: &ClusterLayout, model: &Model, view: &C
     }
 }
 
-fn draw_totals(pen: &mut Pen<'_>, layout: &ClusterLayout, view: &ClusterView) {
+fn draw_totals(pen: &mut Pen<'_>, layout: &ClusterScreenLayout, view: &ClusterView) {
     let theme = pen.theme;
     let (x, mut y) = (layout.cards_area.x + 1, layout.cards_area.y);
     let cells = layout.columns.first().map_or(18, |column| column.x.saturating_sub(x + 1));
@@ -168,7 +168,7 @@ fn draw_totals(pen: &mut Pen<'_>, layout: &ClusterLayout, view: &ClusterView) {
     }
 }
 
-fn draw_short_totals(pen: &mut Pen<'_>, layout: &ClusterLayout, view: &ClusterView) {
+fn draw_short_totals(pen: &mut Pen<'_>, layout: &ClusterScreenLayout, view: &ClusterView) {
     let theme = pen.theme;
     let (x, y) = (layout.cards_area.x + 1, layout.cards_area.y);
     let cells = layout.columns.first().map_or(18, |column| column.x.saturating_sub(x + 1));
@@ -197,7 +197,7 @@ fn draw_short_totals(pen: &mut Pen<'_>, layout: &ClusterLayout, view: &ClusterVi
     pen.draw_styled(x, y + 1, cells, &pieces);
 }
 
-fn draw_headings(pen: &mut Pen<'_>, layout: &ClusterLayout, model: &Model, y: u16) {
+fn draw_headings(pen: &mut Pen<'_>, layout: &ClusterScreenLayout, model: &Model, y: u16) {
     let theme = pen.theme;
     let style = theme.fg(ColorRole::Faint);
     let left = layout.frame.area.x;
@@ -223,7 +223,7 @@ fn draw_headings(pen: &mut Pen<'_>, layout: &ClusterLayout, model: &Model, y: u1
     }
 }
 
-fn draw_table(pen: &mut Pen<'_>, layout: &ClusterLayout, model: &Model, view: &ClusterView) {
+fn draw_table(pen: &mut Pen<'_>, layout: &ClusterScreenLayout, model: &Model, view: &ClusterView) {
     let theme = pen.theme;
     let area = layout.table;
     let end = area.right().saturating_sub(u16::from(layout.frame.width >= WidthBreakpoint::Medium));
@@ -277,7 +277,7 @@ fn draw_table(pen: &mut Pen<'_>, layout: &ClusterLayout, model: &Model, view: &C
 
 fn draw_partition_row(
     pen: &mut Pen<'_>,
-    layout: &ClusterLayout,
+    layout: &ClusterScreenLayout,
     model: &Model,
     view: &ClusterView,
     row: &PartitionRow,
@@ -341,7 +341,7 @@ fn is_leader_flashing(model: &Model, view: &ClusterView, row: &PartitionRow) -> 
 
 fn draw_high_watermark(
     pen: &mut Pen<'_>,
-    layout: &ClusterLayout,
+    layout: &ClusterScreenLayout,
     view: &ClusterView,
     row: &PartitionRow,
     y: u16,
@@ -375,7 +375,7 @@ fn draw_high_watermark(
     pen.draw_text(rate, y, available, &text, style);
 }
 
-fn draw_legend(pen: &mut Pen<'_>, layout: &ClusterLayout, view: &ClusterView, y: u16) {
+fn draw_legend(pen: &mut Pen<'_>, layout: &ClusterScreenLayout, view: &ClusterView, y: u16) {
     let theme = pen.theme;
     let narrow = layout.frame.width == WidthBreakpoint::Narrow;
     let gap = if narrow { " " } else { "   " };

@@ -2,7 +2,7 @@
 
 use super::FaultsPane::{self, Active, Broker, Links};
 use super::update;
-use crate::keymap::HostCapability::Faults;
+use crate::keymap::RequiredCapability::Faults;
 use crate::keymap::{
     KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND, help_only_binding, hint_only_binding,
     key_binding,

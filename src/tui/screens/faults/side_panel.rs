@@ -14,7 +14,7 @@ use crate::overlays::palette;
 use crate::pen::{Pen, styled, truncate_middle, width, wrap};
 use crate::theme::{BackgroundRole, ColorRole};
 use crate::update::changes;
-use kafkarium_observer::view::{ActiveFault, BrokerState, ClusterView, EffectSeverity, ImpactItem, ImpactKind};
+use kafkarium_observer::view::{ActiveFault, BrokerState, ClusterView, EffectSeverity, ForecastItem, ForecastItemKind};
 use ratatui::layout::Rect;
 
 /// Cells for a key and for its word.
@@ -116,7 +116,7 @@ pub(super) fn draw_forecast(pen: &mut Pen<'_>, model: &Model, view: &ClusterView
     };
     let available = usize::from(area.bottom().saturating_sub(y));
     // If not all fit, the worst points stay.
-    let mut points: Vec<&ImpactItem> = outlook.points.iter().collect();
+    let mut points: Vec<&ForecastItem> = outlook.points.iter().collect();
     while points.len() > available.max(1) {
         let least =
             points.iter().enumerate().min_by_key(|(_, point)| impact_priority(point.kind)).map_or(0, |(at, _)| at);
@@ -131,7 +131,7 @@ pub(super) fn draw_forecast(pen: &mut Pen<'_>, model: &Model, view: &ClusterView
 }
 
 /// The rows of each point: one each, and the others in turn, the worst point first.
-fn allocate_rows(points: &[&ImpactItem], width: u16, available: usize) -> Vec<u16> {
+fn allocate_rows(points: &[&ForecastItem], width: u16, available: usize) -> Vec<u16> {
     let wanted: Vec<u16> =
         points.iter().map(|point| u16::try_from(wrap_impact_item(point, width).len()).unwrap_or(1).max(1)).collect();
     let mut rows = vec![1; points.len()];
@@ -148,40 +148,40 @@ fn allocate_rows(points: &[&ImpactItem], width: u16, available: usize) -> Vec<u1
 }
 
 /// The number before the text of a point.
-fn format_count_prefix(point: &ImpactItem) -> String {
+fn format_count_prefix(point: &ForecastItem) -> String {
     point.count.map(|number| format!("{} ", format_count(number))).unwrap_or_default()
 }
 
-fn wrap_impact_item(point: &ImpactItem, cells: u16) -> Vec<String> {
+fn wrap_impact_item(point: &ForecastItem, cells: u16) -> Vec<String> {
     wrap(&point.text, cells.saturating_sub(3 + width(&format_count_prefix(point))))
 }
 
 /// The severity of a point, of 100.
-fn impact_priority(kind: ImpactKind) -> u8 {
+fn impact_priority(kind: ForecastItemKind) -> u8 {
     match kind {
-        ImpactKind::Offline | ImpactKind::NoQuorum => 100,
-        ImpactKind::Other(EffectSeverity::Refused | EffectSeverity::Severe) => 95,
-        ImpactKind::BelowMin => 90,
-        ImpactKind::AtRisk => 80,
-        ImpactKind::Unknown => 70,
-        ImpactKind::NewLeader => 60,
-        ImpactKind::Other(EffectSeverity::Notice) => 50,
-        ImpactKind::Quorum => 40,
-        ImpactKind::FewerReplicas => 30,
-        ImpactKind::Other(EffectSeverity::Harmless) => 10,
+        ForecastItemKind::Offline | ForecastItemKind::NoQuorum => 100,
+        ForecastItemKind::Other(EffectSeverity::Refused | EffectSeverity::Severe) => 95,
+        ForecastItemKind::BelowMin => 90,
+        ForecastItemKind::AtRisk => 80,
+        ForecastItemKind::Unknown => 70,
+        ForecastItemKind::NewLeader => 60,
+        ForecastItemKind::Other(EffectSeverity::Notice) => 50,
+        ForecastItemKind::Quorum => 40,
+        ForecastItemKind::FewerReplicas => 30,
+        ForecastItemKind::Other(EffectSeverity::Harmless) => 10,
     }
 }
 
-fn draw_impact_item(pen: &mut Pen<'_>, point: &ImpactItem, area: Rect) -> u16 {
+fn draw_impact_item(pen: &mut Pen<'_>, point: &ForecastItem, area: Rect) -> u16 {
     let theme = *pen.theme;
     let (glyph, role, text) = match point.kind {
-        ImpactKind::NewLeader => (glyphs::LEADER, ColorRole::Lead, ColorRole::Text),
-        ImpactKind::Offline | ImpactKind::NoQuorum => (glyphs::DEAD, ColorRole::Dead, ColorRole::Dead),
-        ImpactKind::BelowMin | ImpactKind::AtRisk => (glyphs::ATTENTION, ColorRole::Lag, ColorRole::Text),
-        ImpactKind::FewerReplicas => (glyphs::OUT_OF_SYNC, ColorRole::Lag, ColorRole::Text),
-        ImpactKind::Quorum => (glyphs::CONTROLLER, ColorRole::Lead, ColorRole::Text),
-        ImpactKind::Unknown => (glyphs::ATTENTION, ColorRole::Lag, ColorRole::Lag),
-        ImpactKind::Other(severity) => {
+        ForecastItemKind::NewLeader => (glyphs::LEADER, ColorRole::Lead, ColorRole::Text),
+        ForecastItemKind::Offline | ForecastItemKind::NoQuorum => (glyphs::DEAD, ColorRole::Dead, ColorRole::Dead),
+        ForecastItemKind::BelowMin | ForecastItemKind::AtRisk => (glyphs::ATTENTION, ColorRole::Lag, ColorRole::Text),
+        ForecastItemKind::FewerReplicas => (glyphs::OUT_OF_SYNC, ColorRole::Lag, ColorRole::Text),
+        ForecastItemKind::Quorum => (glyphs::CONTROLLER, ColorRole::Lead, ColorRole::Text),
+        ForecastItemKind::Unknown => (glyphs::ATTENTION, ColorRole::Lag, ColorRole::Lag),
+        ForecastItemKind::Other(severity) => {
             let (role, glyph) = palette::severity_color_and_glyph(severity);
             (glyph, role, role)
         }

@@ -9,7 +9,7 @@ use crate::headline::sentence::{
     HeadlineSeverity, StatusHeadline, new_headline, plain_span, strong_span, waiting_span,
 };
 use crate::numbers::{format_duration, pluralize};
-use kafkarium_observer::view::{ClusterView, ExplainSubject, GroupDetail, GroupState, StuckGroup};
+use kafkarium_observer::view::{ClusterView, ExplanationSubject, GroupDetail, GroupState, StuckGroup};
 
 /// A transaction that is open longer is worth a headline, in milliseconds.
 const LONG_TRANSACTION_MS: u64 = 10_000;
@@ -36,7 +36,7 @@ pub(crate) fn long_transaction_headline(view: &ClusterView) -> Option<StatusHead
                 vec![waiting_span(since), plain_span(format!("{waits_for} In {left} it is aborted."))],
             ],
         )
-        .with_subject(ExplainSubject::Transaction(row.id.clone())),
+        .with_subject(ExplanationSubject::Transaction(row.id.clone())),
     )
 }
 
@@ -51,13 +51,13 @@ pub(crate) fn for_selected_group(view: &ClusterView) -> Option<StatusHeadline> {
         GroupState::Stable => stuck_headline(&group.stuck_summary(view.at_ms)?),
         GroupState::Empty => return None,
     };
-    Some(state_headline.with_subject(ExplainSubject::Group(group.name.clone())))
+    Some(state_headline.with_subject(ExplanationSubject::Group(group.name.clone())))
 }
 
 /// The group without progress for the longest time, on every screen.
 pub(crate) fn find_stuck_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let stuck = view.health.stuck.as_ref()?;
-    Some(stuck_headline(stuck).with_subject(ExplainSubject::Group(stuck.name.clone())))
+    Some(stuck_headline(stuck).with_subject(ExplanationSubject::Group(stuck.name.clone())))
 }
 
 /// Members with heartbeats may still read nothing: a fetch from a leader that is cut off returns no record and no error.

@@ -105,7 +105,7 @@ impl GroupsLayout {
         if screen.is_member_open {
             return GroupsLayout { list, state, members: nothing, lags: nothing, rebalances: nothing, member: below };
         }
-        let head = AssignmentGrid::new(group, below).header_height();
+        let head = AssignmentGridLayout::new(group, below).header_height();
         let members = u16::try_from(group.members.len()).unwrap_or(u16::MAX).saturating_add(head).min(below.height / 2);
         let members_area = Rect { height: members, ..below };
         GroupsLayout {
@@ -130,7 +130,7 @@ impl GroupsLayout {
 
 /// The columns of the members' matrix.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct AssignmentGrid {
+pub(super) struct AssignmentGridLayout {
     /// How wide members' names are.
     pub(super) name_cells: u16,
     /// The column with the activity of a member, if there is room.
@@ -149,9 +149,9 @@ pub(super) struct AssignmentGrid {
     pub(super) has_topics: bool,
 }
 
-impl AssignmentGrid {
+impl AssignmentGridLayout {
     /// The columns in an area.
-    pub(super) fn new(group: &GroupDetail, area: Rect) -> AssignmentGrid {
+    pub(super) fn new(group: &GroupDetail, area: Rect) -> AssignmentGridLayout {
         let longest_name = group.members.iter().map(|member| width(&member.label())).max().unwrap_or(8);
         let name_cells = longest_name.clamp(8, (area.width / 3).max(8));
         let after = area.x + name_cells + 2;
@@ -167,7 +167,7 @@ impl AssignmentGrid {
         let gap = u16::from(cells > 1);
         let is_named = cells == longest;
         let shown = count.min((available / (cells + gap)).into());
-        AssignmentGrid {
+        AssignmentGridLayout {
             name_cells,
             activity_x,
             x,
@@ -245,9 +245,9 @@ pub(super) fn hit_test(
     }
     if areas.members.contains(at) {
         let inside = GroupsLayout::inner_area(frame, areas.members);
-        let head = AssignmentGrid::new(group, inside).header_height();
+        let head = AssignmentGridLayout::new(group, inside).header_height();
         let rows = usize::from(inside.height.saturating_sub(head));
-        let first = AssignmentGrid::first_visible_member(rows, screen.selected_member_index(group));
+        let first = AssignmentGridLayout::first_visible_member(rows, screen.selected_member_index(group));
         let row = y.checked_sub(inside.y + head).map(usize::from);
         let member = row.and_then(|row| group.members.get(first + row));
         return member.map_or(GroupsClickTarget::Pane(GroupsPane::Members), |member| {
@@ -258,7 +258,7 @@ pub(super) fn hit_test(
         let inside = GroupsLayout::inner_area(frame, areas.lags);
         let all = partitions_by_lag(group);
         let rows = usize::from(inside.height.saturating_sub(1));
-        let first = AssignmentGrid::first_visible_member(rows, selected_partition_index(screen, &all));
+        let first = AssignmentGridLayout::first_visible_member(rows, selected_partition_index(screen, &all));
         let row = y.checked_sub(inside.y + 1).map(usize::from);
         let partition = row.and_then(|row| all.get(first + row));
         return partition.map_or(GroupsClickTarget::Pane(GroupsPane::Partitions), |one| {

@@ -3,7 +3,7 @@
 //! Invariants: a value that the coordinator does not report is a dash. Partitions that do not fit are counted.
 
 use super::GroupsPane;
-use super::layout::{ACTIVITY_CELLS, AssignmentGrid};
+use super::layout::{ACTIVITY_CELLS, AssignmentGridLayout};
 use super::partitions::format_time_lag;
 use crate::glyphs;
 use crate::model::Model;
@@ -151,13 +151,13 @@ pub(super) fn draw_rows(
     model: &Model,
     view: &ClusterView,
     group: &GroupDetail,
-    grid: AssignmentGrid,
+    grid: AssignmentGridLayout,
     area: Rect,
     draw_marks: impl Fn(&mut Pen<'_>, &GroupMember, u16),
 ) {
     let (theme, rows) = (pen.theme, usize::from(area.height));
     let selected = model.groups.selected_member_index(group);
-    let first = AssignmentGrid::first_visible_member(rows, selected);
+    let first = AssignmentGridLayout::first_visible_member(rows, selected);
     for (y, (at, member)) in (area.y..).zip(group.members.iter().enumerate().skip(first).take(rows)) {
         if at + 1 - first == rows && at + 1 < group.members.len() {
             let more = format!("and {}", pluralize((group.members.len() - at) as u64, "more member"));

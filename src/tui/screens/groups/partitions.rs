@@ -9,7 +9,7 @@
 //! Invariant: partitions that do not fit are counted.
 
 use super::GroupsPane;
-use super::layout::{self, AssignmentGrid};
+use super::layout::{self, AssignmentGridLayout};
 use crate::glyphs;
 use crate::model::Model;
 use crate::numbers::{UNKNOWN, format_count, format_duration, format_offset, pluralize};
@@ -74,7 +74,7 @@ impl<'a> GroupPartitionTable<'a> {
         let rows = layout::partitions_by_lag(self.group);
         let available = usize::from(area.height - 1);
         let selected = layout::selected_partition_index(&model.groups, &rows);
-        let first = AssignmentGrid::first_visible_member(available, selected);
+        let first = AssignmentGridLayout::first_visible_member(available, selected);
         for (at, one) in rows.iter().enumerate().skip(first).take(available) {
             let y = area.y + 1 + (at - first) as u16;
             if at == selected && model.groups.pane == GroupsPane::Partitions {

@@ -8,7 +8,7 @@
 //! Invariants: there are as many rows above the first member as in the matrix of other groups, so that a click finds
 //! the same member. Tasks that do not fit are counted.
 
-use super::layout::AssignmentGrid;
+use super::layout::AssignmentGridLayout;
 use super::member;
 use crate::glyphs;
 use crate::model::Model;
@@ -69,7 +69,7 @@ pub(super) fn draw(
     model: &Model,
     view: &ClusterView,
     group: &GroupDetail,
-    (grid, head_rows): (AssignmentGrid, u16),
+    (grid, head_rows): (AssignmentGridLayout, u16),
     area: Rect,
 ) {
     let theme = pen.theme;

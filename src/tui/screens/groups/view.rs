@@ -11,7 +11,9 @@
 //! ```
 //! Invariants: only visible groups and the selected one are drawn. Members and partitions that do not fit are counted.
 
-use super::layout::{AssignmentGrid, GroupsLayout, LIST_CELLS, has_side_list, narrow_list_height, visible_groups};
+use super::layout::{
+    AssignmentGridLayout, GroupsLayout, LIST_CELLS, has_side_list, narrow_list_height, visible_groups,
+};
 use super::partitions::LAG_WARNING;
 use super::{GroupsPane, keys, member, partitions, share_group, tasks, transactions};
 use crate::glyphs;
@@ -389,7 +391,7 @@ fn draw_assignment(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, group: 
         pen.draw_text(area.x, area.y, area.width, text, theme.fg(ColorRole::Dim));
         return;
     }
-    let grid = AssignmentGrid::new(group, area);
+    let grid = AssignmentGridLayout::new(group, area);
     if tasks::has_tasks(group) {
         return tasks::draw(pen, model, view, group, (grid, grid.header_height()), area);
     }

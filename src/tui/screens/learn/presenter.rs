@@ -103,7 +103,7 @@ impl PresenterFooter<'_> {
     fn height(&self, cells: u16, is_large: bool) -> u16 {
         match self {
             PresenterFooter::Choices(question, page) => {
-                layout_choices(question, page, cells, is_large).iter().map(PresenterChoice::height).sum()
+                layout_choices(question, page, cells, is_large).iter().map(PresenterQuizChoice::height).sum()
             }
             PresenterFooter::Line(line) if line.is_empty() => 0,
             PresenterFooter::Line(line) => PresenterText::new(line, cells, is_large).height(),
@@ -158,12 +158,12 @@ pub(crate) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, lesson:
 }
 
 /// A choice in letters of one size. The complete text is below in small ones, if large letters shorten it.
-struct PresenterChoice {
+struct PresenterQuizChoice {
     block: PresenterText,
     full_text: String,
 }
 
-impl PresenterChoice {
+impl PresenterQuizChoice {
     /// With the row below it for the complete text or the hands.
     fn height(&self) -> u16 {
         self.block.height() + 1
@@ -180,10 +180,10 @@ fn choice_indent(page: &LessonPage, is_large: bool) -> (u16, u16) {
     (mark, mark + if is_large { 2 * LARGE_LETTER_CELLS } else { 4 })
 }
 
-fn layout_choices(question: &QuizQuestion, page: &LessonPage, cells: u16, is_large: bool) -> Vec<PresenterChoice> {
+fn layout_choices(question: &QuizQuestion, page: &LessonPage, cells: u16, is_large: bool) -> Vec<PresenterQuizChoice> {
     let cells = cells.saturating_sub(choice_indent(page, is_large).1);
     let unshortened =
-        |text: &str| PresenterChoice { block: PresenterText::new(text, cells, is_large), full_text: String::new() };
+        |text: &str| PresenterQuizChoice { block: PresenterText::new(text, cells, is_large), full_text: String::new() };
     let texts = question.choices.iter().map(|choice| choice.text.as_str());
     if !is_large {
         return texts.map(unshortened).collect();
@@ -195,7 +195,7 @@ fn layout_choices(question: &QuizQuestion, page: &LessonPage, cells: u16, is_lar
     let of = |(text, gist): (&str, &str)| {
         let is_complete = gist.len() >= text.trim().trim_end_matches('.').len();
         let full_text = if is_complete { String::new() } else { text.to_owned() };
-        PresenterChoice { block: PresenterText::new(gist, cells, true), full_text }
+        PresenterQuizChoice { block: PresenterText::new(gist, cells, true), full_text }
     };
     if are_distinct { texts.zip(gists).map(of).collect() } else { texts.map(unshortened).collect() }
 }
@@ -212,7 +212,7 @@ fn draw_choices(
     let theme = pen.theme;
     let (mark, indent) = choice_indent(page, is_large);
     let mut y = area.y;
-    for (index, PresenterChoice { block, full_text }) in
+    for (index, PresenterQuizChoice { block, full_text }) in
         layout_choices(question, page, area.width, is_large).iter().enumerate()
     {
         let choice = &question.choices[index];

@@ -10,7 +10,7 @@ use crate::widgets::styled_text::{self, StyledLine};
 use kafkarium_command::Command;
 use kafkarium_lessons::next_lesson;
 use kafkarium_observer::lesson_model::{
-    LessonLine, LessonLineAction, Paragraph, QuizQuestion, ShownLessonPart, TextSpan,
+    LessonCommand, LessonCommandAction, Paragraph, QuizQuestion, ShownLessonPart, TextSpan,
 };
 use kafkarium_observer::view::{LessonPage, LessonState, LessonView};
 
@@ -94,8 +94,8 @@ impl RenderedLesson {
     }
 
     /// `$ kill leader of orders-0`, and the output of the cluster.
-    fn push_command(&mut self, line: &LessonLine, output: &str, theme: &Theme, cells: u16) {
-        if !matches!(line.action, LessonLineAction::Command(_) | LessonLineAction::Advance(_)) {
+    fn push_command(&mut self, line: &LessonCommand, output: &str, theme: &Theme, cells: u16) {
+        if !matches!(line.action, LessonCommandAction::Command(_) | LessonCommandAction::Advance(_)) {
             return;
         }
         let follows = self.rows.last().is_some_and(|row| row.first().is_some_and(|(text, _)| text.starts_with("$ ")));
@@ -109,7 +109,7 @@ impl RenderedLesson {
         );
         // The result of a `wait` is in its line.
         let is_wait =
-            matches!(&line.action, LessonLineAction::Command(command) if matches!(**command, Command::Wait { .. }));
+            matches!(&line.action, LessonCommandAction::Command(command) if matches!(**command, Command::Wait { .. }));
         let is_silent = is_wait || output == format!("`{}` is done.", line.text);
         let lines: Vec<&str> = output.lines().filter(|_| !is_silent).collect();
         let is_table = lines.iter().any(|line| line.trim().contains("  "));

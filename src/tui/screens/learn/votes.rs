@@ -19,7 +19,7 @@ type QuizQuestionId = (usize, usize);
 
 /// The choice whose hands are being counted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct VoteCountInput {
+struct QuizTallyInput {
     question: QuizQuestionId,
     choice: usize,
     /// Nothing was typed yet: the first digit replaces an earlier count.
@@ -30,7 +30,7 @@ struct VoteCountInput {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct QuizVotes {
     counts: BTreeMap<QuizQuestionId, Vec<u32>>,
-    counting: Option<VoteCountInput>,
+    counting: Option<QuizTallyInput>,
 }
 
 fn question_id(lesson: &LessonView) -> QuizQuestionId {
@@ -72,7 +72,7 @@ impl QuizVotes {
             }
             (Some(_), _) => return None,
         };
-        self.counting = to.map(|choice| VoteCountInput { question, choice, is_fresh: true });
+        self.counting = to.map(|choice| QuizTallyInput { question, choice, is_fresh: true });
         Some(if to.is_none() { self.choose_winner(question) } else { Vec::new() })
     }
 

@@ -2,7 +2,7 @@
 
 use super::update;
 use crate::keymap::{
-    CONSUME, CUT, DELETE_TOPIC, HostCapability, KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND,
+    CONSUME, CUT, DELETE_TOPIC, KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, RequiredCapability, SUSPEND,
     help_only_binding, key_binding, pause_hint_binding,
 };
 use crate::layout::WidthBreakpoint;
@@ -26,7 +26,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
     SUSPEND,
     POWER_LOSS,
     CUT,
-    key_binding("↵ x", "all actions", changes::open_actions).with_requirement(HostCapability::Cluster).live_only(),
+    key_binding("↵ x", "all actions", changes::open_actions).with_requirement(RequiredCapability::Cluster).live_only(),
     PRODUCE,
     CONSUME,
     NEW_TOPIC,

@@ -6,7 +6,7 @@ use crate::headline::sentence::{
     HeadlineSeverity, StatusHeadline, new_headline, plain_span, strong_span, waiting_span,
 };
 use crate::numbers::{format_count, format_duration, pluralize};
-use kafkarium_observer::view::{ClusterView, ExplainSubject, PipelineBottleneck, PipelineGraph};
+use kafkarium_observer::view::{ClusterView, ExplanationSubject, PipelineBottleneck, PipelineGraph};
 use std::sync::Arc;
 
 /// The headline of the screen if the cluster has no problem.
@@ -43,7 +43,7 @@ fn bottleneck_headline(bottleneck: &PipelineBottleneck) -> StatusHeadline {
             ],
         ],
     )
-    .with_subject(ExplainSubject::Application(Arc::clone(application)))
+    .with_subject(ExplanationSubject::Application(Arc::clone(application)))
 }
 
 /// The application with the longest throttle time, because it exceeds a quota.
@@ -69,7 +69,7 @@ fn throttled_headline(pipelines: &PipelineGraph) -> Option<StatusHeadline> {
             ],
         ],
     );
-    Some(text.with_subject(ExplainSubject::Application(Arc::clone(name))))
+    Some(text.with_subject(ExplanationSubject::Application(Arc::clone(name))))
 }
 
 fn healthy_headline(pipelines: &PipelineGraph) -> Option<StatusHeadline> {

@@ -5,7 +5,7 @@
 //! Not here: which records are shown (the command `pipelines APPLICATION --records`).
 
 use super::PipelineNode;
-use super::state::RecordSampling;
+use super::state::PipelineSampleState;
 use crate::model::Model;
 use crate::pen::{Pen, to_single_line, truncate_middle, truncate_words, width};
 use crate::screens::records::format_timestamp;
@@ -22,7 +22,7 @@ const KEY_CELLS: u16 = 14;
 const NO_RECORD: &str = "–";
 
 /// The topics that are read and written, for the title.
-pub(super) fn format_topics(sampling: &RecordSampling, name: &str) -> String {
+pub(super) fn format_topics(sampling: &PipelineSampleState, name: &str) -> String {
     match sampling.result_for(name) {
         Some(Ok(tap)) if !tap.reads.is_empty() && !tap.writes.is_empty() => {
             format!("{} ► {}", tap.reads.join(", "), tap.writes.join(", "))
@@ -33,7 +33,7 @@ pub(super) fn format_topics(sampling: &RecordSampling, name: &str) -> String {
 }
 
 /// Draws them, the newest first.
-pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, sampling: &RecordSampling, name: &str, area: Rect) {
+pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, sampling: &PipelineSampleState, name: &str, area: Rect) {
     let theme = pen.theme;
     let tap = match sampling.result_for(name) {
         Some(Ok(tap)) => tap,
@@ -153,7 +153,7 @@ fn format_value(value: Option<&str>) -> String {
 pub(super) fn active_sampling<'a>(
     model: &'a Model,
     selected: &'a PipelineNode,
-) -> Option<(&'a RecordSampling, &'a str)> {
+) -> Option<(&'a PipelineSampleState, &'a str)> {
     let PipelineNode::Application(name) = selected else { return None };
     model.pipelines.sampling.as_ref().filter(|_| model.past.is_none()).map(|sampling| (sampling, &**name))
 }

@@ -30,21 +30,21 @@ pub struct PipelinesScreen {
     /// The search, while the user types it.
     pub search: ListState<()>,
     /// Records of the selected application, if they are shown.
-    pub sampling: Option<RecordSampling>,
+    pub sampling: Option<PipelineSampleState>,
 }
 
 /// Records before and after an application, requested repeatedly.
 #[derive(Debug, Clone, Default)]
-pub struct RecordSampling {
+pub struct PipelineSampleState {
     /// The last request.
-    pub request: Option<SampleRequest>,
+    pub request: Option<PipelineSampleRequest>,
     /// The application of the last response, and the records or the error.
     response: Option<(Arc<str>, Result<InputOutputSample, String>)>,
 }
 
 /// A request for records.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SampleRequest {
+pub struct PipelineSampleRequest {
     /// The application.
     pub name: Arc<str>,
     /// When it was sent, in real time.
@@ -55,7 +55,7 @@ pub struct SampleRequest {
     pub has_response: bool,
 }
 
-impl RecordSampling {
+impl PipelineSampleState {
     /// The last response for an application.
     pub fn result_for(&self, name: &str) -> Option<&Result<InputOutputSample, String>> {
         self.response.as_ref().filter(|(of, _)| **of == *name).map(|(_, result)| result)

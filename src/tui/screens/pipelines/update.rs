@@ -4,7 +4,7 @@
 
 use super::canvas::GraphNodeGrid;
 use super::layout::{GraphSlot, PipelineGraphLayout};
-use super::{PipelineNode, RecordSampling, SampleRequest, list, view};
+use super::{PipelineNode, PipelineSampleRequest, PipelineSampleState, list, view};
 use crate::input::KeyEvent;
 use crate::layout::ScreenLayout;
 use crate::list::SelectionMove;
@@ -127,7 +127,7 @@ pub(super) fn toggle_sampling(model: &mut Model) -> Vec<Cmd> {
     // The bottleneck may be another application when the records arrive.
     model.pipelines.chosen = selected_node(model);
     model.pipelines.sampling = match model.pipelines.sampling {
-        None => Some(RecordSampling::default()),
+        None => Some(PipelineSampleState::default()),
         Some(_) => None,
     };
     request_sample(model)
@@ -164,7 +164,7 @@ pub(crate) fn request_sample(model: &mut Model) -> Vec<Cmd> {
         ..kafkarium_command::PipelineRecordsArgs::default()
     };
     let line = Command::Pipelines { name: Some(name.to_string()), tapping: options }.to_string();
-    sampling.request = Some(SampleRequest { name, at_ms: now_ms, cluster_ms, has_response: false });
+    sampling.request = Some(PipelineSampleRequest { name, at_ms: now_ms, cluster_ms, has_response: false });
     vec![Cmd::Query(line)]
 }
 

@@ -2,7 +2,7 @@
 
 use super::completion::{JsonFieldIndex, SqlSuggestions, suggest};
 use crate::list::ListState;
-use kafkarium_observer::view::{SqlQueryState, SqlResult, TailBatch};
+use kafkarium_observer::view::{SqlQueryState, SqlResult, TailUpdate};
 use std::sync::Arc;
 use tui_input::Input;
 
@@ -48,7 +48,7 @@ impl SqlScreen {
     }
 
     /// Takes records of the topic.
-    pub fn add_sample_batch(&mut self, batch: &TailBatch) {
+    pub fn add_sample_batch(&mut self, batch: &TailUpdate) {
         self.sampled += batch.records.len();
         batch.records.iter().for_each(|record| self.fields.add_record(record));
     }

@@ -14,7 +14,7 @@ use crate::overlays::menu::MenuItem;
 use crate::screens::{MouseClick, Screen};
 use crate::text_input::{edit_input, insert_text};
 use crate::update::{changes, dismiss_notices, show_refusal, time};
-use kafkarium_observer::view::{TailStart, TopicReadRequest};
+use kafkarium_observer::view::{TailRequest, TailStart};
 use tui_input::Input;
 
 /// The records of each partition that show the fields.
@@ -52,11 +52,8 @@ fn open_editor(model: &mut Model, topic: &str, sql: String) -> Vec<Cmd> {
     }
     model.screen = Screen::Topics;
     model.query = Some(SqlScreen::new(topic, sql));
-    let fields = TopicReadRequest {
-        topic: topic.to_owned(),
-        from: TailStart::Last(SAMPLE_PER_PARTITION),
-        ..TopicReadRequest::default()
-    };
+    let fields =
+        TailRequest { topic: topic.to_owned(), from: TailStart::Last(SAMPLE_PER_PARTITION), ..TailRequest::default() };
     let mut cmds = vec![Cmd::RequestTopics(String::new())];
     cmds.extend((!topic.is_empty()).then_some(Cmd::Read(fields)));
     cmds

@@ -5,7 +5,7 @@ use crate::headline::sentence::{
     HeadlineSeverity, StatusHeadline, error_span, new_headline, plain_span, strong_span, waiting_span,
 };
 use crate::numbers::{format_duration, pluralize};
-use kafkarium_observer::view::{BrokerId, ClusterView, ElectionStatus, ExplainSubject, QuorumReachability};
+use kafkarium_observer::view::{BrokerId, ClusterView, ExplanationSubject, QuorumOutage, QuorumReachability};
 
 /// How long the headline reports an election.
 const RECENT_ELECTION_MS: u64 = 5_000;
@@ -27,8 +27,8 @@ pub(crate) fn problem_headline(view: &ClusterView) -> Option<StatusHeadline> {
     }
 }
 
-fn quorum_lost_headline(view: &ClusterView, election: &ElectionStatus, ago: &str) -> StatusHeadline {
-    let ElectionStatus { up, voters, needed, reachable, .. } = election;
+fn quorum_lost_headline(view: &ClusterView, election: &QuorumOutage, ago: &str) -> StatusHeadline {
+    let QuorumOutage { up, voters, needed, reachable, .. } = election;
     let (have, short, word) = if up < needed {
         (up, "up", if *up == 1 { "is up" } else { "are up" })
     } else {
@@ -71,7 +71,7 @@ fn quorum_lost_headline(view: &ClusterView, election: &ElectionStatus, ago: &str
 
 fn isolated_leader_headline(
     view: &ClusterView,
-    election: &ElectionStatus,
+    election: &QuorumOutage,
     leader: BrokerId,
     resigns: Option<u64>,
 ) -> StatusHeadline {
@@ -98,7 +98,7 @@ fn isolated_leader_headline(
             ],
         );
     };
-    let ElectionStatus { epoch, needed, .. } = election;
+    let QuorumOutage { epoch, needed, .. } = election;
     let missing = needed.saturating_sub(*votes);
     let makes = if missing == 1 { "one more makes a majority.".to_owned() } else { format!("{missing} are needed.") };
     let own = match votes {
@@ -125,7 +125,7 @@ fn isolated_leader_headline(
     )
 }
 
-fn split_vote_headline(view: &ClusterView, election: &ElectionStatus, split: &[(BrokerId, usize)]) -> StatusHeadline {
+fn split_vote_headline(view: &ClusterView, election: &QuorumOutage, split: &[(BrokerId, usize)]) -> StatusHeadline {
     let needed = election.needed;
     let epoch = view.quorum.as_ref().map_or(election.epoch, |quorum| quorum.epoch);
     let epoch =
@@ -156,8 +156,8 @@ fn split_vote_headline(view: &ClusterView, election: &ElectionStatus, split: &[(
     )
 }
 
-fn election_headline(election: &ElectionStatus, ago: &str) -> StatusHeadline {
-    let ElectionStatus { epoch, needed, .. } = election;
+fn election_headline(election: &QuorumOutage, ago: &str) -> StatusHeadline {
+    let QuorumOutage { epoch, needed, .. } = election;
     let (broker, votes, is_pre_vote) = election.candidates[0];
     let missing = needed.saturating_sub(votes);
     let makes =
@@ -268,7 +268,7 @@ pub(crate) fn no_spare_voter_headline(view: &ClusterView) -> Option<StatusHeadli
                 ],
             ],
         )
-        .with_subject(missing.map_or(ExplainSubject::Quorum, ExplainSubject::Broker)),
+        .with_subject(missing.map_or(ExplanationSubject::Quorum, ExplanationSubject::Broker)),
     )
 }
 
@@ -298,5 +298,5 @@ pub(crate) fn healthy(view: &ClusterView) -> Option<StatusHeadline> {
             ],
         ],
     );
-    Some(healthy_headline.with_subject(ExplainSubject::Quorum))
+    Some(healthy_headline.with_subject(ExplanationSubject::Quorum))
 }

@@ -21,7 +21,7 @@ const NAME_CELLS: u16 = 12;
 
 /// The height and number of the lanes.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct LogRowLayout {
+pub(super) struct MetadataLaneLayout {
     /// Rows of a voter's lane; an observer's has one.
     pub(super) rows: u16,
     /// Empty rows below each voter's lane.
@@ -116,7 +116,7 @@ fn classify_offset(replica: &QuorumMemberView, offset: i64, committed: i64) -> M
 }
 
 /// Draws the logs below a rule.
-pub(super) fn draw(pen: &mut Pen<'_>, quorum: &QuorumView, area: Rect, shape: LogRowLayout, frame: ScreenLayout) {
+pub(super) fn draw(pen: &mut Pen<'_>, quorum: &QuorumView, area: Rect, shape: MetadataLaneLayout, frame: ScreenLayout) {
     let theme = pen.theme;
     let note_cells = match frame.width {
         WidthBreakpoint::Narrow => 15,
@@ -158,7 +158,7 @@ fn draw_committed_label(
     quorum: &QuorumView,
     axis: MetadataLogAxis,
     area: Rect,
-    shape: LogRowLayout,
+    shape: MetadataLaneLayout,
 ) {
     let theme = pen.theme;
     let text = format!("committed up to {}", format_offset(quorum.committed));

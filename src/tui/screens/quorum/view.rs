@@ -26,7 +26,7 @@ use crate::theme::{BackgroundRole, ColorRole};
 use crate::widgets::hints::KeyHintRow;
 use kafkarium_observer::view::{
     BrokerId, CandidateVotes, ClockMode, ClusterView, QuorumMemberView, QuorumReachability, QuorumState, QuorumView,
-    VoteState,
+    VoterAnswer,
 };
 use ratatui::layout::{Position, Rect};
 use ratatui::style::Style;
@@ -101,7 +101,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
     let layout = layout(quorum, frame);
     draw_cards(pen, model, view, quorum, layout.cards, is_bordered(frame));
     draw_votes(pen, view, quorum, &layout, is_bordered(frame));
-    let shape = metadata_logs::LogRowLayout { rows: layout.lane_rows, gap: layout.lane_gap, lanes: layout.lanes };
+    let shape = metadata_logs::MetadataLaneLayout { rows: layout.lane_rows, gap: layout.lane_gap, lanes: layout.lanes };
     metadata_logs::draw(pen, quorum, layout.log, shape, frame);
     lists::draw(pen, model, view, quorum, layout.bottom, is_bordered(frame));
 }
@@ -301,21 +301,21 @@ fn draw_vote_badge(pen: &mut Pen<'_>, quorum: &QuorumView, voter: BrokerId, insi
     let ballot = own.unwrap_or(ballot);
     let vote = ballot.votes.iter().find(|(other, _)| *other == voter).map(|(_, vote)| vote);
     let (text, role) = match vote {
-        Some(VoteState::Granted) if ballot.candidate == voter => {
+        Some(VoterAnswer::Granted) if ballot.candidate == voter => {
             (format!("{} own vote", glyphs::DONE), ColorRole::Lead)
         }
-        Some(VoteState::Granted) => (format!("{} votes for {}", glyphs::DONE, ballot.candidate), ColorRole::Lead),
-        Some(VoteState::Requested) => ("vote asked".to_owned(), ColorRole::Lag),
-        Some(VoteState::Refused(_)) => (format!("{} refuses", glyphs::DEAD), ColorRole::Dead),
-        Some(VoteState::Silent(_)) => ("no answer".to_owned(), ColorRole::Faint),
-        Some(VoteState::Unknown) | None => return,
+        Some(VoterAnswer::Granted) => (format!("{} votes for {}", glyphs::DONE, ballot.candidate), ColorRole::Lead),
+        Some(VoterAnswer::Requested) => ("vote asked".to_owned(), ColorRole::Lag),
+        Some(VoterAnswer::Refused(_)) => (format!("{} refuses", glyphs::DEAD), ColorRole::Dead),
+        Some(VoterAnswer::Silent(_)) => ("no answer".to_owned(), ColorRole::Faint),
+        Some(VoterAnswer::Unknown) | None => return,
     };
     let cells = width(&text) + 4;
     if inside.width < cells + 26 || inside.height < 5 {
         return;
     }
     let area = Rect { x: inside.right() - cells, y: inside.y + 2, width: cells, height: 3 };
-    let is_silent = matches!(vote, Some(VoteState::Silent(_)));
+    let is_silent = matches!(vote, Some(VoterAnswer::Silent(_)));
     let inside = pen.draw_border(area, theme.fg(role), is_silent, &[], &[]);
     pen.draw_text(inside.x + 1, inside.y, inside.width, &text, theme.bold(role));
 }
@@ -365,13 +365,13 @@ fn draw_votes(pen: &mut Pen<'_>, view: &ClusterView, quorum: &QuorumView, layout
 }
 
 /// The order of votes in the bar: granted ones come first.
-fn vote_sort_key(vote: &VoteState) -> u8 {
+fn vote_sort_key(vote: &VoterAnswer) -> u8 {
     match vote {
-        VoteState::Granted => 0,
-        VoteState::Requested => 1,
-        VoteState::Unknown => 2,
-        VoteState::Refused(_) => 3,
-        VoteState::Silent(_) => 4,
+        VoterAnswer::Granted => 0,
+        VoterAnswer::Requested => 1,
+        VoterAnswer::Unknown => 2,
+        VoterAnswer::Refused(_) => 3,
+        VoterAnswer::Silent(_) => 4,
     }
 }
 
@@ -397,33 +397,33 @@ fn draw_ballot_bar(
         false => vec![has, of, styled(" needed", theme.fg(ColorRole::Dim))],
     };
     pen.draw_styled(area.x, area.y, TALLY_CELLS - 1, &tally);
-    let mut votes: Vec<&(BrokerId, VoteState)> = ballot.votes.iter().collect();
+    let mut votes: Vec<&(BrokerId, VoterAnswer)> = ballot.votes.iter().collect();
     votes.sort_by_key(|(voter, vote)| (vote_sort_key(vote), *voter != ballot.candidate, *voter));
     for (at, (voter, vote)) in (0u16..).zip(votes) {
         let after_mark = u16::from(at >= needed.0);
         let x = area.x + TALLY_CELLS + at * each + after_mark;
         let cells = each - 1;
         let (text, style, line): (String, Style, ColorRole) = match vote {
-            VoteState::Granted if cells < 12 => {
+            VoterAnswer::Granted if cells < 12 => {
                 (format!("{} {voter}", glyphs::DONE), theme.badge(ColorRole::Lead), ColorRole::Lead)
             }
-            VoteState::Granted => {
+            VoterAnswer::Granted => {
                 (format!("{} broker {voter}", glyphs::DONE), theme.badge(ColorRole::Lead), ColorRole::Lead)
             }
-            VoteState::Requested => (format!("? {voter}, asked"), theme.bold(ColorRole::Lag), ColorRole::LagLow),
-            VoteState::Unknown if *voter == ballot.candidate => {
+            VoterAnswer::Requested => (format!("? {voter}, asked"), theme.bold(ColorRole::Lag), ColorRole::LagLow),
+            VoterAnswer::Unknown if *voter == ballot.candidate => {
                 (format!("? {voter}, being written"), theme.bold(ColorRole::Lag), ColorRole::LagLow)
             }
-            VoteState::Unknown if ballot.is_won => {
+            VoterAnswer::Unknown if ballot.is_won => {
                 (format!("· {voter}, was not needed"), theme.fg(ColorRole::Dim), ColorRole::Line)
             }
-            VoteState::Unknown => (format!("· {voter}, not asked yet"), theme.fg(ColorRole::Dim), ColorRole::Line),
-            VoteState::Refused(reason) => {
+            VoterAnswer::Unknown => (format!("· {voter}, not asked yet"), theme.fg(ColorRole::Dim), ColorRole::Line),
+            VoterAnswer::Refused(reason) => {
                 (format_rejected_vote(*voter, reason, cells), theme.fg(ColorRole::Dead), ColorRole::DeadLow)
             }
-            VoteState::Silent(reason) => (format!("– {voter}, {reason}"), theme.fg(ColorRole::Dim), ColorRole::Line),
+            VoterAnswer::Silent(reason) => (format!("– {voter}, {reason}"), theme.fg(ColorRole::Dim), ColorRole::Line),
         };
-        if *vote == VoteState::Granted {
+        if *vote == VoterAnswer::Granted {
             for row in area.rows() {
                 pen.draw_text(x, row.y, cells, &" ".repeat(usize::from(cells)), style);
             }

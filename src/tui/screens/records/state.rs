@@ -11,7 +11,7 @@ use crate::widgets::json::StyledJsonLine;
 use kafkarium_command::record_filter::RecordFilter;
 use kafkarium_command::values::parse_duration;
 use kafkarium_command::{DisplayRecord, record_filter as query};
-use kafkarium_observer::view::{ClusterView, PartitionName, TailBatch, TailStart, TopicReadRequest};
+use kafkarium_observer::view::{ClusterView, PartitionName, TailRequest, TailStart, TailUpdate};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tui_input::Input;
@@ -57,7 +57,7 @@ pub struct ValueLinesCache {
 #[derive(Debug, Clone)]
 pub struct RecordsScreen {
     pub topic: Arc<str>,
-    pub request: TopicReadRequest,
+    pub request: TailRequest,
     /// The condition, as the user typed it.
     pub condition: String,
     /// The start position, in words.
@@ -97,11 +97,8 @@ pub struct RecordsScreen {
 impl RecordsScreen {
     /// The newest records of a topic, followed.
     pub fn new(topic: &str) -> RecordsScreen {
-        let request = TopicReadRequest {
-            topic: topic.to_owned(),
-            from: TailStart::Last(INITIAL_RECORDS),
-            ..TopicReadRequest::default()
-        };
+        let request =
+            TailRequest { topic: topic.to_owned(), from: TailStart::Last(INITIAL_RECORDS), ..TailRequest::default() };
         RecordsScreen {
             topic: Arc::from(topic),
             request,
@@ -163,7 +160,7 @@ impl RecordsScreen {
     }
 
     /// Adds new records.
-    pub fn add_batch(&mut self, batch: TailBatch) {
+    pub fn add_batch(&mut self, batch: TailUpdate) {
         self.error = batch.problem;
         self.skipped += batch.skipped;
         self.read += batch.read;
@@ -254,7 +251,7 @@ impl RecordsScreen {
         &self,
         prompt: &RecordFilterPrompt,
         view: &ClusterView,
-    ) -> Result<(TopicReadRequest, String), String> {
+    ) -> Result<(TailRequest, String), String> {
         let text = prompt.input.value().trim();
         let mut request = self.request.clone();
         let from = match prompt.field {
@@ -302,7 +299,7 @@ fn default_start_label() -> String {
 }
 
 /// `12,840` in every partition, `3:12840` in one, or `start`, `end`.
-fn apply_offset_input(text: &str, request: &mut TopicReadRequest) -> Result<String, String> {
+fn apply_offset_input(text: &str, request: &mut TailRequest) -> Result<String, String> {
     let (partition, number) = text.split_once([':', '@']).map_or((None, text), |(left, right)| (Some(left), right));
     let partitions = match partition.map(|text| text.trim().parse::<i32>()) {
         None => Vec::new(),
@@ -323,7 +320,7 @@ fn apply_offset_input(text: &str, request: &mut TopicReadRequest) -> Result<Stri
 }
 
 /// `10m` or `-10m` ago, or a time of the day.
-fn apply_time_input(text: &str, request: &mut TopicReadRequest, view: &ClusterView) -> Result<String, String> {
+fn apply_time_input(text: &str, request: &mut TailRequest, view: &ClusterView) -> Result<String, String> {
     if let (Some(virtual_time), true) = (text.strip_prefix('T'), view.host.world.is_some()) {
         let joined: String = virtual_time.split_whitespace().collect();
         let since = parse_duration(&joined).ok().and_then(|since| i64::try_from(since.as_millis()).ok());
@@ -344,9 +341,9 @@ fn apply_time_input(text: &str, request: &mut TopicReadRequest, view: &ClusterVi
 mod tests {
     use super::*;
 
-    fn batch(offsets: std::ops::Range<i64>) -> TailBatch {
+    fn batch(offsets: std::ops::Range<i64>) -> TailUpdate {
         let record = |offset| DisplayRecord { offset, timestamp_ms: 10 * offset, ..DisplayRecord::default() };
-        TailBatch { records: offsets.map(record).collect(), read: 3, ..TailBatch::default() }
+        TailUpdate { records: offsets.map(record).collect(), read: 3, ..TailUpdate::default() }
     }
 
     #[test]
@@ -391,12 +388,12 @@ mod tests {
             screen.request.from
         };
         assert_eq!(submit(&mut screen, "eu-"), TailStart::Start);
-        screen.add_batch(TailBatch { read: 250, left: 750, ..TailBatch::default() });
+        screen.add_batch(TailUpdate { read: 250, left: 750, ..TailUpdate::default() });
         assert_eq!((screen.is_searching(), screen.percent_read()), (true, 25));
         screen.is_stopped = true;
         assert_eq!((screen.is_searching(), screen.remaining_capacity()), (false, 0));
         assert_eq!(submit(&mut screen, "us-"), TailStart::Start);
-        screen.add_batch(TailBatch { read: 1_000, left: 0, ..TailBatch::default() });
+        screen.add_batch(TailUpdate { read: 1_000, left: 0, ..TailUpdate::default() });
         assert_eq!((screen.is_searching(), screen.percent_read()), (false, 100), "it continues with new records");
         assert_eq!(
             submit(&mut screen, ""),

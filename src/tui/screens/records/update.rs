@@ -160,7 +160,7 @@ fn open_record_form(model: &mut Model, topic: &str, record: &DisplayRecord) -> V
     if record.is_binary {
         return show_refusal(model, "This record holds bytes that are no text: it cannot be sent from here.");
     }
-    let form = form::TopicForm::for_resend(topic, record, &model.view);
+    let form = form::TopicActionForm::for_resend(topic, record, &model.view);
     model.overlays.push(Dialog::Form(Box::new(form)));
     vec![Cmd::RequestTopics(String::new())]
 }

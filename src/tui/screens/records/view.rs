@@ -25,7 +25,7 @@ use crate::widgets::json;
 use crate::widgets::panel::{draw_panel, has_borders};
 use crate::{glyphs, overlays};
 use kafkarium_command::DisplayRecord;
-use kafkarium_observer::view::{ClusterView, PartitionView, ReplicaStatus};
+use kafkarium_observer::view::{ClusterView, PartitionCommitsView, ReplicaStatus};
 use ratatui::layout::Rect;
 
 /// A record whose value is null.
@@ -290,7 +290,10 @@ fn detail_line_count(screen: &RecordsScreen, record: &DisplayRecord, view: &Clus
 }
 
 /// The replicas of the record's partition, if the view has them.
-fn selected_partition_view<'view>(screen: &RecordsScreen, view: &'view ClusterView) -> Option<&'view PartitionView> {
+fn selected_partition_view<'view>(
+    screen: &RecordsScreen,
+    view: &'view ClusterView,
+) -> Option<&'view PartitionCommitsView> {
     view.partition.as_ref().filter(|partition| screen.selected_partition().as_ref() == Some(&partition.row.name))
 }
 
@@ -369,7 +372,7 @@ fn format_value(record: &DisplayRecord, is_raw: bool, cells: u16) -> Vec<json::S
 }
 
 /// The brokers that have the record.
-fn replicas_text(pen: &Pen<'_>, partition: &PartitionView, record: i64) -> Vec<StyledText<'static>> {
+fn replicas_text(pen: &Pen<'_>, partition: &PartitionCommitsView, record: i64) -> Vec<StyledText<'static>> {
     let theme = pen.theme;
     let mut pieces = vec![styled("replicas ", theme.fg(ColorRole::Dim))];
     for replica in &partition.row.replicas {
@@ -396,7 +399,7 @@ fn replicas_text(pen: &Pen<'_>, partition: &PartitionView, record: i64) -> Vec<S
 }
 
 /// The groups that have read the record.
-fn reading_groups_text(pen: &Pen<'_>, partition: &PartitionView, record: i64) -> Vec<StyledText<'static>> {
+fn reading_groups_text(pen: &Pen<'_>, partition: &PartitionCommitsView, record: i64) -> Vec<StyledText<'static>> {
     let theme = pen.theme;
     let mut pieces = vec![styled("read by  ", theme.fg(ColorRole::Dim))];
     if partition.groups.is_empty() {

@@ -2,7 +2,7 @@
 
 use super::update;
 use crate::keymap::{
-    HostCapability, KeyBinding, NEW_TOPIC, PRODUCE, help_only_binding, key_binding, pause_hint_binding,
+    KeyBinding, NEW_TOPIC, PRODUCE, RequiredCapability, help_only_binding, key_binding, pause_hint_binding,
 };
 use crate::model::Model;
 
@@ -14,31 +14,30 @@ pub(super) const KEYS: &[KeyBinding] = &[
     key_binding("↵", "open its partitions", update::open_selected)
         .with_hint(6, "↵", |model| hint_by_pane(model, "partitions", "")),
     key_binding("b", "browse its records", update::browse_records)
-        .with_requirement(HostCapability::Cluster)
+        .with_requirement(RequiredCapability::Cluster)
         .live_only()
         .with_hint(3, "b", |model| hint_by_pane(model, "browse", "")),
     key_binding("S", "query it with SQL", update::open_sql_editor)
-        .with_requirement(HostCapability::Sql)
+        .with_requirement(RequiredCapability::Sql)
         .live_only()
         .with_hint(4, "S", |model| hint_by_pane(model, "SQL", "")),
-    key_binding("c", "", update::browse_records).with_requirement(HostCapability::Cluster).live_only(),
+    key_binding("c", "", update::browse_records).with_requirement(RequiredCapability::Cluster).live_only(),
     key_binding("e", "edit the topic or setting", update::edit_topic)
-        .with_requirement(HostCapability::Change)
+        .with_requirement(RequiredCapability::Change)
         .with_commands(&["topic alter"])
         .live_only()
         .with_hint(2, "e", |model| hint_by_pane(model, "edit", "edit it")),
     NEW_TOPIC.with_hint(4, "n", |model| hint_by_pane(model, "new", "")),
     PRODUCE.with_hint(5, "p", |model| hint_by_pane(model, "produce", "")),
-    key_binding("D", "delete it", update::delete_topic).with_requirement(HostCapability::Change).live_only().with_hint(
-        10,
-        "D",
-        |model| hint_by_pane(model, "delete", ""),
-    ),
+    key_binding("D", "delete it", update::delete_topic)
+        .with_requirement(RequiredCapability::Change)
+        .live_only()
+        .with_hint(10, "D", |model| hint_by_pane(model, "delete", "")),
     key_binding("s", "sort: worst, size, name", update::cycle_sort)
         .with_hint(9, "s", |model| hint_by_pane(model, "sort", "")),
     key_binding("i", "show internal topics", update::toggle_internal),
     key_binding("/", "filter", update::open_filter).with_hint(9, "/", |model| hint_by_pane(model, "filter", "")),
-    key_binding("x", "", update::open_actions).with_requirement(HostCapability::Cluster).live_only().with_hint(
+    key_binding("x", "", update::open_actions).with_requirement(RequiredCapability::Cluster).live_only().with_hint(
         7,
         "x",
         |model| hint_by_pane(model, "", "actions"),

@@ -143,7 +143,7 @@ pub(super) fn edit_topic(model: &mut Model) -> Vec<Cmd> {
     let setting =
         detail.settings.get(model.topics.selected_setting_index(detail)).filter(|_| model.topics.is_settings_focused);
     let line = setting.map(|setting| format!("{}={}", setting.name, setting.value.as_deref().unwrap_or_default()));
-    let form = form::TopicForm::for_alter(detail, line.as_deref(), &view);
+    let form = form::TopicActionForm::for_alter(detail, line.as_deref(), &view);
     model.overlays.push(Dialog::Form(Box::new(form)));
     Vec::new()
 }

@@ -127,7 +127,7 @@ fn summary_text(pen: &Pen<'_>, model: &Model, topics: &TopicsView, is_long: bool
     let theme = pen.theme;
     let (own, internal) = (topics.own, topics.internal);
     let is_shown = model.topics.internal;
-    let of = |number: fn(&kafkarium_observer::view::TopicTotals) -> u64| {
+    let of = |number: fn(&kafkarium_observer::view::AllTopicsTotals) -> u64| {
         number(&own) + if is_shown { number(&internal) } else { 0 }
     };
     let mut text = pluralize(of(|sums| u64::from(sums.topics)), "topic");

@@ -10,7 +10,7 @@ use crate::sim::clients::{
 };
 use crate::sim::run::timeline::SimTimeline;
 use crate::sim::world::{World, wall_time};
-use kafkarium_admin::reassignment::{Reassigner, ReassignmentRunner};
+use kafkarium_admin::reassignment::{ReassignmentRunner, ReassignmentStateMachine};
 use kafkarium_client::consumer::{ConsumerOptions, StartOffset};
 use kafkarium_command::values::RecordRate;
 use kafkarium_command::{
@@ -185,7 +185,7 @@ impl WorkloadClients for SimWorkload<'_> {
         }
     }
 
-    fn start_reassigner(&mut self, mover: Reassigner) {
+    fn start_reassigner(&mut self, mover: ReassignmentStateMachine) {
         let inner = ReassignmentRunner::new(mover, self.0.now().as_millis());
         add_client(
             &mut self.0.run_mut().world,

@@ -7,11 +7,11 @@ use super::{COMMAND_TIMEOUT_MS, SimTransport, advance_until, align_election_time
 use crate::execute::{BrokerListEntry, BrokerProcessState, BrokerStopMode, ClusterHost, DiskFault, NOT_SECURED_ERROR};
 use crate::sim::run::SimPhase;
 use crate::sim::run::timeline::SimTimeline;
-use crate::sim::world::disk::DiskFailure;
+use crate::sim::world::disk::DiskFailureMode;
 use crate::sim::world::{SimBroker, SimProcessState, World};
 use kafkarium_admin::Transport;
 use kafkarium_command::link_faults::{CLIENTS, Link, LinkFaults, MessageDropRule};
-use kafkarium_command::predicate::{ClusterStateSource, PredicateResult};
+use kafkarium_command::predicate::{PredicateResult, PredicateValueSource};
 use kafkarium_command::{
     BrokerSelector, ClusterPredicate, Command, DisplayRecord, DropMessageCommand, ElectCommand, LinkCommand, Reply,
     RequestOrResponse,
@@ -21,7 +21,7 @@ use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::io::LogReader;
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::cluster_api::ReportScope;
-use kafkarium_observer::view::{BrokerState, PipelineGraph, TailBatch, TopicReadRequest};
+use kafkarium_observer::view::{BrokerState, PipelineGraph, TailRequest, TailUpdate};
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
 use kafkarium_protocol::peer::PeerMessage;
 use kafkarium_workload::commands::WorkloadClients;
@@ -78,7 +78,7 @@ impl ClusterHost for SimTimeline {
         resolve_brokers(self.world(), selector)
     }
 
-    fn query_state<T>(&mut self, _: &ReportScope, query: impl FnOnce(&dyn ClusterStateSource) -> T) -> T {
+    fn query_state<T>(&mut self, _: &ReportScope, query: impl FnOnce(&dyn PredicateValueSource) -> T) -> T {
         query(self.world())
     }
 
@@ -87,8 +87,8 @@ impl ClusterHost for SimTimeline {
     }
 
     /// Reads records without a trace in the run, and without virtual time.
-    fn read_records(&mut self, request: &TopicReadRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
-        let TailBatch { records, problem: error, .. } = SimTailReader::new(request).poll(self.world(), max);
+    fn read_records(&mut self, request: &TailRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
+        let TailUpdate { records, problem: error, .. } = SimTailReader::new(request).poll(self.world(), max);
         if records.is_empty() && !error.is_empty() { Err(error) } else { Ok(records) }
     }
 
@@ -223,8 +223,8 @@ impl ClusterHost for SimTimeline {
         let node = node_mut(self, id);
         match fault {
             DiskFault::Slow(by) => node.write_delay = by,
-            DiskFault::Full => node.disk.set_fault(Some(DiskFailure::Full)),
-            DiskFault::Failing => node.disk.set_fault(Some(DiskFailure::Failing)),
+            DiskFault::Full => node.disk.set_fault(Some(DiskFailureMode::Full)),
+            DiskFault::Failing => node.disk.set_fault(Some(DiskFailureMode::Failing)),
             DiskFault::None => node.heal_disk(),
         }
     }

@@ -20,7 +20,7 @@ use crate::sim::run::timeline::SimTimeline;
 use crate::sim::world::{SimProcessState, World, wall_time};
 use kafkarium_admin::Transport;
 use kafkarium_client::RequestTarget;
-use kafkarium_command::predicate::ClusterStateSource;
+use kafkarium_command::predicate::PredicateValueSource;
 use kafkarium_command::{
     BrokerSelector, Command, DiskCommand, ElectCommand, ProduceCommand, Reply, TopicCommand, resolve_selector,
 };

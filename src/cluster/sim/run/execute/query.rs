@@ -8,7 +8,7 @@ use crate::sim::run::observer_feed;
 use crate::sim::world::{SimBroker, SimProcessState, World, wall_time};
 use kafkarium_command::PartitionArg;
 use kafkarium_command::predicate::{
-    ClusterMetric, ClusterStateSource, GroupMetrics, PartitionMetric, ReplicaListKind, TopicAccessKind,
+    ClusterMetric, GroupMetrics, PartitionMetric, PredicateValueSource, ReplicaListKind, TopicAccessKind,
 };
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::controller::image::MetadataImage;
@@ -119,7 +119,7 @@ fn share_partition_views(world: &World, group: &str) -> Vec<SharePartitionView> 
     snapshots.filter_map(shared).collect()
 }
 
-impl ClusterStateSource for World {
+impl PredicateValueSource for World {
     fn leader(&self, partition: &PartitionArg) -> Option<Option<BrokerId>> {
         Some(serving_leader(self, newest_image(self)?.partition(partition_id(self, partition)?)?))
     }

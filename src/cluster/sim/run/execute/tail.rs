@@ -8,8 +8,8 @@ use crate::sim::world::World;
 use kafkarium_client::consumer::ConsumerRecord;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::PartitionArg;
-use kafkarium_command::predicate::{ClusterStateSource, PartitionMetric};
-use kafkarium_observer::view::{TailBatch, TailStart, TopicReadRequest};
+use kafkarium_command::predicate::{PartitionMetric, PredicateValueSource};
+use kafkarium_observer::view::{TailRequest, TailStart, TailUpdate};
 use kafkarium_protocol::ids::PartitionId;
 use kafkarium_protocol::records;
 use kafkarium_workload::to_display_record;
@@ -21,20 +21,20 @@ const SCANNED_MAX: u64 = 5_000;
 /// Reads the committed records of a simulated topic for the console, without affecting the run.
 #[derive(Debug, Clone)]
 pub struct SimTailReader {
-    request: TopicReadRequest,
+    request: TailRequest,
     /// The next offset of each partition that was read.
     next_offsets: BTreeMap<i32, i64>,
 }
 
 impl SimTailReader {
     /// A tail that has read nothing. The first poll determines where it starts.
-    pub fn new(request: &TopicReadRequest) -> SimTailReader {
+    pub fn new(request: &TailRequest) -> SimTailReader {
         SimTailReader { request: request.clone(), next_offsets: BTreeMap::new() }
     }
 
     /// Returns records that were not read yet, at most `limit`.
-    pub fn poll(&mut self, world: &World, limit: usize) -> TailBatch {
-        let mut batch = TailBatch::default();
+    pub fn poll(&mut self, world: &World, limit: usize) -> TailUpdate {
+        let mut batch = TailUpdate::default();
         let found = newest_image(world).and_then(|image| {
             let topic = image.topic_by_name(&self.request.topic)?;
             Some((*image.topic_ids.get(&self.request.topic)?, topic.partitions.keys().copied().collect::<Vec<_>>()))
@@ -64,7 +64,7 @@ impl SimTailReader {
         named: &PartitionArg,
         id: PartitionId,
         limit: usize,
-        out: &mut TailBatch,
+        out: &mut TailUpdate,
     ) -> Option<()> {
         let leader = world.leader(named).flatten()?;
         let high_watermark = world.partition_metric(PartitionMetric::HighWatermark, named, None)?;

@@ -163,18 +163,18 @@ const UNPERSISTED_STEPS_MAX: u64 = 20;
 
 /// Why a simulated disk fails operations, until it is healed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum DiskFailure {
+pub enum DiskFailureMode {
     /// No space left: every write is refused.
     Full,
     /// Every read and write is refused.
     Failing,
 }
 
-impl fmt::Display for DiskFailure {
+impl fmt::Display for DiskFailureMode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            DiskFailure::Full => "no space left on the disk",
-            DiskFailure::Failing => "the disk fails",
+            DiskFailureMode::Full => "no space left on the disk",
+            DiskFailureMode::Failing => "the disk fails",
         })
     }
 }
@@ -200,7 +200,7 @@ pub struct SimDisk {
     pub has_torn_writes: bool,
     /// How many log directories there are.
     dirs: u8,
-    fault: Option<DiskFailure>,
+    fault: Option<DiskFailureMode>,
     /// Damaged batches, by log and first offset.
     corrupt: BTreeSet<(LogId, i64)>,
     live: SimDiskImage,
@@ -282,7 +282,7 @@ impl SimDisk {
     ///
     /// # Errors
     /// Why it refuses the writes of the step.
-    pub fn complete_writes(&mut self, seq: u64, is_synced: bool) -> Result<(), DiskFailure> {
+    pub fn complete_writes(&mut self, seq: u64, is_synced: bool) -> Result<(), DiskFailureMode> {
         match self.fault {
             Some(_) if self.has_mutant(Mutant::WriteErrorIgnored) => self.drop_batches(seq),
             Some(fault) => return Err(fault),
@@ -442,12 +442,12 @@ impl SimDisk {
     }
 
     /// Why the disk refuses, if it does.
-    pub fn fault(&self) -> Option<DiskFailure> {
+    pub fn fault(&self) -> Option<DiskFailureMode> {
         self.fault
     }
 
     /// Lets the disk refuse from now on, or heals it.
-    pub fn set_fault(&mut self, fault: Option<DiskFailure>) {
+    pub fn set_fault(&mut self, fault: Option<DiskFailureMode>) {
         self.fault = fault;
     }
 
@@ -493,8 +493,8 @@ impl SimDisk {
 
     fn check_fault(&self, log: LogId) -> Result<(), LogReadError> {
         match self.fault {
-            Some(fault @ DiskFailure::Failing) => Err(LogReadError::disk_failure(log, fault.to_string())),
-            Some(DiskFailure::Full) | None => Ok(()),
+            Some(fault @ DiskFailureMode::Failing) => Err(LogReadError::disk_failure(log, fault.to_string())),
+            Some(DiskFailureMode::Full) | None => Ok(()),
         }
     }
 
@@ -740,11 +740,11 @@ mod tests {
     fn a_disk_that_refuses_persists_nothing_until_it_is_healed() {
         let mut disk = with_batches(1);
         disk.end_step(2);
-        disk.set_fault(Some(DiskFailure::Full));
-        assert_eq!(disk.complete_writes(2, true), Err(DiskFailure::Full));
+        disk.set_fault(Some(DiskFailureMode::Full));
+        assert_eq!(disk.complete_writes(2, true), Err(DiskFailureMode::Full));
         disk.sync_persisted();
         assert!(disk.read(LOG, 0, 1).is_ok(), "what is there can be read");
-        disk.set_fault(Some(DiskFailure::Failing));
+        disk.set_fault(Some(DiskFailureMode::Failing));
         assert!(disk.read(LOG, 0, 1).is_err());
         assert_eq!(disk.last_persisted_step(), 1);
         disk.set_fault(None);

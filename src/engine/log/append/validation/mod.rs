@@ -83,15 +83,15 @@ fn check_header(header: &BatchHeader, config: &TopicConfig) -> Result<(), Append
 }
 
 /// The result of a check of all records.
-struct ValidationSummary {
+struct ValidatedBatchInfo {
     /// Their largest timestamp, in milliseconds; −1 if none has one.
     max_timestamp: i64,
     /// Whether their offsets count up from 0.
     has_sequential_offsets: bool,
 }
 
-fn validate_records(batch: &Batch, wall: WallTime, config: &TopicConfig) -> Result<ValidationSummary, AppendError> {
-    let mut summary = ValidationSummary { max_timestamp: -1, has_sequential_offsets: true };
+fn validate_records(batch: &Batch, wall: WallTime, config: &TopicConfig) -> Result<ValidatedBatchInfo, AppendError> {
+    let mut summary = ValidatedBatchInfo { max_timestamp: -1, has_sequential_offsets: true };
     let (mut index, mut errors, mut code) = (0, Vec::new(), ErrorCode::InvalidRecord);
     records::scan_records(batch, |record| {
         summary.has_sequential_offsets &= record.offset_delta == index;

@@ -18,7 +18,7 @@ use kafkarium_engine::group::consumer::image::ConsumerGroupState;
 use kafkarium_engine::group::offsets::lag;
 use kafkarium_engine::group::record::CommittedOffset;
 use kafkarium_engine::group::snapshot::{GroupMemberSnapshot, GroupSnapshot, SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE};
-use kafkarium_engine::observe::EventId;
+use kafkarium_engine::observe::CausalEventId;
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::telemetry::ClientMetrics;
@@ -84,11 +84,11 @@ struct ObservedGroup {
 
 /// A group's state and coordinator, the time of its last change, and the event of its last rebalance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct GroupStateInfo {
+pub(crate) struct ObservedGroupStatus {
     pub(crate) state: GroupState,
     pub(crate) coordinator: BrokerId,
     pub(crate) since_ms: u64,
-    pub(crate) rebalancing: Option<EventId>,
+    pub(crate) rebalancing: Option<CausalEventId>,
 }
 
 /// The data that groups need from partitions and coordinators.
@@ -116,7 +116,7 @@ pub(crate) struct ObservedGroups {
     #[serde(skip)]
     reported_at: BTreeMap<Arc<str>, u64>,
     /// The events of their last rebalances. An event can arrive before the group is known.
-    rebalancing: BTreeMap<Arc<str>, EventId>,
+    rebalancing: BTreeMap<Arc<str>, CausalEventId>,
 }
 
 /// The state of a group, as its coordinator reports it.
@@ -327,7 +327,7 @@ impl ObservedGroups {
         self.known.keys().take(limit).cloned().collect()
     }
 
-    pub(crate) fn record_rebalance_event(&mut self, group: &str, event: EventId) {
+    pub(crate) fn record_rebalance_event(&mut self, group: &str, event: CausalEventId) {
         self.rebalancing.insert(Arc::from(group), event);
         if self.rebalancing.len() > self.known.len() + EARLY_EVENTS_MAX {
             self.rebalancing.retain(|group, _| self.known.contains_key(group));
@@ -336,9 +336,9 @@ impl ObservedGroups {
 
     /// The state of a group, its present or last coordinator, the time of its last change of state, and the event of its last
     /// rebalance.
-    pub(crate) fn state_info(&self, group: &str, context: &dyn GroupDataSource) -> Option<GroupStateInfo> {
+    pub(crate) fn state_info(&self, group: &str, context: &dyn GroupDataSource) -> Option<ObservedGroupStatus> {
         let known = self.known.get(group)?;
-        Some(GroupStateInfo {
+        Some(ObservedGroupStatus {
             state: known.current_state(context),
             coordinator: known.coordinator,
             since_ms: known.since_ms,

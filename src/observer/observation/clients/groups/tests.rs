@@ -1,7 +1,7 @@
 //! Tests of groups: the reports of coordinators, and the resulting views.
 
 use super::*;
-use kafkarium_engine::group::classic::RebalanceInfo;
+use kafkarium_engine::group::classic::RebalanceStart;
 use kafkarium_engine::group::record::CommittedOffset;
 use std::cell::Cell;
 
@@ -133,7 +133,7 @@ fn a_filter_and_an_order_decide_the_window() {
 fn the_effect_of_a_rebalance_is_reported_when_the_group_is_stable() {
     let (mut groups, context) = (ObservedGroups::default(), FixedOffsetSource(Cell::new(Some(1))));
     groups.apply_snapshots(BrokerId(1), 1_000, &[group("a", Classic::Stable, &[("m1", 0), ("m1", 1)])], None, &context);
-    let started = RebalanceInfo { at: Instant::from_millis(2_000), generation: 3, cause: "m2 joined".to_owned() };
+    let started = RebalanceStart { at: Instant::from_millis(2_000), generation: 3, cause: "m2 joined".to_owned() };
     let mut snapshot = group("a", Classic::PreparingRebalance, &[("m1", 0), ("m1", 1)]);
     snapshot.rebalances.push(started.clone());
     groups.apply_snapshots(BrokerId(1), 2_100, &[snapshot], None, &context);
