@@ -15,7 +15,7 @@ use crate::numbers::pluralize;
 use crate::overlays::Dialog;
 use crate::overlays::form::TopicActionKind;
 use crate::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width, wrap};
-use crate::screens::Screen;
+use crate::screen::Screen;
 use crate::theme::{ColorRole, Theme};
 use kafkarium_observer::view::{AttachedClusterStatus, ClusterDataKind, ClusterView, UnavailableClusterData};
 use ratatui::layout::Rect;

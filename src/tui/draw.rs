@@ -19,7 +19,8 @@ use super::model::{ClusterPane, Model, PressedKeyLabel};
 use super::numbers::{format_count, format_duration};
 use super::overlays::{self, Dialog, toast};
 use super::pen::{Pen, StyledText, styled, styled_width};
-use super::screens::{FilterPrompt, Screen, error_pages, learn, records};
+use super::screen::Screen;
+use super::screens::{FilterPrompt, error_pages, learn, records};
 use super::theme::{BackgroundRole, ColorRole, Theme};
 use super::widgets::hints::KeyHintRow;
 use super::widgets::timeline;
@@ -96,11 +97,11 @@ fn draw_dialogs(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Scr
     for overlay in &model.overlays {
         // A user who produces sees the new record beside the form.
         if let (Dialog::Form(_), Some(area)) = (overlay, beside) {
-            overlay.draw(pen, model, view, area);
+            overlay.draw(pen, view, area);
             continue;
         }
         pen.theme.grey_out(pen.buffer, below_header);
-        overlay.draw(pen, model, view, below_header);
+        overlay.draw(pen, view, below_header);
     }
     attached::draw_real_cluster_warning(pen, model, view, frame);
     match beside.filter(|_| has_form) {

@@ -11,7 +11,7 @@ use super::layout::{ScreenLayout, WidthBreakpoint};
 use super::model::Model;
 use super::numbers::{format_cluster_time, format_count, pluralize};
 use super::pen::{Pen, StyledText, styled, styled_width, width};
-use super::screens::Screen;
+use super::screen::Screen;
 use super::theme::{BackgroundRole, ColorRole, Theme};
 use super::{attached, glyphs};
 use kafkarium_observer::view::{ClockMode, ClusterView, LessonView, SimulationInfo};

@@ -2,23 +2,23 @@
 //!
 //! Invariants: only [`super::update`] changes it. It stores the names of selected items, never their positions.
 
+use super::headline;
 use super::layout::{PartitionTableLine, ScreenLayout, TimelineHeight, build_table_lines};
 use super::msg::CommandEffectPreview;
 use super::overlays::Dialog;
 use super::overlays::toast::Toast;
 use super::screens::cluster::WINDOW_MS;
-use super::screens::query::{self, SqlScreen};
-use super::screens::records::{self, RecordsScreen};
-use super::screens::{ScreenSpec, cluster, learn};
+use super::screens::query::SqlScreen;
+use super::screens::records::RecordsScreen;
+use super::screens::{access, cluster, faults, groups, learn, partition, pipelines, quorum, topics, wire};
 use super::theme::{ColorDepth, Theme};
 use super::widgets::timeline::TimeAxis;
-use super::{headline, screens};
 use kafkarium_command::CommandDoc;
 use kafkarium_observer::view::{ClusterView, ExplanationSubject, PartitionRow, ViewRequest};
 use ratatui::layout::Rect;
 use std::sync::Arc;
 
-pub use super::screens::Screen;
+pub use super::screen::Screen;
 pub use super::screens::cluster::ClusterPane;
 
 /// The state of the console.
@@ -43,19 +43,19 @@ pub struct Model {
     /// The open screen.
     pub screen: Screen,
     pub cluster: cluster::ClusterScreen,
-    pub partition: screens::partition::PartitionScreen,
-    pub groups: screens::groups::GroupsScreen,
-    pub topics: screens::topics::TopicsScreen,
-    pub quorum: screens::quorum::QuorumScreen,
-    pub wire: screens::wire::WireScreen,
+    pub partition: partition::PartitionScreen,
+    pub groups: groups::GroupsScreen,
+    pub topics: topics::TopicsScreen,
+    pub quorum: quorum::QuorumScreen,
+    pub wire: wire::WireScreen,
     /// The records of a topic, on the Topics screen, if they are open.
     pub records: Option<RecordsScreen>,
     /// The SQL editor, which replaces them, if it is open.
     pub query: Option<SqlScreen>,
-    pub faults: screens::faults::FaultsScreen,
-    pub pipelines: screens::pipelines::PipelinesScreen,
+    pub faults: faults::FaultsScreen,
+    pub pipelines: pipelines::PipelinesScreen,
     pub learn: learn::LearnScreen,
-    pub access: screens::access::AccessScreen,
+    pub access: access::AccessScreen,
     /// Dialogs, the top one last.
     pub overlays: Vec<Dialog>,
     /// Short messages, the newest last.
@@ -137,15 +137,6 @@ impl Model {
         let has_gaps = view.host.attached.as_ref().is_some_and(|attached| !attached.missing.is_empty());
         let has_row = (view.ledger.is_some() || has_gaps) && !is_lesson;
         Some(if has_row { frame.with_ledger_row() } else { frame })
-    }
-
-    /// The parts of the open screen: records replace their topics, and the SQL editor replaces both.
-    pub fn screen_spec(&self) -> &'static ScreenSpec {
-        match (&self.query, self.visible_records_screen()) {
-            (Some(_), _) if self.screen == Screen::Topics => &query::SPEC,
-            (_, Some(_)) => &records::SPEC,
-            _ => self.screen.spec(),
-        }
     }
 
     /// The screen that is drawn: in a lesson the one that it describes.

@@ -1,7 +1,7 @@
 //! The messages into the pure console, and the commands out of it.
 
 use crate::input::{KeyEvent, MouseEvent};
-use crate::screens::Screen;
+use crate::screen::Screen;
 use kafkarium_command::{CommandDoc, LineCompletion, ProduceFormInput, Reply};
 use kafkarium_observer::view::{
     ClusterView, CommandReply, DeletionPreview, LessonAction, NewScramCredential, PredictedEffect, SqlQueryState,

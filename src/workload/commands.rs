@@ -1,7 +1,7 @@
 //! Commands about clients: the demo workload, background producers and consumers, and records that are written and read
 //! once. The replies are the same on every host.
 //!
-//! Not here: the clients (`Workload` on sockets, `sim/run/execute/clients.rs` in a simulated cluster).
+//! Not here: the clients (`Workload` on sockets, `sim/run/timeline/execute/clients.rs` in a simulated cluster).
 
 use super::DEMO;
 use kafkarium_admin::reassignment::ReassignmentStateMachine;

@@ -4,7 +4,8 @@
 
 use super::reference::escape_cell;
 use crate::cli::grouped_help::wrapping_options;
-use kafkarium_tui::keymap::{HelpSection, KEYMAP, RequiredCapability, ScreenKeymap};
+use kafkarium_tui::key_binding::{HelpSection, RequiredCapability, ScreenKeymap};
+use kafkarium_tui::keymap::KEYMAP;
 use kafkarium_tui::overlays::help::pages;
 use std::fmt::Write as _;
 

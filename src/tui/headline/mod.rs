@@ -12,7 +12,7 @@ pub mod sentence;
 mod tests;
 
 use super::numbers::{format_bytes, format_count, format_duration, format_offset, pluralize};
-use super::screens::Screen;
+use super::screen::Screen;
 use super::screens::cluster::headline as cluster;
 use super::screens::groups::headline as groups;
 use super::screens::quorum::headline as quorum;

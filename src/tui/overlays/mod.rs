@@ -16,7 +16,6 @@ pub(crate) mod tail;
 pub mod toast;
 
 use super::list::{ListState, SelectionMove};
-use super::model::Model;
 use super::msg::DialogResponse;
 use super::pen::{Pen, StyledText, styled};
 use super::theme::{BackgroundRole, ColorRole, Theme};
@@ -97,9 +96,9 @@ impl Dialog {
     }
 
     /// Draws the dialog over `area`, the body between header and hints.
-    pub fn draw(&self, pen: &mut Pen<'_>, model: &Model, view: &ClusterView, area: Rect) {
+    pub fn draw(&self, pen: &mut Pen<'_>, view: &ClusterView, area: Rect) {
         match self {
-            Dialog::Palette(palette) => palette.draw(pen, model, view, area),
+            Dialog::Palette(palette) => palette.draw(pen, area),
             Dialog::Help(help) => help.draw(pen, view, area),
             Dialog::Explain(about, scroll) => explain::draw(pen, about, *scroll, view, area),
             Dialog::Form(form) => form.draw(pen, view, area),

@@ -1,6 +1,6 @@
 //! The screens, a folder for each: state, keys, effects of keys (`update`), drawing (`view`), help (`help`), and in some a headline.
 //!
-//! The rest of the console uses only the [`ScreenSpec`] of a screen. To add one, write its folder and add it to the list below; `DEFAULTS` has the
+//! The rest of the console uses only the [`ScreenSpec`] of a screen. To add one, write its folder and add it to [`Screen`]; `DEFAULTS` has the
 //! parts that it leaves out.
 //!
 //! Invariant: all files of a screen are in its folder.
@@ -23,13 +23,14 @@ pub(crate) mod topics;
 pub(crate) mod wire;
 
 use super::headline::sentence::StatusHeadline;
-use super::keymap::{KeyBinding, ScreenKeymap, help_only_binding};
+use super::key_binding::{KeyBinding, ScreenKeymap, help_only_binding};
 use super::layout::{ScreenLayout, TimelineHeight};
 use super::list::SelectionMove;
 use super::model::Model;
 use super::msg::Cmd;
 use super::pen::Pen;
-use super::update::dismiss_notices;
+use super::screen::Screen;
+use super::update::actions::dismiss_notices;
 use super::widgets::hints::KeyHintRow;
 use crate::input::KeyEvent;
 use kafkarium_observer::view::{ClusterView, ViewRequest};
@@ -111,49 +112,23 @@ pub struct ScreenSpec {
     pub draw_hints: fn(&mut Pen<'_>, &Model, &ClusterView, ScreenLayout),
 }
 
-macro_rules! screens {
-    ($( $(#[$doc:meta])* $name:ident in $folder:ident, )+) => {
-        /// What the body shows.
-        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
-        pub enum Screen { $( $(#[$doc])* $name, )+ }
-
-        impl Screen {
-            /// Every screen, in the order of the tabs.
-            pub const ALL: [Screen; [$( Screen::$name ),+].len()] = [$( Screen::$name ),+];
-
-            /// The functions and tables of this screen.
-            pub const fn spec(self) -> &'static ScreenSpec {
-                match self { $( Screen::$name => &$folder::SPEC, )+ }
-            }
-        }
-    };
-}
-
-// THE list of screens.
-screens! {
-    /// Brokers and partitions.
-    #[default]
-    Cluster in cluster,
-    /// One partition from the inside.
-    Partition in partition,
-    /// Messages on their way.
-    Wire in wire,
-    /// Consumer groups.
-    Groups in groups,
-    /// Topics and their settings.
-    Topics in topics,
-    Quorum in quorum,
-    /// Links, faults, and the effects of more.
-    Faults in faults,
-    /// Where data flows.
-    Pipelines in pipelines,
-    /// Lessons.
-    Learn in learn,
-    /// ACLs, users and quotas.
-    Access in access,
-}
-
 impl Screen {
+    /// The functions and tables of this screen.
+    pub const fn spec(self) -> &'static ScreenSpec {
+        match self {
+            Screen::Cluster => &cluster::SPEC,
+            Screen::Partition => &partition::SPEC,
+            Screen::Wire => &wire::SPEC,
+            Screen::Groups => &groups::SPEC,
+            Screen::Topics => &topics::SPEC,
+            Screen::Quorum => &quorum::SPEC,
+            Screen::Faults => &faults::SPEC,
+            Screen::Pipelines => &pipelines::SPEC,
+            Screen::Learn => &learn::SPEC,
+            Screen::Access => &access::SPEC,
+        }
+    }
+
     pub fn name(self) -> &'static str {
         self.spec().name
     }
@@ -161,6 +136,17 @@ impl Screen {
     /// The key of its tab.
     pub fn tab_key(self) -> &'static str {
         self.spec().tab.keys
+    }
+}
+
+impl Model {
+    /// The parts of the open screen: records replace their topics, and the SQL editor replaces both.
+    pub fn screen_spec(&self) -> &'static ScreenSpec {
+        match (&self.query, self.visible_records_screen()) {
+            (Some(_), _) if self.screen == Screen::Topics => &query::SPEC,
+            (_, Some(_)) => &records::SPEC,
+            _ => self.screen.spec(),
+        }
     }
 }
 

@@ -1,6 +1,6 @@
 //! Keys that change the cluster: each shows its effect, and then becomes a line of the command language.
 
-use super::{open_new_topic_form, show_refusal};
+use super::actions::{open_new_topic_form, show_refusal};
 use crate::model::{Model, PendingKeyConfirm};
 use crate::msg::{Cmd, CommandEffectPreview};
 use crate::overlays::fault_form::CommandForm;

@@ -1,13 +1,13 @@
 //! Messages from the cluster: a new view, or the reply to a command.
 
-use super::{push_toast, show_toast};
+use super::actions::{push_toast, show_toast};
 use crate::headline::sentence::HeadlineSeverity;
 use crate::model::Model;
 use crate::msg::Cmd;
 use crate::overlays::Dialog;
 use crate::overlays::confirm::CommandOutputDialog;
 use crate::overlays::toast::Toast;
-use crate::screens::Screen;
+use crate::screen::Screen;
 use kafkarium_command::{ClockRunLimit, Command, ConsoleCommandOutcome, ConsumeCommand};
 use kafkarium_observer::view::{BrokerState, ClusterView, CommandReply, TimelineEvent, TimelineEventKind};
 use std::sync::Arc;

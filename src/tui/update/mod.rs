@@ -6,6 +6,7 @@
 //!
 //! Not here: the keys of single screens (`screens`, in their `update`).
 
+pub(super) mod actions;
 pub(super) mod changes;
 mod cluster_updates;
 mod mouse;
@@ -14,15 +15,18 @@ pub(super) mod time;
 use super::attached;
 use super::commands::{self, ConsoleOnlyCommand};
 use super::headline::sentence::HeadlineSeverity;
-use super::keymap::{self, KeyBinding, RequiredCapability};
+use super::key_binding::{KeyBinding, RequiredCapability};
+use super::keymap;
 use super::model::{Model, PressedKeyLabel};
 use super::msg::{Cmd, DialogResponse, Msg};
 use super::overlays::form::{TopicActionForm, TopicActionKind};
 use super::overlays::toast::Toast;
 use super::overlays::{self, Dialog, confirm, help, palette, tail};
-use super::screens::{Screen, access, cluster, faults, learn, partition, pipelines, query, records};
+use super::screen::Screen;
+use super::screens::{access, cluster, faults, learn, partition, pipelines, query, records};
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::text_input::INPUT_CHARS_MAX;
+use actions::{change_theme, copy_bootstrap_servers, copy_client_config, open_help, quit, show_toast};
 use kafkarium_command::{ClientLibrary, Command, Reply, redact_line};
 use kafkarium_observer::view::ExplanationSubject;
 use std::path::PathBuf;
@@ -161,26 +165,6 @@ fn on_paste(model: &mut Model, text: &str) -> Vec<Cmd> {
     Vec::new()
 }
 
-/// Adds a message; at most four are kept.
-pub(super) fn show_toast(model: &mut Model, level: HeadlineSeverity, title: String, body: String) {
-    let toast = Toast { level, title, body, partition: None, broker: None, event: None, shown_at_ms: model.now_ms };
-    push_toast(model, toast);
-}
-
-/// Shows why a key has no effect.
-pub(super) fn show_refusal(model: &mut Model, reason: &str) -> Vec<Cmd> {
-    show_toast(model, HeadlineSeverity::Notice, reason.to_owned(), String::new());
-    Vec::new()
-}
-
-fn push_toast(model: &mut Model, toast: Toast) {
-    model.toasts.retain(|old| old.title != toast.title);
-    model.toasts.push(toast);
-    if model.toasts.len() > 4 {
-        model.toasts.remove(0);
-    }
-}
-
 fn on_key(model: &mut Model, key: &KeyEvent) -> Vec<Cmd> {
     if key.modifiers.contains(KeyModifiers::CONTROL) {
         match key.code {
@@ -255,132 +239,6 @@ fn run_binding(model: &mut Model, row: &KeyBinding) -> Vec<Cmd> {
     action(model)
 }
 
-/// Removes the effect in the hint row, or else the messages. Returns whether there was something.
-pub(super) fn dismiss_notices(model: &mut Model) -> bool {
-    if model.pending_confirm.take().is_some() {
-        return true;
-    }
-    let had_any = !model.toasts.is_empty();
-    model.toasts.clear();
-    had_any
-}
-
-/// Opens the help of this screen.
-pub(super) fn open_help(model: &mut Model) -> Vec<Cmd> {
-    model.overlays.push(Dialog::Help(help::HelpDialog::for_model(model)));
-    Vec::new()
-}
-
-/// Explains the selected event, or else the headline.
-pub(super) fn open_explanation(model: &mut Model) -> Vec<Cmd> {
-    let event = model.cluster.event.and_then(|id| model.view.timeline.events.iter().find(|event| event.id == id));
-    let about = match event.map(|event| (event.partition.clone(), event.broker)) {
-        Some((Some(partition), _)) => ExplanationSubject::Partition(partition),
-        Some((None, Some(broker))) => ExplanationSubject::Broker(broker),
-        _ => model.subject_to_explain(),
-    };
-    model.overlays.push(Dialog::Explain(about, 0));
-    Vec::new()
-}
-
-/// Starts or ends presenter mode. A lesson needs no message about it.
-pub(super) fn toggle_presenter(model: &mut Model) -> Vec<Cmd> {
-    model.is_presenting = !model.is_presenting;
-    if model.screen == Screen::Learn && model.view.lesson.is_some() {
-        return Vec::new();
-    }
-    let (title, body) = match model.is_presenting {
-        true => ("Presenting: the last row shows each key.", "P ends it."),
-        false => ("Presented.", ""),
-    };
-    show_toast(model, HeadlineSeverity::Good, title.into(), body.into());
-    Vec::new()
-}
-
-/// Quits, after a confirmation if that loses something.
-pub(super) fn quit(model: &mut Model) -> Vec<Cmd> {
-    let Some(loses) = model.view.host.quit_loses.clone() else { return vec![Cmd::Quit] };
-    if model.overlays.iter().any(|overlay| matches!(overlay, Dialog::Confirm(ask) if ask.cmd == Cmd::Quit)) {
-        return vec![Cmd::Quit];
-    }
-    model.overlays.push(Dialog::Confirm(confirm::ConfirmDialog {
-        title: "Quit?".into(),
-        text: loses,
-        kafka_command: String::new(),
-        key: 'q',
-        verb: "quit",
-        cmd: Cmd::Quit,
-        confirmation: None,
-        is_exit_prompt: false,
-    }));
-    Vec::new()
-}
-
-/// Opens the palette with the beginning of a line.
-pub(super) fn open_palette(model: &mut Model, line: &str) -> Vec<Cmd> {
-    let palette = palette::CommandPalette::new(Arc::clone(&model.commands), &model.history, line);
-    let requests = palette.request_preview();
-    model.overlays.push(Dialog::Palette(Box::new(palette)));
-    requests
-}
-
-/// Opens the form that produces to the visible topic.
-pub(super) fn open_produce_form(model: &mut Model) -> Vec<Cmd> {
-    open_form(model, TopicActionKind::Produce)
-}
-
-/// Opens the form that consumes the visible topic.
-pub(super) fn open_consume_form(model: &mut Model) -> Vec<Cmd> {
-    open_form(model, TopicActionKind::Consume)
-}
-
-/// Opens the form of a new topic.
-pub(super) fn open_new_topic_form(model: &mut Model) -> Vec<Cmd> {
-    open_form(model, TopicActionKind::NewTopic)
-}
-
-/// Whether the cluster cannot be changed from here. Then a message gives the reason.
-pub(super) fn reject_if_read_only(model: &mut Model) -> bool {
-    let rejection = attached::unavailable_reason(&model.view, true);
-    if let Some((title, reason)) = &rejection {
-        show_toast(model, HeadlineSeverity::Notice, title.clone(), (*reason).to_owned());
-    }
-    rejection.is_some()
-}
-
-fn open_form(model: &mut Model, kind: TopicActionKind) -> Vec<Cmd> {
-    if kind != TopicActionKind::Consume && reject_if_read_only(model) {
-        return Vec::new();
-    }
-    let here = match model.screen {
-        Screen::Topics if model.records.is_some() => model.records.as_ref().map(|messages| &*messages.topic),
-        Screen::Topics => model.topics.list.selected.as_deref(),
-        _ => model.cluster.list.selected.as_ref().map(|name| &*name.topic),
-    };
-    let topic = here.filter(|_| kind != TopicActionKind::NewTopic).unwrap_or_default().to_owned();
-    model.overlays.push(Dialog::Form(Box::new(TopicActionForm::new(kind, &topic, &model.view))));
-    vec![Cmd::RequestTopics(String::new())]
-}
-
-/// Opens the target of the newest message that has one; without such a message, a mark.
-pub(super) fn go_to_toast_target(model: &mut Model) -> Vec<Cmd> {
-    let Some(index) = model.toasts.iter().rposition(Toast::has_target) else {
-        return time::go_to_previous_bookmark(model);
-    };
-    let toast = model.toasts.remove(index);
-    model.screen = Screen::Cluster;
-    model.cluster.leave_timeline();
-    if let Some(broker) = toast.broker {
-        model.cluster.broker = Some(broker);
-    }
-    if let Some(partition) = toast.partition {
-        model.cluster.list.filter.clear();
-        model.cluster.list.select_item(partition);
-        model.cluster.is_chosen = true;
-    }
-    Vec::new()
-}
-
 /// Resolves lines: the console runs its own commands, and all others go to the cluster (after a confirmation, if they are
 /// destructive).
 fn resolve_command_lines(model: &mut Model, cmds: Vec<Cmd>) -> Vec<Cmd> {
@@ -436,46 +294,6 @@ fn run_line(model: &mut Model, line: &str) -> Vec<Cmd> {
         Some(command) => run_console_command(model, command),
         None => changes::submit(model, line),
     }
-}
-
-/// Copies the bootstrap servers, if there are any.
-pub(super) fn copy_bootstrap_servers(model: &mut Model) -> Vec<Cmd> {
-    let servers = model.view.host.bootstrap_servers.clone();
-    if servers.is_empty() {
-        return show_refusal(model, "A simulated cluster has no address: there is nothing to copy.");
-    }
-    vec![Cmd::Copy(servers)]
-}
-
-/// Copies the settings with which a client logs in as a user.
-fn copy_client_config(model: &mut Model, client: ClientLibrary, user: &str) -> Vec<Cmd> {
-    let Some(folder) = &model.view.host.settings else {
-        return show_refusal(model, "The cluster is not secured. Start it with --secure.");
-    };
-    vec![Cmd::CopyFile(folder.join(user).join(client.settings_file_name()))]
-}
-
-/// Saves a screenshot with an automatic name: the screen, the time and, while time is paused, a number, so that none is overwritten.
-pub(super) fn take_screenshot(model: &mut Model) -> Vec<Cmd> {
-    let moment = super::numbers::format_cluster_time(&model.view, model.view.at_ms, 3);
-    let digits: String = moment.chars().filter(|character| character.is_ascii_digit() || *character == '.').collect();
-    let (at_ms, taken) = model.screenshots;
-    let number = if at_ms == model.view.at_ms { taken + 1 } else { 1 };
-    model.screenshots = (model.view.at_ms, number);
-    let number = if number > 1 { format!("-{number}") } else { String::new() };
-    let name = format!("kafkarium-{}-{digits}{number}.svg", model.screen.name().to_lowercase());
-    vec![Cmd::Screenshot(PathBuf::from(name))]
-}
-
-/// Changes the colours, or reports that they are the same.
-fn change_theme(model: &mut Model, theme: super::theme::Theme) {
-    if theme == model.theme {
-        let colours =
-            if theme.depth == super::theme::ColorDepth::Ansi16 { ", in the 16 colours there are" } else { "" };
-        let text = format!("The theme is {} already{colours}.", theme.name.name());
-        show_toast(model, HeadlineSeverity::Notice, text, String::new());
-    }
-    model.theme = theme;
 }
 
 fn run_console_command(model: &mut Model, command: ConsoleOnlyCommand) -> Vec<Cmd> {

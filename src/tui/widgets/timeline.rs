@@ -15,7 +15,7 @@
 use super::mark::{self, TimelineLane};
 use super::sparkline;
 use crate::glyphs;
-use crate::keymap::{RequiredCapability, pause_key_hint};
+use crate::key_binding::{RequiredCapability, pause_key_hint};
 use crate::layout::{ScreenLayout, WidthBreakpoint};
 use crate::numbers::{format_duration, format_event_time, format_round_duration};
 use crate::pen::{Pen, StyledText, styled, styled_width, width};

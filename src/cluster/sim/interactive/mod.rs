@@ -11,9 +11,9 @@ mod lesson;
 pub use lesson::SimLessonDriver;
 
 use crate::execute::with_http_url;
-use crate::sim::run::execute::resolve_brokers;
-use crate::sim::run::execute::tail::SimTailReader;
 use crate::sim::run::timeline::SimTimeline;
+use crate::sim::run::timeline::execute::resolve_brokers;
+use crate::sim::run::timeline::execute::tail::SimTailReader;
 use crate::sim::run::{SimPhase, SimRun};
 use crate::sim::world::World;
 use kafkarium_command::values::MessageApiName;

@@ -2,7 +2,6 @@
 //! within bounded virtual time (liveness). A run is a value: it can advance by one event, and be cloned at any time.
 
 pub mod clients;
-pub mod execute;
 mod log_dir_moves;
 pub mod mutants;
 pub mod observer_feed;

@@ -1,6 +1,7 @@
 //! The pages of the help, one for each screen: its keys and its explanation.
 
-use crate::screens::{Screen, ScreenSpec, records};
+use crate::screen::Screen;
+use crate::screens::{ScreenSpec, records};
 
 /// Every page, in the order of the tabs; that of records follows that of topics.
 pub const ALL: [&ScreenSpec; Screen::ALL.len() + 1] = {

@@ -5,7 +5,7 @@
 
 use super::synonyms::{PaletteAliasTarget, SYNONYMS};
 use crate::keymap;
-use crate::screens::Screen;
+use crate::screen::Screen;
 use kafkarium_command::{CommandDoc, CompletionCandidate, LineCompletion};
 use kafkarium_lessons::lessons;
 use nucleo_matcher::pattern::{CaseMatching, Normalization, Pattern};

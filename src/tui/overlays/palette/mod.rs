@@ -20,7 +20,6 @@ use self::matching::{PaletteAction, PaletteMatch, PaletteMatchRank};
 use super::{draw_dialog_frame, draw_input, masking, move_selection};
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::list::{ListState, visible_range};
-use crate::model::Model;
 use crate::msg::{Cmd, CommandEffectPreview, DialogResponse};
 use crate::pen::{Pen, StyledText, styled, truncate_words, wrap};
 use crate::text_input::{edit_input, insert_text};
@@ -267,7 +266,7 @@ impl CommandPalette {
     }
 
     /// Draws the palette.
-    pub fn draw(&self, pen: &mut Pen<'_>, _model: &Model, _view: &ClusterView, area: Rect) {
+    pub fn draw(&self, pen: &mut Pen<'_>, area: Rect) {
         let enter = if self.parse_error.is_none() && !self.is_chosen { "run" } else { "complete" };
         let keys = [("↵", enter), ("Tab", "complete"), ("↑ ↓", "choose"), ("Esc", "close")];
         let (width, height) = (115.min(area.width.saturating_sub(2)), 26.min(area.height.saturating_sub(1)));

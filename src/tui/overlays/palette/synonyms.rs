@@ -2,7 +2,7 @@
 //!
 //! Invariants: no word is the name of a command or a part of one (tested). None of them changes the cluster.
 
-use crate::screens::Screen;
+use crate::screen::Screen;
 
 /// The meaning of a word.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -2,7 +2,7 @@
 
 use super::AccessPane::{Acls, Quotas, Users};
 use super::update;
-use crate::keymap::{KeyBinding, RequiredCapability, help_only_binding, key_binding, pause_hint_binding};
+use crate::key_binding::{KeyBinding, RequiredCapability, help_only_binding, key_binding, pause_hint_binding};
 
 /// The key bindings of the screen.
 pub(super) const KEYS: &[KeyBinding] = &[

@@ -9,9 +9,10 @@ mod view;
 pub use state::{AccessPane, AccessScreen};
 pub(crate) use update::{on_command_reply, on_list_response, request_if_due};
 
-use super::{Screen, ScreenSpec};
-use crate::keymap::{ScreenKeymap, key_binding};
+use super::ScreenSpec;
+use crate::key_binding::{ScreenKeymap, key_binding};
 use crate::layout::TimelineHeight;
+use crate::screen::Screen;
 
 /// The name, keys and handlers of the Access screen.
 pub const SPEC: ScreenSpec = ScreenSpec {

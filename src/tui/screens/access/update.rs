@@ -11,8 +11,10 @@ use crate::list::SelectionMove;
 use crate::model::Model;
 use crate::msg::Cmd;
 use crate::overlays::fault_form::{CommandForm, CommandFormKind};
-use crate::screens::{MouseClick, Screen};
-use crate::update::{changes, dismiss_notices};
+use crate::screen::Screen;
+use crate::screens::MouseClick;
+use crate::update::actions::dismiss_notices;
+use crate::update::changes;
 use kafkarium_command::{Command, Reply, parse_line};
 
 /// The interval between requests of the lists, in milliseconds.

@@ -14,7 +14,7 @@ pub use view::{layout, shows_first_heading};
 pub(crate) use update::{select_adjacent_event, select_partition, sort_by};
 
 use super::ScreenSpec;
-use crate::keymap::{ScreenKeymap, key_binding};
+use crate::key_binding::{ScreenKeymap, key_binding};
 
 /// The name, keys and handlers of the Cluster screen.
 pub const SPEC: ScreenSpec = ScreenSpec {

@@ -8,8 +8,10 @@ use crate::layout::ScreenLayout;
 use crate::list::SelectionMove;
 use crate::model::Model;
 use crate::msg::Cmd;
-use crate::screens::{MouseClick, Screen, partition};
-use crate::update::{changes, dismiss_notices, press_key};
+use crate::screen::Screen;
+use crate::screens::{MouseClick, partition};
+use crate::update::actions::dismiss_notices;
+use crate::update::{changes, press_key};
 use kafkarium_observer::view::{ClusterView, PartitionName, PartitionSort};
 use std::sync::Arc;
 

@@ -13,7 +13,7 @@
 
 use super::{ClusterPane, keys, welcome};
 use crate::glyphs;
-use crate::keymap::ScreenKeymap;
+use crate::key_binding::ScreenKeymap;
 use crate::layout::{
     ClusterLayoutInput, ClusterScreenLayout, HeightBreakpoint, PartitionTableLine, ScreenLayout, WidthBreakpoint,
     build_table_lines,

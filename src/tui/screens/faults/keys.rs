@@ -2,13 +2,11 @@
 
 use super::FaultsPane::{self, Active, Broker, Links};
 use super::update;
-use crate::keymap::RequiredCapability::Faults;
-use crate::keymap::{
-    KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND, help_only_binding, hint_only_binding,
-    key_binding,
-};
+use crate::key_binding::RequiredCapability::Faults;
+use crate::key_binding::{KeyBinding, help_only_binding, hint_only_binding, key_binding};
+use crate::keymap::{KILL, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND};
 use crate::model::Model;
-use crate::update::open_help;
+use crate::update::actions::open_help;
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[

@@ -15,7 +15,7 @@ pub use state::{FaultsPane, FaultsScreen};
 pub(crate) use update::open_save_lesson_form;
 
 use super::ScreenSpec;
-use crate::keymap::{ScreenKeymap, key_binding};
+use crate::key_binding::{ScreenKeymap, key_binding};
 use kafkarium_observer::view::FaultsViewRequest;
 
 /// The name, keys and handlers of the Faults screen.

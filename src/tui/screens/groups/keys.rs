@@ -2,9 +2,8 @@
 
 use super::GroupsPane::{self, List, Members, Partitions};
 use super::update;
-use crate::keymap::{
-    CONSUME, KeyBinding, NEW_TOPIC, RequiredCapability, help_only_binding, key_binding, pause_hint_binding,
-};
+use crate::key_binding::{KeyBinding, RequiredCapability, help_only_binding, key_binding, pause_hint_binding};
+use crate::keymap::{CONSUME, NEW_TOPIC};
 use crate::model::Model;
 
 /// The key bindings of this screen.

@@ -15,8 +15,9 @@ mod view;
 
 pub use state::{GroupsPane, GroupsScreen};
 
-use super::{Screen, ScreenSpec};
-use crate::keymap::{ScreenKeymap, key_binding};
+use super::ScreenSpec;
+use crate::key_binding::{ScreenKeymap, key_binding};
+use crate::screen::Screen;
 use kafkarium_observer::view::GroupsViewRequest;
 
 /// The name, keys and handlers of the Groups screen.

@@ -17,7 +17,7 @@ use super::layout::{
 use super::partitions::LAG_WARNING;
 use super::{GroupsPane, keys, member, partitions, share_group, tasks, transactions};
 use crate::glyphs;
-use crate::keymap::ScreenKeymap;
+use crate::key_binding::ScreenKeymap;
 use crate::layout::ScreenLayout;
 use crate::model::Model;
 use crate::numbers::{LOADING, UNKNOWN, format_count, format_duration, format_lag, pluralize};

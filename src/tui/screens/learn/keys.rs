@@ -1,12 +1,13 @@
 //! The keys of the Learn screen. Keys for faults act on the lesson's cluster, after `t`.
 
 use super::update::{self, run_if_free_play, run_if_lesson_open};
-use crate::keymap::{
-    CONSUME, CUT, DELETE_TOPIC, KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, RequiredCapability, SUSPEND,
-    help_only_binding, hint_only_binding, key_binding, pause_key_hint,
+use crate::key_binding::{
+    KeyBinding, RequiredCapability, help_only_binding, hint_only_binding, key_binding, pause_key_hint,
 };
+use crate::keymap::{CONSUME, CUT, DELETE_TOPIC, KILL, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND};
 use crate::model::Model;
-use crate::update::{changes, open_consume_form, open_new_topic_form, open_produce_form};
+use crate::update::actions::{open_consume_form, open_new_topic_form, open_produce_form};
+use crate::update::changes;
 use kafkarium_observer::view::{LessonState, LessonView};
 
 /// The key bindings of this screen.

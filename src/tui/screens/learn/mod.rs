@@ -17,8 +17,9 @@ pub use view::{cluster_pane_layout, screen_for_focus};
 pub(crate) use update::open_lesson;
 pub(crate) use view::draw_headline;
 
-use super::{Screen, ScreenSpec, wire};
-use crate::keymap::{ScreenKeymap, key_binding};
+use super::{ScreenSpec, wire};
+use crate::key_binding::{ScreenKeymap, key_binding};
+use crate::screen::Screen;
 
 /// The name, keys and handlers of the Learn screen.
 pub const SPEC: ScreenSpec = ScreenSpec {

@@ -17,12 +17,12 @@
 use super::text::{self, RenderedLesson};
 use super::{activity, keys, list};
 use crate::glyphs;
-use crate::keymap::ScreenKeymap;
+use crate::key_binding::ScreenKeymap;
 use crate::layout::{HeightBreakpoint, ScreenLayout, WidthBreakpoint};
 use crate::model::Model;
 use crate::numbers::{format_cluster_time, pluralize};
 use crate::pen::{Pen, StyledText, styled, styled_width};
-use crate::screens::Screen;
+use crate::screen::Screen;
 use crate::screens::confirm_hint::draw_confirm_hint;
 use crate::theme::{BackgroundRole, ColorRole};
 use crate::widgets::hints::KeyHintRow;

@@ -1,10 +1,8 @@
 //! The keys of the Partition screen.
 
 use super::update;
-use crate::keymap::{
-    CONSUME, CUT, DELETE_TOPIC, KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, RequiredCapability, SUSPEND,
-    help_only_binding, key_binding, pause_hint_binding,
-};
+use crate::key_binding::{KeyBinding, RequiredCapability, help_only_binding, key_binding, pause_hint_binding};
+use crate::keymap::{CONSUME, CUT, DELETE_TOPIC, KILL, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND};
 use crate::layout::WidthBreakpoint;
 use crate::model::Model;
 use crate::update::changes;

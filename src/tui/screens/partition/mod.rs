@@ -15,7 +15,7 @@ pub use state::PartitionScreen;
 pub(crate) use update::{on_view, open, open_at_offset, update_axis};
 
 use super::ScreenSpec;
-use crate::keymap::{ScreenKeymap, key_binding};
+use crate::key_binding::{ScreenKeymap, key_binding};
 use crate::layout::TimelineHeight;
 use crate::model::Model;
 use kafkarium_observer::view::PartitionDetailRequest;

@@ -14,7 +14,7 @@ use super::layout::{PartitionLayout, current_layout};
 use super::tables::format_broker_ids;
 use super::{PartitionScreen, keys, tables, tracks, truncation};
 use crate::glyphs;
-use crate::keymap::ScreenKeymap;
+use crate::key_binding::ScreenKeymap;
 use crate::layout::{ScreenLayout, WidthBreakpoint};
 use crate::model::Model;
 use crate::numbers::{UNKNOWN, format_count, format_offset, pluralize};

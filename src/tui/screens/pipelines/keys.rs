@@ -1,7 +1,7 @@
 //! The keys of the Pipelines screen.
 
 use super::update;
-use crate::keymap::{KeyBinding, RequiredCapability, help_only_binding, key_binding, pause_hint_binding};
+use crate::key_binding::{KeyBinding, RequiredCapability, help_only_binding, key_binding, pause_hint_binding};
 use crate::screens::dismiss_or_show_cluster;
 
 /// The key bindings of this screen.

@@ -16,9 +16,10 @@ pub use state::{PipelineNode, PipelineSampleRequest, PipelineSampleState, Pipeli
 
 pub(crate) use update::{on_sample_reply, request_sample};
 
-use super::{Screen, ScreenSpec};
-use crate::keymap::{ScreenKeymap, key_binding};
+use super::ScreenSpec;
+use crate::key_binding::{ScreenKeymap, key_binding};
 use crate::layout::TimelineHeight;
+use crate::screen::Screen;
 
 /// How many samples the histories have: as many cells as a box shows.
 const SAMPLES: usize = 16;

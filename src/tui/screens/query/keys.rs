@@ -1,7 +1,7 @@
 //! The keys of the SQL editor.
 
 use super::update;
-use crate::keymap::{KeyBinding, help_only_binding, key_binding, pause_hint_binding};
+use crate::key_binding::{KeyBinding, help_only_binding, key_binding, pause_hint_binding};
 use crate::model::Model;
 
 /// The key bindings of this screen.

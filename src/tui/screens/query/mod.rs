@@ -12,7 +12,7 @@ pub use state::SqlScreen;
 pub(crate) use update::{open, open_and_run, open_saved_menu, run_saved};
 
 use super::ScreenSpec;
-use crate::keymap::ScreenKeymap;
+use crate::key_binding::ScreenKeymap;
 
 /// The parts of a screen; it has no tab of its own.
 pub const SPEC: ScreenSpec = ScreenSpec {

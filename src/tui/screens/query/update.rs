@@ -11,9 +11,11 @@ use crate::list::SelectionMove;
 use crate::model::Model;
 use crate::msg::Cmd;
 use crate::overlays::menu::MenuItem;
-use crate::screens::{MouseClick, Screen};
+use crate::screen::Screen;
+use crate::screens::MouseClick;
 use crate::text_input::{edit_input, insert_text};
-use crate::update::{changes, dismiss_notices, show_refusal, time};
+use crate::update::actions::{dismiss_notices, show_refusal};
+use crate::update::{changes, time};
 use kafkarium_observer::view::{TailRequest, TailStart};
 use tui_input::Input;
 

@@ -13,7 +13,7 @@
 
 use super::keys;
 use super::state::SqlScreen;
-use crate::keymap::ScreenKeymap;
+use crate::key_binding::ScreenKeymap;
 use crate::layout::ScreenLayout;
 use crate::list::{scroll_offset_for, visible_range};
 use crate::model::Model;

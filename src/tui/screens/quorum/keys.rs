@@ -1,13 +1,13 @@
 //! The keys of the Quorum screen.
 
 use super::update;
-use crate::keymap::{
-    CONSUME, CUT, KILL, KeyBinding, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, RequiredCapability, SUSPEND,
-    help_only_binding, hint_only_binding, key_binding, pause_hint_binding,
+use crate::key_binding::{
+    KeyBinding, RequiredCapability, help_only_binding, hint_only_binding, key_binding, pause_hint_binding,
 };
+use crate::keymap::{CONSUME, CUT, KILL, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND};
 use crate::model::Model;
 use crate::screens::dismiss_or_show_cluster;
-use crate::update::open_help;
+use crate::update::actions::open_help;
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[

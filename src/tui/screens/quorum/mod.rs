@@ -12,7 +12,7 @@ mod view;
 pub use state::QuorumScreen;
 
 use super::ScreenSpec;
-use crate::keymap::{ScreenKeymap, key_binding};
+use crate::key_binding::{ScreenKeymap, key_binding};
 
 /// The name, keys and handlers of the Quorum screen.
 pub const SPEC: ScreenSpec = ScreenSpec {

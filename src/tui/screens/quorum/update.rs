@@ -7,7 +7,8 @@ use crate::layout::ScreenLayout;
 use crate::list::SelectionMove;
 use crate::model::Model;
 use crate::msg::Cmd;
-use crate::screens::{MouseClick, Screen};
+use crate::screen::Screen;
+use crate::screens::MouseClick;
 use crate::update::changes;
 use kafkarium_observer::view::{BrokerId, BrokerState, QuorumRoleView};
 

@@ -16,7 +16,7 @@
 use super::metadata_logs::replica_glyph;
 use super::{keys, lists, metadata_logs};
 use crate::glyphs;
-use crate::keymap::ScreenKeymap;
+use crate::key_binding::ScreenKeymap;
 use crate::layout::{HeightBreakpoint, ScreenLayout};
 use crate::model::Model;
 use crate::numbers::{UNKNOWN, format_duration, format_offset};

@@ -1,9 +1,8 @@
 //! The keys of a topic's records.
 
 use super::update;
-use crate::keymap::{
-    CONSUME, KeyBinding, NEW_TOPIC, PRODUCE, RequiredCapability, help_only_binding, key_binding, pause_hint_binding,
-};
+use crate::key_binding::{KeyBinding, RequiredCapability, help_only_binding, key_binding, pause_hint_binding};
+use crate::keymap::{CONSUME, NEW_TOPIC, PRODUCE};
 
 /// The key bindings of this screen.
 pub(super) const KEYS: &[KeyBinding] = &[

@@ -13,7 +13,7 @@ pub(crate) use update::{on_view, open, rewrap_value};
 pub(super) use view::format_timestamp;
 
 use super::ScreenSpec;
-use crate::keymap::ScreenKeymap;
+use crate::key_binding::ScreenKeymap;
 
 /// The parts of a screen; it has no tab of its own.
 pub const SPEC: ScreenSpec = ScreenSpec {

@@ -13,7 +13,7 @@
 
 use super::keys;
 use super::state::{RecordFilterField, RecordsScreen, ValueLinesCache};
-use crate::keymap::ScreenKeymap;
+use crate::key_binding::ScreenKeymap;
 use crate::layout::{ScreenLayout, WidthBreakpoint};
 use crate::list::{index_at_row, visible_range};
 use crate::model::Model;

@@ -1,9 +1,8 @@
 //! The keys of the Topics screen.
 
 use super::update;
-use crate::keymap::{
-    KeyBinding, NEW_TOPIC, PRODUCE, RequiredCapability, help_only_binding, key_binding, pause_hint_binding,
-};
+use crate::key_binding::{KeyBinding, RequiredCapability, help_only_binding, key_binding, pause_hint_binding};
+use crate::keymap::{NEW_TOPIC, PRODUCE};
 use crate::model::Model;
 
 /// The key bindings of this screen.

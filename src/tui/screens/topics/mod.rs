@@ -8,8 +8,9 @@ mod view;
 
 pub use state::TopicsScreen;
 
-use super::{Screen, ScreenSpec};
-use crate::keymap::{ScreenKeymap, key_binding};
+use super::ScreenSpec;
+use crate::key_binding::{ScreenKeymap, key_binding};
+use crate::screen::Screen;
 use kafkarium_observer::view::TopicsViewRequest;
 
 /// The name, keys and handlers of the Topics screen.

@@ -9,8 +9,10 @@ use crate::list::SelectionMove;
 use crate::model::Model;
 use crate::msg::Cmd;
 use crate::overlays::{Dialog, form};
-use crate::screens::{MouseClick, Screen, cluster, query, records};
-use crate::update::{changes, dismiss_notices, open_new_topic_form, reject_if_read_only};
+use crate::screen::Screen;
+use crate::screens::{MouseClick, cluster, query, records};
+use crate::update::actions::{dismiss_notices, open_new_topic_form, reject_if_read_only};
+use crate::update::changes;
 use kafkarium_observer::view::{PartitionName, SettingSource, TopicDetail, TopicSort, TopicsView};
 use std::sync::Arc;
 

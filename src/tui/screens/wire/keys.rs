@@ -2,9 +2,8 @@
 
 use super::state::selected_message;
 use super::update;
-use crate::keymap::{
-    CONSUME, KeyBinding, NEW_TOPIC, PRODUCE, RequiredCapability, help_only_binding, key_binding, pause_hint_binding,
-};
+use crate::key_binding::{KeyBinding, RequiredCapability, help_only_binding, key_binding, pause_hint_binding};
+use crate::keymap::{CONSUME, NEW_TOPIC, PRODUCE};
 use crate::model::Model;
 
 /// The key bindings of this screen.

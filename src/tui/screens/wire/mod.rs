@@ -11,8 +11,9 @@ mod view;
 
 pub use state::WireScreen;
 
-use super::{Screen, ScreenSpec};
-use crate::keymap::{ScreenKeymap, key_binding};
+use super::ScreenSpec;
+use crate::key_binding::{ScreenKeymap, key_binding};
+use crate::screen::Screen;
 use kafkarium_observer::view::NetworkMessagesRequest;
 
 /// The name, keys and handlers of the Wire screen.

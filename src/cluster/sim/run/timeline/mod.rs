@@ -11,9 +11,11 @@
 //!
 //! Not here: the speed. The caller decides how much virtual time passes.
 
+pub mod execute;
+
 use crate::sim::check::InvariantViolation;
 use crate::sim::run::observer_feed::SimObserver;
-use crate::sim::run::{self, SimPhase, SimRun, execute};
+use crate::sim::run::{self, SimPhase, SimRun};
 use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_command::{BrokerCommand, Command, Reply, resolve_selector};
 use kafkarium_engine::panics::catch_expected;

@@ -3,7 +3,7 @@
 //!
 //! Invariants: the same state gives the same records. After going back in time it continues at the end of the logs.
 
-use crate::sim::run::execute::newest_image;
+use crate::sim::run::timeline::execute::newest_image;
 use crate::sim::world::World;
 use kafkarium_client::consumer::ConsumerRecord;
 use kafkarium_client::metadata::TopicPartition;
