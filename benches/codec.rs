@@ -11,7 +11,7 @@ use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::codec::{self, Request, RequestHeader, Response};
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::fetch::{FetchReply, FetchReplyPartition, FetchReplyTopic};
+use kafkarium_protocol::fetch::{ClientFetchResponse, FetchReplyPartition, FetchReplyTopic};
 use kafkarium_protocol::ids::TopicId;
 use kafkarium_protocol::records::BatchBuilder;
 use kafkarium_protocol::{schema, walk};
@@ -50,7 +50,7 @@ fn produce_frame(partitions: usize) -> Bytes {
     frame.to_bytes().slice(4..)
 }
 
-fn fetch_reply(partitions: usize) -> FetchReply {
+fn fetch_reply(partitions: usize) -> ClientFetchResponse {
     let batch = batch();
     let partition = |index: usize| FetchReplyPartition {
         high_watermark: 9,
@@ -59,7 +59,7 @@ fn fetch_reply(partitions: usize) -> FetchReply {
     };
     let partitions = (0..partitions).map(partition).collect();
     let topic = FetchReplyTopic { name: String::new(), id: TopicId(uuid::Uuid::from_u128(7)), partitions };
-    FetchReply {
+    ClientFetchResponse {
         error: ErrorCode::None,
         session_id: 3,
         topics: vec![topic],

@@ -12,7 +12,7 @@ use kafka_protocol::messages::produce_response::{PartitionProduceResponse, Topic
 use kafka_protocol::messages::{ProduceRequest, ProduceResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_engine::config::TopicConfig;
-use kafkarium_engine::io::{BrokerSeqCounters, Ctx, LogReader};
+use kafkarium_engine::io::{Ctx, LogReader, WriteAndEventCounters};
 use kafkarium_engine::log::PartitionLog;
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::{Instant, WallTime};
@@ -21,7 +21,7 @@ use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::codec::{self, Request, RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, LogId, PartitionId, TopicId};
 use kafkarium_protocol::records::{BatchBuilder, Compression};
-use kafkarium_storage::{BrokerStore, Durability, StoreEvent, StoreOptions};
+use kafkarium_storage::{BrokerStore, Durability, StorageThreadEvent, StoreOptions};
 use std::sync::mpsc::{Receiver, channel};
 use std::sync::{Arc, Mutex};
 
@@ -94,7 +94,7 @@ fn run(frame: &Bytes, count: usize, validate: bool) -> f64 {
     let notify = Arc::new(move |note| drop(sender.lock().expect("not poisoned").send(note)));
     let options = StoreOptions { durability: Durability::Process, ..StoreOptions::default() };
     let mut store = BrokerStore::open(directory.path(), options, notify).expect("opens");
-    let (mut random, mut sequences, config) = (Prng::new(1), BrokerSeqCounters::default(), TopicConfig::default());
+    let (mut random, mut sequences, config) = (Prng::new(1), WriteAndEventCounters::default(), TopicConfig::default());
     let mut out = Vec::new();
     let (mut persisted, mut bytes) = (0, 0);
     let start = cpu_seconds();
@@ -131,11 +131,11 @@ fn run(frame: &Bytes, count: usize, validate: bool) -> f64 {
     cpu_seconds() - start
 }
 
-fn wait_for_note(notes: &Receiver<StoreEvent>, persisted: &mut u64) {
+fn wait_for_note(notes: &Receiver<StorageThreadEvent>, persisted: &mut u64) {
     match notes.recv().expect("the store lives") {
-        StoreEvent::Persisted { seq } => *persisted = (*persisted).max(seq),
-        StoreEvent::HasCapacity => {}
-        StoreEvent::Failed { reason } => panic!("{reason}"),
+        StorageThreadEvent::Persisted { seq } => *persisted = (*persisted).max(seq),
+        StorageThreadEvent::HasCapacity => {}
+        StorageThreadEvent::Failed { reason } => panic!("{reason}"),
     }
 }
 

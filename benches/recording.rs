@@ -5,7 +5,7 @@
 mod feed;
 
 use feed::SnapshotFeed;
-use kafkarium_observer::observation::recorder::{FRAME_INTERVAL_MS, StateRecorder};
+use kafkarium_observer::observation::recorder::{ClusterStateRecorder, FRAME_INTERVAL_MS};
 use kafkarium_observer::view::ViewRequest;
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::sync::atomic::{AtomicIsize, Ordering};
@@ -59,7 +59,7 @@ fn micros(time: Duration) -> f64 {
 fn main() {
     for (brokers, partitions, busy) in [(5, 28, 28), (3, 64, 14), (5, 100, 100), (5, 600, 600), (9, 10_000, 500)] {
         let before = HELD.load(Ordering::Relaxed);
-        let (mut feed, mut recorder) = (SnapshotFeed::new(brokers, partitions, busy), StateRecorder::default());
+        let (mut feed, mut recorder) = (SnapshotFeed::new(brokers, partitions, busy), ClusterStateRecorder::default());
         let mut taken = Vec::new();
         for _ in 0..FRAMES {
             feed.advance(FRAME_INTERVAL_MS);

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use kafkarium_engine::io::{LogReader, LogStore, StorageOp};
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::ids::{LogId, PartitionId, TopicId};
-use kafkarium_storage::{BrokerStore, Durability, MemoryStore, StoreEvent, StoreOptions};
+use kafkarium_storage::{BrokerStore, Durability, MemoryStore, StorageThreadEvent, StoreOptions};
 use std::sync::mpsc::{Receiver, channel};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -82,11 +82,11 @@ fn write(durability: Durability, directory: &std::path::Path, body: &Bytes, coun
     drop(store.close().expect("closes"));
 }
 
-fn wait_for_note(notes: &Receiver<StoreEvent>, persisted: &mut u64) {
+fn wait_for_note(notes: &Receiver<StorageThreadEvent>, persisted: &mut u64) {
     match notes.recv().expect("the store lives") {
-        StoreEvent::Persisted { seq } => *persisted = (*persisted).max(seq),
-        StoreEvent::HasCapacity => {}
-        StoreEvent::Failed { reason } => panic!("{reason}"),
+        StorageThreadEvent::Persisted { seq } => *persisted = (*persisted).max(seq),
+        StorageThreadEvent::HasCapacity => {}
+        StorageThreadEvent::Failed { reason } => panic!("{reason}"),
     }
 }
 

@@ -16,14 +16,15 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::RequestTarget;
-use kafkarium_client::metadata::MetadataCache;
+use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_command::access::{
     AclChangeArgs, AclJson, AclOperations, AclResource, AclResourceFilter, resource_type_name,
 };
 use kafkarium_command::values::format_counted_noun;
 use kafkarium_command::{AclCommand, Reply};
 use kafkarium_engine::access::acl::{
-    AccessConfig, Acl, AclDecision, AclIndex, AclSubject, Operation, PatternType, Permission, ResourceType, WILDCARD,
+    Acl, AclDecision, AclIndex, AclPrincipalAndHost, BrokerAuthConfig, Operation, PatternType, Permission,
+    ResourceType, WILDCARD,
 };
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
@@ -154,7 +155,7 @@ fn list(
 /// The authorizer's settings that decide access besides the ACLs, as far as the cluster reports them.
 #[derive(Debug, Default)]
 struct AuthorizerConfig {
-    settings: AccessConfig,
+    settings: BrokerAuthConfig,
     /// What the cluster does not report, a sentence each.
     unreported: Vec<String>,
 }
@@ -177,7 +178,7 @@ impl AuthorizerConfig {
     }
 
     fn fetch(transport: &mut dyn Transport) -> Result<AuthorizerConfig, AdminError> {
-        let brokers = match transport.send(RequestTarget::Any, MetadataCache::build_request(Some(&[]), false)) {
+        let brokers = match transport.send(RequestTarget::Any, ClientMetadataCache::build_request(Some(&[]), false)) {
             Ok(Response::Metadata(response)) => response.brokers,
             Ok(_) => Vec::new(),
             Err(decision_reason) => return Err(AdminError::no_response(decision_reason)),
@@ -202,7 +203,7 @@ impl AuthorizerConfig {
     /// Reads a setting. Kafka's brokers hide the values of authorizers' settings.
     fn apply_config(&mut self, name: &str, value: Option<&str>) {
         match (name, value) {
-            (SUPER_USERS, Some(value)) => match AccessConfig::parse_super_users(value) {
+            (SUPER_USERS, Some(value)) => match BrokerAuthConfig::parse_super_users(value) {
                 Ok(users) => self.settings.super_users = users,
                 Err(decision_reason) => {
                     self.unreported.push(format!("{SUPER_USERS} cannot be read: {decision_reason}"))
@@ -258,8 +259,9 @@ fn explain(query: AccessQuery<'_>, transport: &mut dyn Transport) -> Result<Repl
     let hosts = found.acls.iter().map(|acl| acl.host.clone()).filter(|named| host.is_none() && named != WILDCARD);
     let hosts: BTreeSet<String> = hosts.collect();
     let acls: AclIndex = found.acls.into_iter().collect();
-    let decide =
-        |host| acls.authorize(&settings, AclSubject { principal, host }, operation, (resource.kind, &resource.name));
+    let decide = |host| {
+        acls.authorize(&settings, AclPrincipalAndHost { principal, host }, operation, (resource.kind, &resource.name))
+    };
     let decision = decide(host.unwrap_or(UNKNOWN_HOST));
     // Without an address, each address in the ACLs gets its own result.
     let others = hosts.iter().map(|host| (host, decide(host)));

@@ -25,12 +25,12 @@ pub mod transactions;
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::MetadataResponse;
 use kafka_protocol::protocol::StrBytes;
-use kafkarium_client::metadata::MetadataCache;
+use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_client::{RequestError, RequestErrorKind, RequestTarget};
 use kafkarium_command::values::format_counted_noun;
 use kafkarium_command::{
     Command, ConfigCommand, ElectCommand, QuorumCommand, ReassignCommand, Reply, ScramUserCommand, TopicCommand,
-    UserCommand,
+    UserAccountCommand,
 };
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
@@ -115,7 +115,7 @@ pub fn run(command: &Command, transport: &mut dyn Transport) -> Option<Reply> {
         Command::Group(command) => return Some(groups::run(command, transport)),
         Command::Transaction(command) => return Some(transactions::run(command, transport)),
         Command::Acl(command) => return Some(acls::run(command, transport)),
-        Command::User(UserCommand::Scram(command)) => return Some(transport.run_scram_command(command)),
+        Command::User(UserAccountCommand::Scram(command)) => return Some(transport.run_scram_command(command)),
         Command::Quota(command) => return Some(quotas::run(command, transport)),
         _ => return None,
     };
@@ -241,7 +241,7 @@ use send_request;
 /// Metadata of one topic, or of all.
 fn fetch_metadata(topic: Option<&str>, transport: &mut dyn Transport) -> Result<MetadataResponse, AdminError> {
     let names = topic.map(|name| vec![name.to_owned()]);
-    match transport.send(RequestTarget::Any, MetadataCache::build_request(names.as_deref(), false)) {
+    match transport.send(RequestTarget::Any, ClientMetadataCache::build_request(names.as_deref(), false)) {
         Ok(Response::Metadata(response)) => Ok(response),
         Ok(_) => Err(AdminError::new("the answer to Metadata is of another kind")),
         Err(reason) => Err(AdminError::no_response(reason)),

@@ -9,7 +9,7 @@ use super::Transport;
 use kafka_protocol::messages::GroupId;
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::RequestTarget;
-use kafkarium_client::metadata::MetadataCache;
+use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use std::fmt;
@@ -19,7 +19,7 @@ const OPERATIONS_OMITTED: i32 = i32::MIN;
 
 /// The resource of a right.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum ProtectedResource {
+pub enum RequiredAclResource {
     Topic(String),
     Group(String),
     /// The cluster itself.
@@ -27,44 +27,44 @@ pub enum ProtectedResource {
     TransactionalId(String),
 }
 
-impl fmt::Display for ProtectedResource {
+impl fmt::Display for RequiredAclResource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            ProtectedResource::Topic(name) => write!(f, "the topic {name}"),
-            ProtectedResource::Group(name) => write!(f, "the group {name}"),
-            ProtectedResource::Cluster => f.write_str("the cluster"),
-            ProtectedResource::TransactionalId(name) => write!(f, "the transactional id {name}"),
+            RequiredAclResource::Topic(name) => write!(f, "the topic {name}"),
+            RequiredAclResource::Group(name) => write!(f, "the group {name}"),
+            RequiredAclResource::Cluster => f.write_str("the cluster"),
+            RequiredAclResource::TransactionalId(name) => write!(f, "the transactional id {name}"),
         }
     }
 }
 
-impl ProtectedResource {
+impl RequiredAclResource {
     /// The options of `kafka-acls.sh` for it.
     pub fn kafka_acls_options(&self) -> String {
         match self {
-            ProtectedResource::Topic(name) => format!("--topic {}", shell_quote(name)),
-            ProtectedResource::Group(name) => format!("--group {}", shell_quote(name)),
-            ProtectedResource::Cluster => "--cluster".to_owned(),
-            ProtectedResource::TransactionalId(name) => format!("--transactional-id {}", shell_quote(name)),
+            RequiredAclResource::Topic(name) => format!("--topic {}", shell_quote(name)),
+            RequiredAclResource::Group(name) => format!("--group {}", shell_quote(name)),
+            RequiredAclResource::Cluster => "--cluster".to_owned(),
+            RequiredAclResource::TransactionalId(name) => format!("--transactional-id {}", shell_quote(name)),
         }
     }
 
     fn name(&self) -> &str {
         match self {
-            ProtectedResource::Topic(name)
-            | ProtectedResource::Group(name)
-            | ProtectedResource::TransactionalId(name) => name,
-            ProtectedResource::Cluster => "",
+            RequiredAclResource::Topic(name)
+            | RequiredAclResource::Group(name)
+            | RequiredAclResource::TransactionalId(name) => name,
+            RequiredAclResource::Cluster => "",
         }
     }
 
     /// Kafka's error code for a missing right on it.
     pub fn authorization_error(&self) -> ErrorCode {
         match self {
-            ProtectedResource::Topic(_) => ErrorCode::TopicAuthorizationFailed,
-            ProtectedResource::Group(_) => ErrorCode::GroupAuthorizationFailed,
-            ProtectedResource::Cluster => ErrorCode::ClusterAuthorizationFailed,
-            ProtectedResource::TransactionalId(_) => ErrorCode::TransactionalIdAuthorizationFailed,
+            RequiredAclResource::Topic(_) => ErrorCode::TopicAuthorizationFailed,
+            RequiredAclResource::Group(_) => ErrorCode::GroupAuthorizationFailed,
+            RequiredAclResource::Cluster => ErrorCode::ClusterAuthorizationFailed,
+            RequiredAclResource::TransactionalId(_) => ErrorCode::TransactionalIdAuthorizationFailed,
         }
     }
 }
@@ -94,25 +94,25 @@ pub fn is_authorization_error(error: ErrorCode) -> bool {
 pub struct RequiredAcl {
     /// The operation, as Kafka's tools call it.
     pub operation: &'static str,
-    pub resource: ProtectedResource,
+    pub resource: RequiredAclResource,
 }
 
 impl RequiredAcl {
-    pub fn new(operation: &'static str, resource: ProtectedResource) -> RequiredAcl {
+    pub fn new(operation: &'static str, resource: RequiredAclResource) -> RequiredAcl {
         RequiredAcl { operation, resource }
     }
 
     pub fn topic_write(topic: &str) -> RequiredAcl {
-        RequiredAcl::new("Write", ProtectedResource::Topic(topic.to_owned()))
+        RequiredAcl::new("Write", RequiredAclResource::Topic(topic.to_owned()))
     }
 
     pub fn topic_read(topic: &str) -> RequiredAcl {
-        RequiredAcl::new("Read", ProtectedResource::Topic(topic.to_owned()))
+        RequiredAcl::new("Read", RequiredAclResource::Topic(topic.to_owned()))
     }
 
     /// The right to read as a member of a group.
     pub fn group_read(group: &str) -> RequiredAcl {
-        RequiredAcl::new("Read", ProtectedResource::Group(group.to_owned()))
+        RequiredAcl::new("Read", RequiredAclResource::Group(group.to_owned()))
     }
 }
 
@@ -124,15 +124,15 @@ impl fmt::Display for RequiredAcl {
 
 pub fn required_acls(request: &Request) -> Vec<RequiredAcl> {
     let topic = |operation: &'static str| {
-        move |name: &str| RequiredAcl::new(operation, ProtectedResource::Topic(name.to_owned()))
+        move |name: &str| RequiredAcl::new(operation, RequiredAclResource::Topic(name.to_owned()))
     };
     let group = |operation: &'static str, name: &str| {
-        vec![RequiredAcl::new(operation, ProtectedResource::Group(name.to_owned()))]
+        vec![RequiredAcl::new(operation, RequiredAclResource::Group(name.to_owned()))]
     };
     let describe_groups = |ids: &[GroupId]| ids.iter().flat_map(|name| group("Describe", name)).collect();
-    let cluster = |operation: &'static str| vec![RequiredAcl::new(operation, ProtectedResource::Cluster)];
+    let cluster = |operation: &'static str| vec![RequiredAcl::new(operation, RequiredAclResource::Cluster)];
     let id = |operation: &'static str, name: &str| {
-        RequiredAcl::new(operation, ProtectedResource::TransactionalId(name.to_owned()))
+        RequiredAcl::new(operation, RequiredAclResource::TransactionalId(name.to_owned()))
     };
     match request {
         Request::Metadata(body) => {
@@ -179,7 +179,7 @@ pub fn required_acls(request: &Request) -> Vec<RequiredAcl> {
         Request::Heartbeat(body) => group("Read", &body.group_id),
         Request::FindCoordinator(body) => {
             let right = |name: &StrBytes| match body.key_type {
-                0 => RequiredAcl::new("Describe", ProtectedResource::Group(name.to_string())),
+                0 => RequiredAcl::new("Describe", RequiredAclResource::Group(name.to_string())),
                 _ => id("Describe", name),
             };
             body.coordinator_keys.iter().map(right).collect()
@@ -215,11 +215,11 @@ fn required_cluster_operation(request: &Request) -> Option<&'static str> {
 }
 
 /// The resource of settings, by Kafka's number for its type.
-fn config_resource(kind: i8, name: &str) -> ProtectedResource {
+fn config_resource(kind: i8, name: &str) -> RequiredAclResource {
     match kind {
-        super::configs::TOPIC => ProtectedResource::Topic(name.to_owned()),
-        super::configs::GROUP => ProtectedResource::Group(name.to_owned()),
-        _ => ProtectedResource::Cluster,
+        super::configs::TOPIC => RequiredAclResource::Topic(name.to_owned()),
+        super::configs::GROUP => RequiredAclResource::Group(name.to_owned()),
+        _ => RequiredAclResource::Cluster,
     }
 }
 
@@ -245,7 +245,7 @@ pub fn mentions_denial(message: &str) -> bool {
 /// The first of these rights on topics that the cluster reports as missing (KIP-430). `None`: we have all, or it does not report them.
 pub fn find_missing_acl(rights: Vec<RequiredAcl>, transport: &mut dyn Transport) -> Option<RequiredAcl> {
     let names: Vec<String> = rights.iter().map(|right| right.resource.name().to_owned()).collect();
-    let Request::Metadata(request) = MetadataCache::build_request(Some(&names), false) else { return None };
+    let Request::Metadata(request) = ClientMetadataCache::build_request(Some(&names), false) else { return None };
     let request = Request::Metadata(request.with_include_topic_authorized_operations(true));
     let Ok(Response::Metadata(response)) = transport.send(RequestTarget::Any, request) else { return None };
     let may = |right: &RequiredAcl| {

@@ -5,8 +5,10 @@
 //! is sent next. After a connection error all requests are repeated, as Kafka's admin client finds the leader again.
 
 use super::{Transport, run};
-use kafkarium_client::metadata::MetadataCache;
-use kafkarium_client::{Client, OutgoingRequest, PollOutput, RequestError, RequestResult, RequestTarget};
+use kafkarium_client::metadata::ClientMetadataCache;
+use kafkarium_client::{
+    Client, ClientRequestResult, ClientStateMachineOutput, OutgoingRequest, RequestError, RequestTarget,
+};
 use kafkarium_command::{Command, Reply};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::BrokerId;
@@ -19,7 +21,7 @@ const PAUSE_MS_MIN: u64 = 100;
 
 /// A past event of the command.
 #[derive(Debug, Clone)]
-enum CompletedAdminStep {
+enum CompletedAdminCommandStep {
     Response(Box<Response>),
     Waited,
 }
@@ -32,17 +34,17 @@ enum PendingAdminStep {
 }
 
 /// Replays the past events, and stops after the last one.
-struct ReplayTransport<'a> {
-    steps: std::slice::Iter<'a, CompletedAdminStep>,
+struct AdminReplayTransport<'a> {
+    steps: std::slice::Iter<'a, CompletedAdminCommandStep>,
     next_action: Option<PendingAdminStep>,
     has_time: bool,
 }
 
-impl Transport for ReplayTransport<'_> {
+impl Transport for AdminReplayTransport<'_> {
     fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, RequestError> {
         match self.steps.next() {
-            Some(CompletedAdminStep::Response(response)) => return Ok((**response).clone()),
-            Some(CompletedAdminStep::Waited) => panic!("the same responses lead to the same requests"),
+            Some(CompletedAdminCommandStep::Response(response)) => return Ok((**response).clone()),
+            Some(CompletedAdminCommandStep::Waited) => panic!("the same responses lead to the same requests"),
             None => _ = self.next_action.get_or_insert(PendingAdminStep::Send(to, Box::new(request))),
         }
         Err(RequestError::connection_failed("the request is not sent yet"))
@@ -82,7 +84,7 @@ impl AdminOperation for Command {
 #[derive(Debug, Clone)]
 pub struct AdminRunner<D: AdminOperation = Command> {
     operation: D,
-    steps: Vec<CompletedAdminStep>,
+    steps: Vec<CompletedAdminCommandStep>,
     deadline_ms: u64,
     not_before_ms: u64,
     request_id: u64,
@@ -119,8 +121,11 @@ impl<D: AdminOperation> AdminRunner<D> {
 }
 
 impl<D: AdminOperation> Client for AdminRunner<D> {
-    fn poll(&mut self, now_ms: u64) -> PollOutput {
-        let mut output = PollOutput { addresses: std::mem::take(&mut self.addresses), ..PollOutput::default() };
+    fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
+        let mut output = ClientStateMachineOutput {
+            addresses: std::mem::take(&mut self.addresses),
+            ..ClientStateMachineOutput::default()
+        };
         if self.reply.is_some() || self.is_in_flight {
             return output;
         }
@@ -129,7 +134,7 @@ impl<D: AdminOperation> Client for AdminRunner<D> {
             return output;
         }
         let has_time = now_ms < self.deadline_ms;
-        let mut replay = ReplayTransport { steps: self.steps.iter(), next_action: None, has_time };
+        let mut replay = AdminReplayTransport { steps: self.steps.iter(), next_action: None, has_time };
         let reply = self.operation.execute(&mut replay);
         match replay.next_action {
             None => self.reply = Some(reply),
@@ -141,7 +146,7 @@ impl<D: AdminOperation> Client for AdminRunner<D> {
             }
             Some(PendingAdminStep::Pause(pause)) => {
                 let pause_ms = u64::try_from(pause.as_millis()).unwrap_or(PAUSE_MS_MIN).max(PAUSE_MS_MIN);
-                self.steps.push(CompletedAdminStep::Waited);
+                self.steps.push(CompletedAdminCommandStep::Waited);
                 self.not_before_ms = now_ms + pause_ms;
                 output.wake_at(self.not_before_ms);
             }
@@ -149,19 +154,19 @@ impl<D: AdminOperation> Client for AdminRunner<D> {
         output
     }
 
-    fn on_result(&mut self, now_ms: u64, request_id: u64, result: RequestResult) {
+    fn on_result(&mut self, now_ms: u64, request_id: u64, result: ClientRequestResult) {
         if request_id != self.request_id || !std::mem::take(&mut self.is_in_flight) {
             return;
         }
         match result {
-            RequestResult::Response(response) => {
-                self.addresses = MetadataCache::default().update(&response);
-                self.steps.push(CompletedAdminStep::Response(response));
+            ClientRequestResult::Response(response) => {
+                self.addresses = ClientMetadataCache::default().update(&response);
+                self.steps.push(CompletedAdminCommandStep::Response(response));
             }
-            RequestResult::Failed(reason) if now_ms >= self.deadline_ms => {
+            ClientRequestResult::Failed(reason) if now_ms >= self.deadline_ms => {
                 self.reply = Some(self.operation.failure_outcome(reason.message))
             }
-            RequestResult::Failed(_) => {
+            ClientRequestResult::Failed(_) => {
                 self.steps.clear();
                 self.not_before_ms = now_ms + PAUSE_MS_MIN;
             }

@@ -11,7 +11,7 @@ use kafka_protocol::messages::list_offsets_response::{ListOffsetsPartitionRespon
 use kafka_protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
 use kafka_protocol::messages::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
 use kafka_protocol::messages::{BrokerId, *};
-use kafkarium_client::{Client, RequestError, RequestResult};
+use kafkarium_client::{Client, ClientRequestResult, RequestError};
 use kafkarium_command::parse_line;
 use serde_json::{Value, json};
 use std::collections::VecDeque;
@@ -270,7 +270,7 @@ fn a_polled_command_has_the_same_requests_and_output() {
     let part = DeleteRecordsPartitionResult::default().with_partition_index(1).with_low_watermark(40);
     let topic = DeleteRecordsTopicResult::default().with_partitions(vec![part]);
     let deleted = Response::DeleteRecords(DeleteRecordsResponse::default().with_topics(vec![topic]));
-    let respond = |response| RequestResult::Response(Box::new(response));
+    let respond = |response| ClientRequestResult::Response(Box::new(response));
     let leader = |id| RequestTarget::Broker(kafkarium_protocol::ids::BrokerId(id));
     let mut runner =
         AdminRunner::new(parse_line("topic delete-records orders-1 --before 40").expect("a command"), 7, 5_000);
@@ -278,7 +278,7 @@ fn a_polled_command_has_the_same_requests_and_output() {
     let mut ends = vec![
         (RequestTarget::Any, respond(orders_metadata(-1))),
         (RequestTarget::Any, respond(orders_metadata(2))),
-        (leader(2), RequestResult::Failed(RequestError::connection_failed("connection reset"))),
+        (leader(2), ClientRequestResult::Failed(RequestError::connection_failed("connection reset"))),
         // Another may lead now: all requests are repeated.
         (RequestTarget::Any, respond(orders_metadata(3))),
         (leader(3), respond(deleted)),
@@ -304,10 +304,9 @@ fn a_polled_command_ends_at_its_deadline() {
     while runner.reply.is_none() {
         let output = runner.poll(now_ms);
         now_ms = output.wake_at_ms.unwrap_or(now_ms);
-        output
-            .requests
-            .into_iter()
-            .for_each(|call| runner.on_result(now_ms, call.id, RequestResult::Response(Box::new(orders_metadata(-1)))));
+        output.requests.into_iter().for_each(|call| {
+            runner.on_result(now_ms, call.id, ClientRequestResult::Response(Box::new(orders_metadata(-1))))
+        });
     }
     assert_eq!(expect_failure(runner.reply.expect("it has ended")), "orders-1: LEADER_NOT_AVAILABLE");
     assert!((5_000..5_200).contains(&now_ms));

@@ -50,7 +50,7 @@ const EXCLUDED_CONFIGS: [&str; 5] = [
 
 /// The id, broker count and topics of a cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ClusterInfo {
+pub struct TopicCopyClusterInfo {
     /// Its id, if it reports one.
     pub id: Option<String>,
     pub broker_count: usize,
@@ -97,11 +97,11 @@ fn retry_or_explain<T>(
 ///
 /// # Errors
 /// Why they are unknown.
-pub fn describe_cluster(transport: &mut dyn Transport) -> Result<ClusterInfo, String> {
+pub fn describe_cluster(transport: &mut dyn Transport) -> Result<TopicCopyClusterInfo, String> {
     retry_or_explain(transport, |transport| fetch_metadata(None, transport)).map(to_cluster_info)
 }
 
-fn to_cluster_info(response: m::MetadataResponse) -> ClusterInfo {
+fn to_cluster_info(response: m::MetadataResponse) -> TopicCopyClusterInfo {
     let topic = |topic: m::metadata_response::MetadataResponseTopic| {
         let leader = |id: m::BrokerId| (id.0 >= 0).then_some(id.0);
         let leaders = topic.partitions.iter().map(|part| (part.partition_index, leader(part.leader_id)));
@@ -113,7 +113,7 @@ fn to_cluster_info(response: m::MetadataResponse) -> ClusterInfo {
         };
         Some((topic.name?.0.to_string(), found))
     };
-    ClusterInfo {
+    TopicCopyClusterInfo {
         id: response.cluster_id.map(|id| id.to_string()).filter(|id| !id.is_empty()),
         broker_count: response.brokers.len(),
         topics: response.topics.into_iter().filter_map(topic).collect(),

@@ -20,7 +20,7 @@ use kafka_protocol::messages::{
     BrokerId as WireBrokerId, CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest, ListOffsetsRequest,
 };
 use kafkarium_client::RequestTarget;
-use kafkarium_client::metadata::{MetadataCache, to_topic_name};
+use kafkarium_client::metadata::{ClientMetadataCache, to_topic_name};
 use kafkarium_command::values::{KeyValueArg, ReplicaAssignment};
 use kafkarium_command::{ConfigEntity, PartitionArg, Reply};
 use kafkarium_protocol::codec::{Request, Response};
@@ -159,7 +159,7 @@ fn fetch_per_partition<T>(
     transport: &mut dyn Transport,
     extract: impl Fn(&MetadataResponsePartition) -> Option<T>,
 ) -> Result<BTreeMap<PartitionArg, T>, AdminError> {
-    let request = MetadataCache::build_request(Some(names), false);
+    let request = ClientMetadataCache::build_request(Some(names), false);
     let Request::Metadata(request) = request else { return Ok(BTreeMap::new()) };
     let response = send_request!(transport, RequestTarget::Any, Metadata, request)?;
     let mut found = BTreeMap::new();

@@ -2,7 +2,7 @@
 //!
 //! Not here: the requests to the cluster (`hosts::attached`) and the connection (`connection`).
 
-use super::buffered_output::BackgroundWriter;
+use super::buffered_output::BackgroundOutputWriter;
 use super::cluster_prompt;
 use super::connection::ConnectionArgs;
 use super::console::ConsoleArgs;
@@ -159,7 +159,7 @@ pub fn reply_text(reply: &Reply) -> String {
 
 /// Prints the cluster's status, then each event, until the process is asked to end.
 fn follow_events(cluster: &AttachedCluster, http: Option<String>, shutdown: &Arc<AtomicBool>) -> CliResult {
-    let mut stdout = BackgroundWriter::spawn(escape::stdout(), Arc::clone(shutdown))?;
+    let mut stdout = BackgroundOutputWriter::spawn(escape::stdout(), Arc::clone(shutdown))?;
     let (_, reply) = cluster.status();
     let status = if let Reply::Done { data, .. } = reply { data } else { Value::Null };
     let mut first = json!({ "event": "attached", "status": status });

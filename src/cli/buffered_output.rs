@@ -17,7 +17,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const DRAIN_TIMEOUT: Duration = Duration::from_millis(300);
 
 #[derive(Default)]
-struct OutputBuffer {
+struct PendingCliOutput {
     pending: Vec<u8>,
     is_writing: bool,
     /// Why nothing can be written any more.
@@ -27,36 +27,36 @@ struct OutputBuffer {
 
 #[derive(Default)]
 struct SharedOutputBuffer {
-    state: Mutex<OutputBuffer>,
+    state: Mutex<PendingCliOutput>,
     changed: Condvar,
 }
 
 impl SharedOutputBuffer {
-    fn lock(&self) -> MutexGuard<'_, OutputBuffer> {
+    fn lock(&self) -> MutexGuard<'_, PendingCliOutput> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn wait<'a>(&self, state: MutexGuard<'a, OutputBuffer>, time: Duration) -> MutexGuard<'a, OutputBuffer> {
+    fn wait<'a>(&self, state: MutexGuard<'a, PendingCliOutput>, time: Duration) -> MutexGuard<'a, PendingCliOutput> {
         self.changed.wait_timeout(state, time).unwrap_or_else(PoisonError::into_inner).0
     }
 }
 
 /// A writer with a buffer and a thread of its own, so that a full pipe cannot keep the process from ending.
-pub struct BackgroundWriter {
+pub struct BackgroundOutputWriter {
     shared: Arc<SharedOutputBuffer>,
     shutdown: Arc<AtomicBool>,
 }
 
-impl BackgroundWriter {
+impl BackgroundOutputWriter {
     /// Writes what it is given to `out`, until `shutdown`.
     ///
     /// # Errors
     /// If the operating system gives no thread.
-    pub fn spawn(out: impl Write + Send + 'static, shutdown: Arc<AtomicBool>) -> io::Result<BackgroundWriter> {
+    pub fn spawn(out: impl Write + Send + 'static, shutdown: Arc<AtomicBool>) -> io::Result<BackgroundOutputWriter> {
         let shared = Arc::<SharedOutputBuffer>::default();
         let writing = Arc::clone(&shared);
         std::thread::Builder::new().name("output".to_owned()).spawn(move || write_loop(&writing, out))?;
-        Ok(BackgroundWriter { shared, shutdown })
+        Ok(BackgroundOutputWriter { shared, shutdown })
     }
 
     /// Whether something can be written at once. False when the pipe is closed.
@@ -98,7 +98,7 @@ fn write_loop(shared: &SharedOutputBuffer, mut out: impl Write) {
     }
 }
 
-impl Write for BackgroundWriter {
+impl Write for BackgroundOutputWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let mut state = self.shared.lock();
         while state.error.is_none() && state.pending.len() >= BUFFER_MAX {
@@ -121,7 +121,7 @@ impl Write for BackgroundWriter {
     }
 }
 
-impl Drop for BackgroundWriter {
+impl Drop for BackgroundOutputWriter {
     fn drop(&mut self) {
         let until = Instant::now() + DRAIN_TIMEOUT;
         let mut state = self.shared.lock();
@@ -146,7 +146,7 @@ mod tests {
     #[test]
     fn all_output_arrives() {
         let (ours, mut theirs) = UnixStream::pair().expect("a pair of sockets");
-        let mut output = BackgroundWriter::spawn(ours, Arc::default()).expect("a thread");
+        let mut output = BackgroundOutputWriter::spawn(ours, Arc::default()).expect("a thread");
         let reading = std::thread::spawn(move || {
             let mut read = Vec::new();
             theirs.read_to_end(&mut read).map(|_| read)
@@ -163,7 +163,7 @@ mod tests {
     fn an_ending_process_does_not_wait_for_a_reader() {
         let (ours, theirs) = UnixStream::pair().expect("a pair of sockets");
         let shutdown = Arc::new(AtomicBool::new(false));
-        let mut output = BackgroundWriter::spawn(ours, Arc::clone(&shutdown)).expect("a thread");
+        let mut output = BackgroundOutputWriter::spawn(ours, Arc::clone(&shutdown)).expect("a thread");
         while output.has_capacity() {
             output.write_all(&[b'x'; 100_000]).expect("kept");
         }
@@ -177,7 +177,7 @@ mod tests {
     fn a_closed_pipe_is_reported() {
         let (ours, theirs) = UnixStream::pair().expect("a pair of sockets");
         drop(theirs);
-        let mut output = BackgroundWriter::spawn(ours, Arc::default()).expect("a thread");
+        let mut output = BackgroundOutputWriter::spawn(ours, Arc::default()).expect("a thread");
         let kind = loop {
             if let Err(error) = output.write_all(b"x") {
                 break error.kind();

@@ -7,8 +7,8 @@ use super::exit::{CliError, CliResult, ExitStatus};
 use super::output::{self, OutputFormat};
 use clap::{Args, Subcommand};
 use kafkarium_command::values::KeyValueArg;
-use kafkarium_net::client_config::ConnectOverrides;
-use kafkarium_net::client_config::clusters::{self, ClusterEntry};
+use kafkarium_net::client_config::ClientConfigOverrides;
+use kafkarium_net::client_config::clusters::{self, ClustersFileEntry};
 use kafkarium_net::connection_check::{self, ConnectionCheckStep};
 use serde_json::json;
 
@@ -27,7 +27,7 @@ pub struct ClustersArgs {
 #[derive(Debug, Subcommand)]
 enum ClustersSubcommand {
     /// Add a name for a cluster
-    Add(ClusterAddArgs),
+    Add(AddSavedClusterArgs),
     /// List the names
     List,
     /// Test the connection, and report which step fails: name, port, TLS, login, version, rights or brokers
@@ -40,7 +40,7 @@ enum ClustersSubcommand {
 }
 
 #[derive(Debug, Args)]
-struct ClusterAddArgs {
+struct AddSavedClusterArgs {
     /// The new name
     name: String,
     #[command(flatten)]
@@ -73,7 +73,7 @@ fn save_clusters(clusters: &clusters::ClustersFile) -> CliResult {
 pub fn format_cluster_lines(clusters: &clusters::ClustersFile) -> Vec<String> {
     let entries = clusters.entries();
     let width = entries.iter().map(|entry| entry.name.chars().count()).max().unwrap_or(0);
-    let row = |ClusterEntry { name, is_read_only, .. }: &ClusterEntry| {
+    let row = |ClustersFileEntry { name, is_read_only, .. }: &ClustersFileEntry| {
         let servers = match clusters.settings(name) {
             Ok(settings) => settings.servers().unwrap_or("no bootstrap.servers").to_owned(),
             Err(reason) => reason,
@@ -113,7 +113,7 @@ impl ClustersArgs {
         if self.output == OutputFormat::Text {
             return format_cluster_lines(&clusters).iter().try_for_each(|row| output::print_text(row));
         }
-        for ClusterEntry { name, config, is_read_only, .. } in &entries {
+        for ClustersFileEntry { name, config, is_read_only, .. } in &entries {
             let settings = clusters.settings(name);
             let servers = settings.as_ref().ok().and_then(|settings| settings.servers());
             let problem = settings.as_ref().err();
@@ -166,7 +166,7 @@ fn absolutize_path(key: &str, value: &str) -> String {
     std::path::absolute(value).map_or_else(|_| value.to_owned(), |path| path.display().to_string())
 }
 
-impl ClusterAddArgs {
+impl AddSavedClusterArgs {
     fn run(&self) -> CliResult {
         let mut clusters = load_clusters()?;
         let mut pairs: Vec<(String, String)> = Vec::new();
@@ -193,7 +193,7 @@ impl ClusterAddArgs {
         save_clusters(&clusters)?;
         settings.warnings().iter().for_each(|note| output::print_notice(note));
         // A variable may be set later, and a file written: the entry stays.
-        if let Err(reason) = settings.connection_config(ConnectOverrides::default()) {
+        if let Err(reason) = settings.connection_config(ClientConfigOverrides::default()) {
             output::print_notice(&format!("It is added, but cannot be used yet. {reason}"));
         }
         Ok(())

@@ -12,10 +12,10 @@ use kafkarium_admin::Transport;
 use kafkarium_admin::permissions::RequiredAcl;
 use kafkarium_admin::reassignment::{self, ReassignmentOutcome, ReassignmentStateMachine};
 use kafkarium_client::RequestTarget;
-use kafkarium_client::metadata::MetadataCache;
+use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_command::{Command, Reply};
 use kafkarium_net::client_config::clusters::ClustersFile;
-use kafkarium_net::client_config::{ClientProperties, ConnectOverrides};
+use kafkarium_net::client_config::{ClientConfigOverrides, ClientProperties};
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_protocol::codec::{Request, Response};
@@ -57,12 +57,12 @@ pub struct ConnectionArgs {
     /// No cluster is named, not even by a variable.
     is_default: bool,
     /// Read once: a password may come from a command that asks for something.
-    resolved: OnceLock<ResolvedConnection>,
+    resolved: OnceLock<ResolvedConnectionOptions>,
 }
 
 /// The result of the options and of their files.
 #[derive(Debug, Clone)]
-struct ResolvedConnection {
+struct ResolvedConnectionOptions {
     config: ConnectionConfig,
     /// Its entry in clusters.toml allows changes.
     allows_changes: bool,
@@ -174,7 +174,7 @@ impl ConnectionArgs {
         Ok(self.get_or_resolve()?.config.clone())
     }
 
-    fn get_or_resolve(&self) -> Result<&ResolvedConnection, CliError> {
+    fn get_or_resolve(&self) -> Result<&ResolvedConnectionOptions, CliError> {
         if let Some(resolved) = self.resolved.get() {
             return Ok(resolved);
         }
@@ -190,7 +190,7 @@ impl ConnectionArgs {
             (None, Some(path)) => (ClientProperties::read(path).map_err(CliError::config)?, ExitStatus::Config),
             (None, None) => (ClientProperties::empty(), ExitStatus::Usage),
         };
-        let overrides = ConnectOverrides {
+        let overrides = ClientConfigOverrides {
             servers: self.explicit_servers(),
             fallback_servers: Some(servers),
             client_id: CLIENT_ID,
@@ -205,7 +205,7 @@ impl ConnectionArgs {
         }
         Ok(self
             .resolved
-            .get_or_init(|| ResolvedConnection { config, allows_changes: settings.is_read_only == Some(false) }))
+            .get_or_init(|| ResolvedConnectionOptions { config, allows_changes: settings.is_read_only == Some(false) }))
     }
 
     /// A transport to the cluster. Nothing is sent yet.
@@ -223,7 +223,7 @@ impl ConnectionArgs {
     /// A connection to a cluster that answers, so that an unreachable cluster has its own exit code.
     pub fn connect(&self) -> Result<TcpTransport, CliError> {
         let mut transport = self.open_transport()?;
-        let response = transport.send(RequestTarget::Any, MetadataCache::build_request(Some(&[]), false));
+        let response = transport.send(RequestTarget::Any, ClientMetadataCache::build_request(Some(&[]), false));
         response.map_err(|reason| self.unreachable_error(&transport, &reason.message))?;
         Ok(transport)
     }
@@ -269,7 +269,7 @@ impl ConnectionArgs {
     pub fn require_topic(&self, topic: &str, create: bool) -> Result<(), CliError> {
         let mut transport = self.open_transport()?;
         loop {
-            let request = MetadataCache::build_request(Some(&[topic.to_owned()]), create);
+            let request = ClientMetadataCache::build_request(Some(&[topic.to_owned()]), create);
             let response = transport
                 .send(RequestTarget::Any, request)
                 .map_err(|reason| self.unreachable_error(&transport, &reason.message))?;

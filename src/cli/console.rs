@@ -1,6 +1,6 @@
 //! The options of every command that opens the console: theme, characters, animations, mouse.
 
-use super::buffered_output::BackgroundWriter;
+use super::buffered_output::BackgroundOutputWriter;
 use super::exit::{CliError, CliResult};
 use super::input::BomDecodingReader;
 use clap::Args;
@@ -70,8 +70,10 @@ impl ConsoleArgs {
         shutdown: &Arc<AtomicBool>,
         is_paused: bool,
     ) -> CliResult {
-        let (out, record) =
-            (BufWriter::new(BackgroundWriter::spawn(escape::stdout(), Arc::clone(shutdown))?), self.record.as_deref());
+        let (out, record) = (
+            BufWriter::new(BackgroundOutputWriter::spawn(escape::stdout(), Arc::clone(shutdown))?),
+            self.record.as_deref(),
+        );
         // After any input, its end also ends the session.
         let first: &'static [u8] = if is_paused { b"\n" } else { b"" };
         let is_interactive = std::io::stdin().is_terminal();

@@ -10,19 +10,19 @@ use super::connection::ConnectionArgs;
 use super::exit::{CliError, CliResult};
 use super::new_runtime;
 use super::output::{self, OutputFormat};
-use super::progress::{ProgressPrinter, StallReporter, TERMINAL_INTERVAL, format_rate};
-use super::records::{RecordField, to_json, to_text};
+use super::progress::{CliStallNotifier, ProgressPrinter, TERMINAL_INTERVAL, format_rate};
+use super::records::{PrintedRecordField, to_json, to_text};
 use super::schemas::RegistryUrlArgs;
 use clap::Args;
 use kafka_protocol::messages::{ConsumerGroupDescribeRequest, ShareGroupDescribeRequest};
 use kafkarium_admin::permissions::RequiredAcl;
 use kafkarium_client::ConsumerError;
 use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord, StartOffset};
-use kafkarium_client::member::MembershipEvent;
+use kafkarium_client::member::GroupMemberClientEvent;
 use kafkarium_client::metadata::INTERACTIVE_MAX_AGE_MS;
 use kafkarium_command::values::{ConsumeStartPosition, unescape};
 use kafkarium_command::{AutoOffsetReset, ConsumeOptions, GroupMemberOptions, GroupProtocol};
-use kafkarium_net::{TcpDriver, wall_ms};
+use kafkarium_net::{TcpClientDriver, wall_ms};
 use kafkarium_protocol::codec::Request;
 use kafkarium_schemas::cache::SchemaCache;
 use kafkarium_text::escape;
@@ -49,7 +49,7 @@ pub struct ConsumeArgs {
     schemas: RegistryUrlArgs,
     /// The parts to print before the value, separated by commas
     #[arg(long, value_enum, value_name = "PARTS", value_delimiter = ',', help_heading = "Output")]
-    with: Vec<RecordField>,
+    with: Vec<PrintedRecordField>,
     /// The separator between the parts [default: a tab]
     #[arg(long, value_name = "TEXT", default_value = "\t", hide_default_value = true, help_heading = "Output")]
     separator: String,
@@ -113,7 +113,7 @@ impl ConsumeArgs {
             metadata_max_age_ms: INTERACTIVE_MAX_AGE_MS,
             ..ConsumerOptions::default()
         };
-        let mut driver = TcpDriver::from_config(
+        let mut driver = TcpClientDriver::from_config(
             AnyConsumer::new(&self.wanted, options, new_member_id),
             self.cluster.connection_config()?,
         );
@@ -129,7 +129,7 @@ impl ConsumeArgs {
     }
 
     /// Commits and leaves the group, unless an interrupt cancels this.
-    async fn leave_group(&self, driver: &mut TcpDriver<AnyConsumer>) {
+    async fn leave_group(&self, driver: &mut TcpClientDriver<AnyConsumer>) {
         let now_ms = driver.now_ms();
         driver.client.leave(now_ms);
         let interrupted = tokio::signal::ctrl_c();
@@ -151,7 +151,7 @@ impl ConsumeArgs {
 
     async fn read_loop(
         &self,
-        driver: &mut TcpDriver<AnyConsumer>,
+        driver: &mut TcpClientDriver<AnyConsumer>,
         schemas: Option<&SchemaCache>,
         out: &mut impl Write,
         read: &mut usize,
@@ -162,7 +162,7 @@ impl ConsumeArgs {
         let max_records = usize::try_from(max.unwrap_or(u64::MAX)).unwrap_or(usize::MAX);
         let (mut last_record, mut last_assigned) = (Instant::now(), Instant::now());
         let mut progress = ProgressPrinter::new_terminal_only(TERMINAL_INTERVAL);
-        let mut stall = StallReporter::new("No broker has answered");
+        let mut stall = CliStallNotifier::new("No broker has answered");
         let interrupted = tokio::signal::ctrl_c();
         tokio::pin!(interrupted);
         while *read < max_records {
@@ -210,21 +210,21 @@ impl ConsumeArgs {
     }
 
     /// Prints the events of the group to standard error.
-    fn print_group_events(&self, events: Vec<MembershipEvent>) {
+    fn print_group_events(&self, events: Vec<GroupMemberClientEvent>) {
         let group = self.wanted.membership.group.as_deref().unwrap_or_default();
         for event in events {
             let sentence = match event {
-                MembershipEvent::Joined { generation, partitions } => {
+                GroupMemberClientEvent::Joined { generation, partitions } => {
                     format!(
                         "{group}: generation {generation}, {partitions} partitions of {} are assigned",
                         self.wanted.topic
                     )
                 }
-                MembershipEvent::Lost(partitions) => {
+                GroupMemberClientEvent::Lost(partitions) => {
                     format!("{group}: the group removed this member; it has lost {} partitions", partitions.len())
                 }
-                MembershipEvent::Warning(reason) => format!("{group}: {reason}"),
-                MembershipEvent::Assigned(_) | MembershipEvent::Revoked(_) => continue,
+                GroupMemberClientEvent::Warning(reason) => format!("{group}: {reason}"),
+                GroupMemberClientEvent::Assigned(_) | GroupMemberClientEvent::Revoked(_) => continue,
             };
             if io::stderr().is_terminal() {
                 output::print_notice(&sentence);

@@ -13,7 +13,7 @@ use bytes::Bytes;
 use kafkarium_client::producer::ProducerRecord;
 use kafkarium_command::decimal::Decimal;
 use kafkarium_command::values::parse_timestamp;
-use kafkarium_text::{ByteRecord, CsvRowReader, MixedSeparatorPolicy, column_name};
+use kafkarium_text::{ByteRecord, CsvRowReader, MixedCsvSeparatorPolicy, column_name};
 use std::io::Read;
 
 /// Numbers of so many digits are taken for seconds: as milliseconds they lie in the first months of 1970.
@@ -49,7 +49,7 @@ pub fn read_records(
     now_ms: impl Fn() -> i64,
     mut on_record: impl FnMut(ProducerRecord) -> bool,
 ) -> Result<(), String> {
-    let mut rows = CsvRowReader::open(input, parser.separator, MixedSeparatorPolicy::Reject)?;
+    let mut rows = CsvRowReader::open(input, parser.separator, MixedCsvSeparatorPolicy::Reject)?;
     let (mut row, mut header, mut number) = (ByteRecord::new(), None, 0);
     while let Some(line) = rows.read_row(&mut row)? {
         let with_line = |reason| format!("line {line}{reason}");

@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 
 /// Arguments of `data`.
 #[derive(Debug, Args)]
-pub struct DataDirArgs {
+pub struct DataDirCommandArgs {
     /// The data folder [default: kafkarium in the user's data folder]
     #[arg(long, value_name = "DIR", env = "KAFKARIUM_DATA", global = true)]
     data: Option<PathBuf>,
@@ -53,7 +53,7 @@ impl From<DataDirError> for CliError {
     }
 }
 
-impl DataDirArgs {
+impl DataDirCommandArgs {
     /// Runs the subcommand.
     pub fn run(&self) -> CliResult {
         let folder = match &self.data {

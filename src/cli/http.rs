@@ -12,7 +12,7 @@ use kafkarium_client::secret::Secret;
 use kafkarium_cluster::live::{HttpsConfig, LiveCluster};
 use kafkarium_command::values::format_counted_noun;
 use kafkarium_http::HttpServer;
-use kafkarium_net::config::SchemaRegistryConfig;
+use kafkarium_net::config::SchemaRegistryClientConfig;
 use kafkarium_observer::cluster_api::ClusterApi;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
@@ -211,8 +211,8 @@ impl HttpListener {
         let https = self.resolve_tls_config(Some(cluster))?;
         let (tls, trusted_cas) = https.map(|https| (https.config, vec![https.trusted])).unzip();
         let server = HttpServer::start_registry(self.listener, tls, self.token.as_ref(), registry)?;
-        let authorization = self.token.as_ref().map(SchemaRegistryConfig::bearer_auth_header);
-        let config = SchemaRegistryConfig { url: server.url(), authorization, trusted_cas };
+        let authorization = self.token.as_ref().map(SchemaRegistryClientConfig::bearer_auth_header);
+        let config = SchemaRegistryClientConfig { url: server.url(), authorization, trusted_cas };
         cluster.use_schema_registry(config).map_err(CliError::internal)?;
         Ok(server)
     }

@@ -5,7 +5,7 @@
 use super::exit::{CliError, ExitStatus};
 pub use kafkarium_text::{BomDecodingReader, decode_utf8};
 
-use kafkarium_text::{TextEncoding, escape};
+use kafkarium_text::{UnicodeEncoding, escape};
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::path::Path;
@@ -34,28 +34,28 @@ pub fn confirm(question: &str) -> io::Result<bool> {
 
 /// A whole file of text.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct TextFile {
+pub struct DecodedInputFile {
     /// Its lines, each ended by `\n` alone.
     pub text: String,
-    encoding: TextEncoding,
+    encoding: UnicodeEncoding,
     /// How its lines end in the file.
     line_ending: &'static str,
 }
 
-impl TextFile {
+impl DecodedInputFile {
     /// Reads a file.
     ///
     /// # Errors
     /// If there is none, or it holds no text: then with the line.
-    pub fn read(path: &Path) -> Result<TextFile, CliError> {
+    pub fn read(path: &Path) -> Result<DecodedInputFile, CliError> {
         let mut input = BomDecodingReader::new(open(path)?);
         let mut bytes = Vec::new();
         let failed = |exit, reason: String| CliError::at_path(exit, path, reason);
         input.read_to_end(&mut bytes).map_err(|error| failed(ExitStatus::Io, error.to_string()))?;
-        TextFile::from_bytes(bytes, input.encoding()).map_err(|reason| failed(ExitStatus::Usage, reason))
+        DecodedInputFile::from_bytes(bytes, input.encoding()).map_err(|reason| failed(ExitStatus::Usage, reason))
     }
 
-    fn from_bytes(bytes: Vec<u8>, encoding: TextEncoding) -> Result<TextFile, String> {
+    fn from_bytes(bytes: Vec<u8>, encoding: UnicodeEncoding) -> Result<DecodedInputFile, String> {
         let text = String::from_utf8(bytes).map_err(|error| {
             let before = &error.as_bytes()[..error.utf8_error().valid_up_to()];
             let line = 1 + before.iter().filter(|byte| **byte == b'\n').count();
@@ -68,7 +68,7 @@ impl TextFile {
             _ => "\n",
         };
         let text = if line_ending == "\r" { text.replace('\r', "\n") } else { text.replace("\r\n", "\n") };
-        Ok(TextFile { text, encoding, line_ending })
+        Ok(DecodedInputFile { text, encoding, line_ending })
     }
 
     /// Encodes a text with the encoding and the line endings of this file.
@@ -76,10 +76,10 @@ impl TextFile {
         let text = text.replace('\n', self.line_ending);
         let marked = || format!("\u{FEFF}{text}");
         match self.encoding {
-            TextEncoding::Plain => text.into_bytes(),
-            TextEncoding::Utf8Bom => marked().into_bytes(),
-            TextEncoding::Utf16Little => marked().encode_utf16().flat_map(u16::to_le_bytes).collect(),
-            TextEncoding::Utf16Big => marked().encode_utf16().flat_map(u16::to_be_bytes).collect(),
+            UnicodeEncoding::Plain => text.into_bytes(),
+            UnicodeEncoding::Utf8Bom => marked().into_bytes(),
+            UnicodeEncoding::Utf16Little => marked().encode_utf16().flat_map(u16::to_le_bytes).collect(),
+            UnicodeEncoding::Utf16Big => marked().encode_utf16().flat_map(u16::to_be_bytes).collect(),
         }
     }
 }
@@ -104,14 +104,14 @@ mod tests {
             utf16("\u{FEFF}a\r\nb\r\n", u16::to_le_bytes),
         ] {
             std::fs::write(&path, &saved).expect("written");
-            let file = TextFile::read(&path).unwrap_or_else(|failure| panic!("{}", failure.reason));
+            let file = DecodedInputFile::read(&path).unwrap_or_else(|failure| panic!("{}", failure.reason));
             assert_eq!((file.text.as_str(), file.encode_text("a\nb\n")), ("a\nb\n", saved));
         }
         std::fs::write(&path, b"caf\xC3\xA9\ncaf\xE9\n").expect("written");
-        let failure = TextFile::read(&path).expect_err("half of it is Latin-1");
+        let failure = DecodedInputFile::read(&path).expect_err("half of it is Latin-1");
         assert!(failure.reason.ends_with("page: line 2 is not UTF-8 text: save the file as UTF-8"), "{failure:?}");
         assert_eq!(
-            TextFile::read(&folder.path().join("none")).map_err(|failure| failure.status),
+            DecodedInputFile::read(&folder.path().join("none")).map_err(|failure| failure.status),
             Err(ExitStatus::NoInput)
         );
     }

@@ -94,7 +94,7 @@ enum CliCommand {
     #[command(visible_alias = "topic")]
     Topics(AdminCommandArgs<TopicCommand>),
     /// Spread partitions evenly over the brokers and racks
-    Spread(reassign::SpreadArgs),
+    Spread(reassign::ReassignSpreadArgs),
     /// Move all leaders and replicas off a running broker
     Drain(reassign::DrainArgs),
     /// Move partitions, show the moves in progress, cancel moves
@@ -125,7 +125,7 @@ enum CliCommand {
     /// Query topics with SQL
     Sql(Box<sql::SqlArgs>),
     /// Send dead letters back to their original topics
-    Resend(resend::ResendArgs),
+    Resend(resend::DeadLetterResendArgs),
     /// Copy topics and consumer groups from one cluster to another
     Copy(Box<copy::CopyArgs>),
     /// Name your clusters, and test the connection to them
@@ -133,13 +133,13 @@ enum CliCommand {
     /// Run simulated clusters with random faults, and check every rule
     Sim(sim::SimArgs),
     /// Play a lesson, which runs on a cluster of its own
-    Play(play::PlayArgs),
+    Play(play::PlayLessonArgs),
     /// List the lessons, Kafka's terms, or a course for a class
     Demos(demos::DemosArgs),
     /// Open a simulated run in the console, paused
     Replay(replay::ReplayArgs),
     /// Show, compact or delete the data folder
-    Data(data::DataDirArgs),
+    Data(data::DataDirCommandArgs),
     /// Print a completion script for a shell
     Completions(manual::CompletionsArgs),
     /// Print the manual page

@@ -15,7 +15,7 @@ use super::exit::{CliError, ExitStatus};
 use super::formulas::CsvFormulaEscaper;
 use super::input;
 use kafkarium_client::metadata::TopicPartition;
-use kafkarium_text::{ByteRecord, CsvRowReader, MixedSeparatorPolicy};
+use kafkarium_text::{ByteRecord, CsvRowReader, MixedCsvSeparatorPolicy};
 use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::path::Path;
@@ -109,7 +109,7 @@ fn parse_row<'a>(
 }
 
 fn parse(input: impl Read, group: &str) -> Result<Offsets, String> {
-    let mut rows = CsvRowReader::open(input, None, MixedSeparatorPolicy::UseMostFrequent)?;
+    let mut rows = CsvRowReader::open(input, None, MixedCsvSeparatorPolicy::UseMostFrequent)?;
     let (mut offsets, mut others) = (Offsets::new(), None);
     let (mut row, mut is_first, mut columns) = (ByteRecord::new(), true, None);
     while let Some(line) = rows.read_row(&mut row)? {

@@ -9,7 +9,7 @@ use super::connection::ConnectionArgs;
 use super::console::ConsoleArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::http::{HttpArgs, RegistryServerArgs};
-use super::input::TextFile;
+use super::input::DecodedInputFile;
 use super::{attach, output};
 use clap::Args;
 use kafkarium_cluster::attached::{AttachedLessonHost, NodeShellCommand, unplayable_reason};
@@ -17,7 +17,7 @@ use kafkarium_cluster::data_dir::DataDir;
 use kafkarium_cluster::live::{LiveBackend, LiveCluster, LiveLesson, LiveLessonHost};
 use kafkarium_cluster::options::{ClusterOptions, DataDirLocation, Durability, ExtraListenerOptions};
 use kafkarium_cluster::player::{self, LessonBackend, LessonHost, LessonMismatch, LessonPlayer, initial_timeline};
-use kafkarium_cluster::sim::backend::SimBackend;
+use kafkarium_cluster::sim::backend::SimConsoleBackend;
 use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::Command;
@@ -40,7 +40,7 @@ const REQUEST_BUDGET: u32 = 100;
 
 /// Arguments of `play`.
 #[derive(Debug, Args)]
-pub struct PlayArgs {
+pub struct PlayLessonArgs {
     /// Lessons, by name (see `kafkarium demos`) or by file [default with --check: all]
     #[arg(value_name = "DEMO", required_unless_present = "check")]
     demos: Vec<String>,
@@ -75,7 +75,7 @@ pub struct PlayArgs {
     console: ConsoleArgs,
 }
 
-impl PlayArgs {
+impl PlayLessonArgs {
     /// Plays the lessons.
     pub fn run(&self) -> CliResult {
         let demos = self.demos.iter().map(|name| find_lesson(name)).collect::<Result<Vec<Lesson>, CliError>>()?;
@@ -215,7 +215,7 @@ impl PlayArgs {
         // After the lesson its reader can use the cluster.
         let mut home = InteractiveSim::new(SimRun::interactive(lesson.seed, 3), lesson.seed);
         home.execute(Command::Demo);
-        let home = SimBackend::open(home)?;
+        let home = SimConsoleBackend::open(home)?;
         let api = home.api();
         let mut lesson_backend = LessonBackend::new(home);
         let _http = listener
@@ -313,7 +313,7 @@ fn find_lesson(name: &str) -> Result<Lesson, CliError> {
     if let Some(lesson) = parse_builtin(name).filter(|_| !is_file) {
         return Ok(lesson);
     }
-    let page = TextFile::read(Path::new(name)).map_err(|failure| match failure.status {
+    let page = DecodedInputFile::read(Path::new(name)).map_err(|failure| match failure.status {
         ExitStatus::NoInput if !is_file => {
             CliError::new(ExitStatus::NoInput, format!("there is no lesson `{name}`: `kafkarium demos` lists them"))
         }
@@ -348,8 +348,8 @@ fn update_outputs(lesson: Lesson) -> CliResult {
         return output::print_text(&format!("{file}: nothing to change"));
     }
     // As it was saved: an editor that wrote Windows line ends finds them again.
-    let saved =
-        TextFile::read(Path::new(&file)).map_or_else(|_| after.clone().into_bytes(), |page| page.encode_text(&after));
+    let saved = DecodedInputFile::read(Path::new(&file))
+        .map_or_else(|_| after.clone().into_bytes(), |page| page.encode_text(&after));
     fs::write(&file, saved).map_err(|error| CliError::new(ExitStatus::Io, format!("{file}: {error}")))?;
     output::print_text(&format!("{file}: answers written"))
 }

@@ -4,7 +4,7 @@
 //! Invariants: with acks=all the producer is idempotent, so no record is written twice. The number of records in memory
 //! is bounded, however fast the input is. The exit code is 0 only if every record was acknowledged.
 //!
-//! The language's `produce` (`kafkarium_command::ProduceOptions`) has nine options of the same names. Their help texts,
+//! The language's `produce` (`kafkarium_command::ProduceCommandArgs`) has nine options of the same names. Their help texts,
 //! conflicts and order differ, so the two share only the parsers of values.
 //!
 //! Not here: the producer (`client::producer`) and the input format (`records`).
@@ -13,9 +13,9 @@ use super::connection::ConnectionArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::output::{self, OutputFormat};
 use super::progress::{ProgressPrinter, TERMINAL_INTERVAL, format_rate};
-use super::records::{InputFormat, InputRecordParser, KeyValueSerializers, expand_template};
+use super::records::{InputRecordParser, KeyValueSerializers, ProduceInputFormat, expand_template};
 use super::schemas::RegistryUrlArgs;
-use super::send_window::InFlightWindow;
+use super::send_window::ProduceInFlightLimit;
 use super::{csv_input, input, new_runtime};
 use bytes::Bytes;
 use clap::{Args, ValueEnum};
@@ -24,7 +24,7 @@ use kafkarium_admin::topic_copy;
 use kafkarium_client::producer::{DeliveryError, DeliveryReport, Producer, ProducerOptions, ProducerRecord};
 use kafkarium_command::values::{ByteSize, KeyValueArg, RecordRate, parse_duration, unescape};
 use kafkarium_command::{Acks, parse_acks};
-use kafkarium_net::{TcpDriver, wall_ms};
+use kafkarium_net::{TcpClientDriver, wall_ms};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::records::Compression;
 use serde_json::json;
@@ -88,8 +88,8 @@ pub struct ProduceArgs {
     #[arg(long, value_name = "FILE", help_heading = "Input")]
     file: Option<PathBuf>,
     /// The format of the input
-    #[arg(long, value_enum, default_value_t = InputFormat::Text, help_heading = "Input")]
-    format: InputFormat,
+    #[arg(long, value_enum, default_value_t = ProduceInputFormat::Text, help_heading = "Input")]
+    format: ProduceInputFormat,
     /// The separator between key and value in text; \t is a tab
     #[arg(long, value_name = "TEXT", value_parser = parse_escaped, help_heading = "Input")]
     key_separator: Option<String>,
@@ -147,7 +147,7 @@ pub struct ProduceArgs {
 }
 
 /// Where records come from.
-enum ProduceSource {
+enum ProduceInputSource {
     /// Lines of an input, read by a thread of their own.
     Lines(mpsc::Receiver<Result<ProducerRecord, CliError>>),
     /// Generated records, with the number that remain; `None`: unlimited.
@@ -156,7 +156,7 @@ enum ProduceSource {
 
 /// The counters and in-flight records of a `produce` command.
 #[derive(Default)]
-struct ProduceStats {
+struct ProduceCommandProgress {
     sent: u64,
     written: u64,
     written_bytes: u64,
@@ -165,14 +165,14 @@ struct ProduceStats {
     unconfirmed: u64,
     first_failure: Option<String>,
     input_failure: Option<CliError>,
-    window: InFlightWindow,
+    window: ProduceInFlightLimit,
     /// The size and the send time of each in-flight record.
     in_flight: BTreeMap<u64, (usize, Instant)>,
     /// The current stall was reported.
     is_stall_reported: bool,
 }
 
-impl ProduceStats {
+impl ProduceCommandProgress {
     /// Whether the oldest record waits for long, and this was not reported since the last output.
     fn take_unreported_stall(&mut self) -> bool {
         let oldest = self.in_flight.first_key_value();
@@ -274,7 +274,7 @@ impl ProduceArgs {
 
     /// Fails if an option has no effect with the other options.
     fn validate(&self) -> CliResult {
-        let (is_text, is_csv) = (self.format == InputFormat::Text, self.format == InputFormat::Csv);
+        let (is_text, is_csv) = (self.format == ProduceInputFormat::Text, self.format == ProduceInputFormat::Csv);
         let unused = [
             (
                 "--key-separator",
@@ -295,10 +295,10 @@ impl ProduceArgs {
         }
     }
 
-    fn open_source(&self, file: Option<File>, parser: InputRecordParser) -> Result<ProduceSource, CliError> {
+    fn open_source(&self, file: Option<File>, parser: InputRecordParser) -> Result<ProduceInputSource, CliError> {
         if self.value.is_some() || self.tombstone || self.size.is_some() || self.count.is_some() {
             let left = self.count.or(if self.rate.is_some() { None } else { Some(1) });
-            return Ok(ProduceSource::Generated { left, parser });
+            return Ok(ProduceInputSource::Generated { left, parser });
         }
         let input: Box<dyn Read + Send> = match file {
             Some(file) => Box::new(file),
@@ -314,7 +314,7 @@ impl ProduceArgs {
             .name("input".to_owned())
             .spawn(move || read_records(input::BomDecodingReader::new(input), &parser, &send))
             .map_err(CliError::internal)?;
-        Ok(ProduceSource::Lines(receive))
+        Ok(ProduceInputSource::Lines(receive))
     }
 
     fn generate_record(&self, number: u64, parser: &InputRecordParser) -> Result<ProducerRecord, CliError> {
@@ -353,14 +353,14 @@ impl ProduceArgs {
         ProducerOptions { acks, compression, delivery_timeout_ms, ..ProducerOptions::default() }
     }
 
-    async fn produce_loop(&self, mut source: ProduceSource) -> CliResult {
+    async fn produce_loop(&self, mut source: ProduceInputSource) -> CliResult {
         let mut driver =
-            TcpDriver::from_config(Producer::new(self.producer_options()), self.cluster.connection_config()?);
-        let mut stats = ProduceStats::default();
+            TcpClientDriver::from_config(Producer::new(self.producer_options()), self.cluster.connection_config()?);
+        let mut stats = ProduceCommandProgress::default();
         let (started_at, mut progress) = (Instant::now(), ProgressPrinter::new_terminal_only(TERMINAL_INTERVAL));
         // The progress line would erase what a person types.
         let is_typed =
-            matches!(source, ProduceSource::Lines(_)) && self.input_file().is_none() && io::stdin().is_terminal();
+            matches!(source, ProduceInputSource::Lines(_)) && self.input_file().is_none() && io::stdin().is_terminal();
         let mut next_at = tokio::time::Instant::now();
         let mut ended = None;
         let interrupted = tokio::signal::ctrl_c();
@@ -414,7 +414,12 @@ impl ProduceArgs {
         self.print_summary(&stats, started_at, driver.last_failure(), ended)
     }
 
-    fn send_record(&self, driver: &mut TcpDriver<Producer>, record: ProducerRecord, stats: &mut ProduceStats) {
+    fn send_record(
+        &self,
+        driver: &mut TcpClientDriver<Producer>,
+        record: ProducerRecord,
+        stats: &mut ProduceCommandProgress,
+    ) {
         let size = record_size(&record);
         let now_ms = driver.now_ms();
         let number = driver.client.send(now_ms, record);
@@ -424,10 +429,15 @@ impl ProduceArgs {
     }
 
     /// Takes waiting records, unless the rate limit has a later time for the next one.
-    fn send_buffered(&self, driver: &mut TcpDriver<Producer>, source: &mut ProduceSource, stats: &mut ProduceStats) {
+    fn send_buffered(
+        &self,
+        driver: &mut TcpClientDriver<Producer>,
+        source: &mut ProduceInputSource,
+        stats: &mut ProduceCommandProgress,
+    ) {
         while self.rate.is_none() && driver.client.pending_count() < IN_FLIGHT_MAX && stats.window.has_capacity() {
             let record = match source {
-                ProduceSource::Lines(lines) => match lines.try_recv() {
+                ProduceInputSource::Lines(lines) => match lines.try_recv() {
                     Ok(Ok(record)) => record,
                     // The input has ended with this; what was read before it still goes out.
                     Ok(Err(failure)) => {
@@ -436,8 +446,8 @@ impl ProduceArgs {
                     }
                     Err(_) => return,
                 },
-                ProduceSource::Generated { left: Some(0), .. } => return,
-                ProduceSource::Generated { left, parser } => {
+                ProduceInputSource::Generated { left: Some(0), .. } => return,
+                ProduceInputSource::Generated { left, parser } => {
                     // The next call returns the error.
                     let Ok(record) = self.generate_record(stats.sent, parser) else { return };
                     *left = left.map(|left| left - 1);
@@ -448,7 +458,7 @@ impl ProduceArgs {
         }
     }
 
-    fn on_delivery(&self, delivery: &DeliveryReport, stats: &mut ProduceStats) -> Result<(), CliError> {
+    fn on_delivery(&self, delivery: &DeliveryReport, stats: &mut ProduceCommandProgress) -> Result<(), CliError> {
         let (size, since) = stats.in_flight.remove(&delivery.record).unwrap_or_else(|| (0, Instant::now()));
         stats.window.on_completed(size, since.elapsed());
         let partition = delivery.partition.as_ref().map(|partition| partition.partition);
@@ -494,7 +504,7 @@ impl ProduceArgs {
 
     fn print_summary(
         &self,
-        stats: &ProduceStats,
+        stats: &ProduceCommandProgress,
         started_at: Instant,
         connection: Option<&str>,
         ended: CliResult,
@@ -528,7 +538,7 @@ impl ProduceArgs {
 /// The next record, once it is due. `None`: there are no more.
 async fn next_record(
     produce: &ProduceArgs,
-    source: &mut ProduceSource,
+    source: &mut ProduceInputSource,
     number: u64,
     due: tokio::time::Instant,
 ) -> Option<Result<ProducerRecord, CliError>> {
@@ -536,9 +546,9 @@ async fn next_record(
         tokio::time::sleep_until(due).await;
     }
     match source {
-        ProduceSource::Lines(lines) => lines.recv().await,
-        ProduceSource::Generated { left: Some(0), .. } => None,
-        ProduceSource::Generated { left, parser } => {
+        ProduceInputSource::Lines(lines) => lines.recv().await,
+        ProduceInputSource::Generated { left: Some(0), .. } => None,
+        ProduceInputSource::Generated { left, parser } => {
             *left = left.map(|left| left - 1);
             Some(produce.generate_record(number, parser))
         }
@@ -550,11 +560,11 @@ type RecordChannel = mpsc::Sender<Result<ProducerRecord, CliError>>;
 /// Reads records until the input ends, a record is invalid, or the receiver has closed.
 fn read_records(input: impl Read, parser: &InputRecordParser, send: &RecordChannel) {
     let read = match parser.format {
-        InputFormat::Csv => {
+        ProduceInputFormat::Csv => {
             let take = |record| send.blocking_send(Ok(record)).is_ok();
             csv_input::read_records(input, parser, wall_ms, take).map_err(CliError::failed)
         }
-        InputFormat::Text | InputFormat::Json => read_lines(input, parser, send),
+        ProduceInputFormat::Text | ProduceInputFormat::Json => read_lines(input, parser, send),
     };
     if let Err(failure) = read {
         // The receiver may be closed.
@@ -578,7 +588,7 @@ fn read_lines(input: impl Read, parser: &InputRecordParser, send: &RecordChannel
         let end = line.strip_suffix(b"\n").map_or(line.len(), |line| line.strip_suffix(b"\r").unwrap_or(line).len());
         let line = &line[..end];
         // In text it is an empty value.
-        if parser.format == InputFormat::Json && line.trim_ascii().is_empty() {
+        if parser.format == ProduceInputFormat::Json && line.trim_ascii().is_empty() {
             continue;
         }
         let next = parser.parse_line(line, record, wall_ms()).map_err(wrong)?;
@@ -632,7 +642,7 @@ mod tests {
 
     #[test]
     fn a_stall_is_reported_once_however_many_records_fail() {
-        let mut stats = ProduceStats::default();
+        let mut stats = ProduceCommandProgress::default();
         let long_ago = Instant::now().checked_sub(STALL_TIMEOUT * 2).expect("the machine has run for some seconds");
         stats.in_flight.insert(1, (1, long_ago));
         assert!(stats.take_unreported_stall());

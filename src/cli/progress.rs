@@ -45,7 +45,7 @@ impl ProgressPrinter {
 }
 
 /// Prints a message when a counter stops rising, once for each stall.
-pub struct StallReporter {
+pub struct CliStallNotifier {
     /// The start of the message: `Nothing has come`.
     subject: &'static str,
     counter: u64,
@@ -53,10 +53,10 @@ pub struct StallReporter {
     changed_at: Option<Instant>,
 }
 
-impl StallReporter {
+impl CliStallNotifier {
     /// Starts with a counter of zero.
-    pub fn new(subject: &'static str) -> StallReporter {
-        StallReporter { subject, counter: 0, changed_at: Some(Instant::now()) }
+    pub fn new(subject: &'static str) -> CliStallNotifier {
+        CliStallNotifier { subject, counter: 0, changed_at: Some(Instant::now()) }
     }
 
     /// Takes the counter's value. `reason` returns the last error for the message.

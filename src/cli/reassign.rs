@@ -37,7 +37,7 @@ pub struct DrainArgs {
 
 /// Arguments of `spread`.
 #[derive(Debug, Args)]
-pub struct SpreadArgs {
+pub struct ReassignSpreadArgs {
     #[command(flatten)]
     place: ReassignCommonArgs,
     /// Which topics; none means all
@@ -57,7 +57,7 @@ impl DrainArgs {
     }
 }
 
-impl SpreadArgs {
+impl ReassignSpreadArgs {
     /// Runs the command.
     pub fn run(&self) -> CliResult {
         let command = Command::Spread { topics: self.topics.clone(), moving: self.moving.clone() };

@@ -21,7 +21,7 @@ use serde_json::{Value, json};
 
 /// How input is read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
-pub enum InputFormat {
+pub enum ProduceInputFormat {
     /// Each line is a value
     #[default]
     Text,
@@ -36,7 +36,7 @@ pub enum InputFormat {
 pub struct InputRecordParser {
     pub topic: String,
     /// How a line is read.
-    pub format: InputFormat,
+    pub format: ProduceInputFormat,
     /// In text, the separator between key and value.
     pub key_separator: Option<String>,
     /// The key of records that bring none; `%n` is the record's number.
@@ -109,8 +109,8 @@ impl InputRecordParser {
     pub fn parse_line(&self, line: &[u8], number: u64, timestamp_ms: i64) -> Result<ProducerRecord, String> {
         let mut record = self.default_record(number, timestamp_ms);
         match self.format {
-            InputFormat::Json => parse_json_line(line, &mut record)?,
-            InputFormat::Text | InputFormat::Csv => self.parse_text_line(line, &mut record)?,
+            ProduceInputFormat::Json => parse_json_line(line, &mut record)?,
+            ProduceInputFormat::Text | ProduceInputFormat::Csv => self.parse_text_line(line, &mut record)?,
         }
         self.encoders.encode(&mut record)?;
         self.check_size(&record)?;
@@ -252,7 +252,7 @@ fn parse_hex(value: &RawValue) -> Result<Bytes, String> {
 
 /// A part of a record that `consume` shows beside the value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum RecordField {
+pub enum PrintedRecordField {
     /// The partition's number
     Partition,
     /// The offset
@@ -266,15 +266,15 @@ pub enum RecordField {
 }
 
 /// A record as a line of text: the parts asked for, in that order, and the value. Without its newline.
-pub fn to_text(record: &ConsumerRecord, parts: &[RecordField], separator: &str) -> Vec<u8> {
+pub fn to_text(record: &ConsumerRecord, parts: &[PrintedRecordField], separator: &str) -> Vec<u8> {
     let mut line = Vec::new();
     for part in parts {
         match part {
-            RecordField::Partition => line.extend_from_slice(record.partition.partition.to_string().as_bytes()),
-            RecordField::Offset => line.extend_from_slice(record.record.offset.to_string().as_bytes()),
-            RecordField::Timestamp => line.extend_from_slice(record.record.timestamp.to_string().as_bytes()),
-            RecordField::Key => line.extend_from_slice(record.record.key.as_deref().unwrap_or_default()),
-            RecordField::Headers => {
+            PrintedRecordField::Partition => line.extend_from_slice(record.partition.partition.to_string().as_bytes()),
+            PrintedRecordField::Offset => line.extend_from_slice(record.record.offset.to_string().as_bytes()),
+            PrintedRecordField::Timestamp => line.extend_from_slice(record.record.timestamp.to_string().as_bytes()),
+            PrintedRecordField::Key => line.extend_from_slice(record.record.key.as_deref().unwrap_or_default()),
+            PrintedRecordField::Headers => {
                 for (index, (name, value)) in record.record.headers.iter().enumerate() {
                     line.extend_from_slice(if index == 0 { b"" } else { b"," });
                     line.extend_from_slice(name.as_bytes());
@@ -329,7 +329,7 @@ mod tests {
     use kafkarium_protocol::records::Record;
     use proptest::prelude::*;
 
-    fn parser(format: InputFormat) -> InputRecordParser {
+    fn parser(format: ProduceInputFormat) -> InputRecordParser {
         InputRecordParser { topic: "orders".to_owned(), format, ..InputRecordParser::default() }
     }
 
@@ -339,7 +339,7 @@ mod tests {
 
     #[test]
     fn a_record_that_no_batch_takes_is_refused_with_size_and_setting() {
-        let parser = InputRecordParser { bytes_max: Some(100), ..parser(InputFormat::Text) };
+        let parser = InputRecordParser { bytes_max: Some(100), ..parser(ProduceInputFormat::Text) };
         assert!(parser.parse_line(&[b'x'; 32], 0, 0).is_ok());
         assert_eq!(
             parser.parse_line(&[b'x'; 33], 0, 0),
@@ -349,7 +349,7 @@ mod tests {
 
     #[test]
     fn text_is_a_value_or_key_and_value() {
-        let plain = parser(InputFormat::Text);
+        let plain = parser(ProduceInputFormat::Text);
         assert_eq!(
             plain.parse_line(b"a:b", 0, 5).map(|record| (record.key, record.value, record.timestamp_ms)),
             Ok((None, bytes("a:b"), 5))
@@ -364,7 +364,7 @@ mod tests {
 
     #[test]
     fn json_is_an_object_with_nothing_unknown() {
-        let json = parser(InputFormat::Json);
+        let json = parser(ProduceInputFormat::Json);
         let record =
             json.parse_line(br#"{"key":"k","value":{"a":1},"headers":{"h":"x"},"partition":2,"timestamp":9}"#, 0, 5);
         let record = record.expect("a record");
@@ -390,7 +390,7 @@ mod tests {
 
     #[test]
     fn json_values_are_kept_verbatim() {
-        let json = parser(InputFormat::Json);
+        let json = parser(ProduceInputFormat::Json);
         for value in [
             "12345678901234567890123",
             "3.14159265358979323846",
@@ -411,7 +411,7 @@ mod tests {
 
     #[test]
     fn errors_name_their_position() {
-        let reason = |line: &[u8]| parser(InputFormat::Json).parse_line(line, 0, 5).expect_err("no record");
+        let reason = |line: &[u8]| parser(ProduceInputFormat::Json).parse_line(line, 0, 5).expect_err("no record");
         assert_eq!(reason(b"[1]"), "invalid type: sequence, expected an object: {\"key\":…,\"value\":…}");
         assert_eq!(reason(b"{\"value\":1} x"), "trailing characters (character 13)");
         assert_eq!(reason(b"{\"value\":\"\xE9\"}"), "it is not UTF-8 text: save it as UTF-8");
@@ -419,13 +419,13 @@ mod tests {
 
     #[test]
     fn keys_are_numbered_and_the_null_marker_means_null() {
-        let expand_template = InputRecordParser { key: Some("k%n".to_owned()), ..parser(InputFormat::Text) };
+        let expand_template = InputRecordParser { key: Some("k%n".to_owned()), ..parser(ProduceInputFormat::Text) };
         assert_eq!(
             expand_template.parse_line(b"%n", 7, 5).map(|record| (record.key, record.value)),
             Ok((bytes("k7"), bytes("%n")))
         );
         let (null, key_separator) = (Some("NULL".to_owned()), Some(":".to_owned()));
-        let marked = InputRecordParser { null, key_separator, ..parser(InputFormat::Text) };
+        let marked = InputRecordParser { null, key_separator, ..parser(ProduceInputFormat::Text) };
         let read = |line: &[u8]| marked.parse_line(line, 0, 5).map(|record| (record.key, record.value));
         assert_eq!(read(b"alice:NULL"), Ok((bytes("alice"), None)));
         assert_eq!(read(b"NULL:"), Ok((None, bytes(""))));
@@ -445,11 +445,11 @@ mod tests {
             leader_epoch: 0,
         };
         let all = [
-            RecordField::Partition,
-            RecordField::Offset,
-            RecordField::Timestamp,
-            RecordField::Key,
-            RecordField::Headers,
+            PrintedRecordField::Partition,
+            PrintedRecordField::Offset,
+            PrintedRecordField::Timestamp,
+            PrintedRecordField::Key,
+            PrintedRecordField::Headers,
         ];
         assert_eq!(to_text(&record, &all, "|"), b"3|7|9|k|a=1,b=|v");
         assert_eq!(to_text(&record, &[], "|"), b"v");
@@ -475,7 +475,7 @@ mod tests {
             let partition = TopicPartition::new("orders", partition);
             let written = ConsumerRecord { partition: partition.clone(), record: record.clone(), leader_epoch: 2 };
             let line = to_json(&written, None);
-            let read = parser(InputFormat::Json).parse_line(line.to_string().as_bytes(), 0, 0).expect("a record");
+            let read = parser(ProduceInputFormat::Json).parse_line(line.to_string().as_bytes(), 0, 0).expect("a record");
             prop_assert_eq!((read.key, read.value, read.headers), (record.key, record.value, record.headers));
             prop_assert_eq!((read.partition, read.timestamp_ms), (Some(partition.partition), timestamp));
         }

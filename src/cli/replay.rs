@@ -14,7 +14,7 @@ use super::signals::register_shutdown_flag;
 use super::world::{SimWorldArgs, read_plan};
 use clap::{Args, ValueEnum};
 use kafkarium_cluster::player::LessonBackend;
-use kafkarium_cluster::sim::backend::SimBackend;
+use kafkarium_cluster::sim::backend::SimConsoleBackend;
 use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::{SimOptions, SimRun};
 use kafkarium_tui::terminal::run;
@@ -26,7 +26,7 @@ const RANDOM_SEED_MAX: u64 = 1_000_000;
 
 /// Where a replay opens.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-enum ReplayStart {
+enum SimReplayStart {
     /// At the start
     Start,
     /// At the first broken rule
@@ -45,8 +45,8 @@ pub struct ReplayArgs {
     #[command(flatten)]
     world: SimWorldArgs,
     /// The point in time to open
-    #[arg(long, value_enum, default_value_t = ReplayStart::Start)]
-    at: ReplayStart,
+    #[arg(long, value_enum, default_value_t = SimReplayStart::Start)]
+    at: SimReplayStart,
     /// The control socket for `kafkarium ctl`
     #[arg(long, value_name = "PATH")]
     socket: Option<PathBuf>,
@@ -68,7 +68,7 @@ impl ReplayArgs {
             }
         };
         let mut sim = InteractiveSim::new_paused(SimRun::new(self.world.apply_to(options), plan), options.seed);
-        if self.at == ReplayStart::Violation && !sim.seek_and_report_violation() {
+        if self.at == SimReplayStart::Violation && !sim.seek_and_report_violation() {
             return Err(CliError::failed(format!("every rule holds in the run of seed {}", options.seed)));
         }
         run_sim_console(
@@ -96,7 +96,7 @@ pub(super) fn run_sim_console(
 ) -> CliResult {
     let shutdown = if console.is_plain() { Some(register_shutdown_flag()?) } else { None };
     let is_paused = sim.time_to_next_event().is_none();
-    let mut backend = SimBackend::open(sim)?;
+    let mut backend = SimConsoleBackend::open(sim)?;
     let _control = socket.map(|path| bind_control_socket(path, backend.api())).transpose()?;
     let http = http.map(|listener| listener.serve_without_tls(backend.api())).transpose()?;
     if let Some(http) = http.as_ref().filter(|_| console.is_plain()) {

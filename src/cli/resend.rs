@@ -18,8 +18,10 @@ use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::record_filter;
 use kafkarium_net::topic_lock::{TopicLock, TopicLockError};
 use kafkarium_net::wall_ms;
-use kafkarium_workload::transfer::resend::{self, ResendOptions, ResendPartitionState, ResendStats, ResentRecord};
-use kafkarium_workload::transfer::{TRANSACTION_TIMEOUT_MS, TransferOutcome};
+use kafkarium_workload::transfer::resend::{
+    self, DeadLetterResendOptions, DeadLetterResendProgress, DeadLetterResendStats, ResentDeadLetter,
+};
+use kafkarium_workload::transfer::{CopyOrResendOutcome, TRANSACTION_TIMEOUT_MS};
 use serde_json::json;
 use std::collections::BTreeMap;
 
@@ -36,7 +38,7 @@ The command commits the sent records for a consumer group, so the next call send
 /// Arguments of `resend`.
 #[derive(Debug, Args)]
 #[command(after_long_help = LONG_HELP)]
-pub struct ResendArgs {
+pub struct DeadLetterResendArgs {
     /// The dead letter topic
     #[arg(value_name = "TOPIC")]
     topic: String,
@@ -66,7 +68,7 @@ pub struct ResendArgs {
     output: OutputFormat,
 }
 
-impl ResendArgs {
+impl DeadLetterResendArgs {
     /// Resends the dead letters up to the current end offsets.
     pub fn run(&self) -> CliResult {
         let filter = record_filter::parse(self.condition.as_deref().unwrap_or_default(), wall_ms(), 0);
@@ -84,7 +86,7 @@ impl ResendArgs {
             return Err(CliError::usage(format!("they are in {} already", self.topic)));
         }
         let partitions = |topic: &topic_copy::TopicInfo| i32::try_from(topic.leaders.len()).unwrap_or(i32::MAX);
-        let options = ResendOptions {
+        let options = DeadLetterResendOptions {
             connection: self.cluster.connection_config()?,
             from: self.topic.clone(),
             group: self.group.clone(),
@@ -107,7 +109,7 @@ impl ResendArgs {
     }
 
     /// The records already resent from each partition, and its current end offset.
-    fn fetch_partition_states(&self) -> Result<BTreeMap<TopicPartition, ResendPartitionState>, CliError> {
+    fn fetch_partition_states(&self) -> Result<BTreeMap<TopicPartition, DeadLetterResendProgress>, CliError> {
         let names = [self.topic.clone()];
         let list_offsets = |which| {
             topic_copy::list_offsets(&names, which, &mut self.cluster.open_transport()?).map_err(CliError::failed)
@@ -132,7 +134,7 @@ impl ResendArgs {
             // What is gone does not wait any more.
             done.add_range(0, start);
             let end = ends.get(&at).copied().unwrap_or(start);
-            Ok((at, ResendPartitionState { done, end }))
+            Ok((at, DeadLetterResendProgress { done, end }))
         };
         starts.into_iter().map(resend_partition).collect()
     }
@@ -153,11 +155,15 @@ impl ResendArgs {
         })
     }
 
-    fn send(&self, options: &ResendOptions, by_topic: &mut BTreeMap<String, u64>) -> Result<ResendStats, CliError> {
+    fn send(
+        &self,
+        options: &DeadLetterResendOptions,
+        by_topic: &mut BTreeMap<String, u64>,
+    ) -> Result<DeadLetterResendStats, CliError> {
         let shutdown = register_shutdown_flag().map_err(CliError::internal)?;
         let runtime = new_runtime().map_err(CliError::internal)?;
         let mut closed = None;
-        let mut on_sent = |sent: &ResentRecord| {
+        let mut on_sent = |sent: &ResentDeadLetter| {
             *by_topic.entry(sent.to.topic.clone()).or_default() += 1;
             let printed = match self.output {
                 OutputFormat::Text => Ok(()),
@@ -170,7 +176,7 @@ impl ResendArgs {
             closed = printed.err();
             is_open
         };
-        let mut stats = ResendStats::default();
+        let mut stats = DeadLetterResendStats::default();
         let mut lock = None;
         for attempt in 1.. {
             if !self.dry_run {
@@ -184,23 +190,25 @@ impl ResendArgs {
             }
             let states = self.fetch_partition_states()?;
             match runtime.block_on(resend::run(options, lock.as_ref(), states, &mut stats, &shutdown, &mut on_sent)) {
-                TransferOutcome::Done => break,
-                TransferOutcome::Interrupted => {
+                CopyOrResendOutcome::Done => break,
+                CopyOrResendOutcome::Interrupted => {
                     let message = "interrupted: the same command sends the others".to_owned();
                     return Err(closed.take().unwrap_or_else(|| CliError::failed(message)));
                 }
-                TransferOutcome::Replaced => {
+                CopyOrResendOutcome::Replaced => {
                     return Err(CliError::failed("another process has started to send them"));
                 }
-                TransferOutcome::Aborted(reason) if attempt >= ATTEMPTS_MAX => return Err(CliError::failed(reason)),
-                TransferOutcome::Aborted(_) => stats.without_origin = None,
-                TransferOutcome::Failed(reason) => return Err(CliError::failed(reason)),
+                CopyOrResendOutcome::Aborted(reason) if attempt >= ATTEMPTS_MAX => {
+                    return Err(CliError::failed(reason));
+                }
+                CopyOrResendOutcome::Aborted(_) => stats.without_origin = None,
+                CopyOrResendOutcome::Failed(reason) => return Err(CliError::failed(reason)),
             }
         }
         Ok(stats)
     }
 
-    fn print_summary(&self, stats: &ResendStats, by_topic: &BTreeMap<String, u64>) -> CliResult {
+    fn print_summary(&self, stats: &DeadLetterResendStats, by_topic: &BTreeMap<String, u64>) -> CliResult {
         if self.output == OutputFormat::Text {
             let rows: Vec<Vec<String>> =
                 by_topic.iter().map(|(topic, count)| vec![topic.clone(), count.to_string()]).collect();

@@ -5,7 +5,7 @@
 use super::connection::ConnectionArgs;
 use super::exit::CliError;
 use clap::Args;
-use kafkarium_net::config::{ConnectionConfig, SchemaRegistryConfig};
+use kafkarium_net::config::{ConnectionConfig, SchemaRegistryClientConfig};
 use kafkarium_schemas::cache::SchemaCache;
 use std::sync::Arc;
 
@@ -28,7 +28,7 @@ impl RegistryUrlArgs {
     pub fn config_with_registry(&self, cluster: &ConnectionArgs) -> Result<ConnectionConfig, CliError> {
         let mut config = cluster.connection_config()?;
         if let Some(url) = self.schema_registry.as_ref().filter(|url| !url.is_empty()) {
-            let named = SchemaRegistryConfig::from_url(url).map_err(CliError::usage)?;
+            let named = SchemaRegistryClientConfig::from_url(url).map_err(CliError::usage)?;
             let known = config.registry.as_ref().and_then(|known| known.as_ref().ok());
             // The login in an entry is for the registry in that entry.
             let is_known = known.is_some_and(|known| known.url == named.url && named.authorization.is_none());

@@ -19,18 +19,18 @@ const SLOW_ACK: Duration = Duration::from_secs(3);
 
 /// An adaptive limit for the bytes of records in flight.
 #[derive(Debug)]
-pub struct InFlightWindow {
+pub struct ProduceInFlightLimit {
     size: usize,
     in_flight: usize,
 }
 
-impl Default for InFlightWindow {
-    fn default() -> InFlightWindow {
-        InFlightWindow { size: INITIAL_BYTES, in_flight: 0 }
+impl Default for ProduceInFlightLimit {
+    fn default() -> ProduceInFlightLimit {
+        ProduceInFlightLimit { size: INITIAL_BYTES, in_flight: 0 }
     }
 }
 
-impl InFlightWindow {
+impl ProduceInFlightLimit {
     /// Whether another record may be taken, however large.
     pub fn has_capacity(&self) -> bool {
         self.in_flight < self.size
@@ -58,7 +58,7 @@ mod tests {
 
     /// Fills the window again and again with records of 1 KiB over a line of so many bytes a second.
     fn settled_size(bytes_per_s: usize) -> usize {
-        let mut window = InFlightWindow::default();
+        let mut window = ProduceInFlightLimit::default();
         for _ in 0..20 {
             let mut sent = 0;
             while window.has_capacity() {

@@ -4,7 +4,7 @@
 //!
 //! Not here: the format of events (`kafkarium_cluster::live::events`) and the console (`up`).
 
-use super::buffered_output::BackgroundWriter;
+use super::buffered_output::BackgroundOutputWriter;
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::host::LiveClusterArgs;
 use super::ready_file::ReadyFile;
@@ -14,7 +14,7 @@ use clap::Args;
 use kafkarium_cluster::control_socket::ControlSocketServer;
 use kafkarium_cluster::data_dir::DataDir;
 use kafkarium_cluster::live::events::{self, JsonEventEncoder};
-use kafkarium_cluster::live::{ClusterEventKind, ClusterStartError, HostEvent, LiveCluster};
+use kafkarium_cluster::live::{BrokerHostEvent, ClusterEventKind, ClusterStartError, LiveCluster};
 use kafkarium_cluster::options::ClusterOptions;
 use kafkarium_http::HttpServer;
 use kafkarium_observer::cluster_api::ClusterApi;
@@ -148,7 +148,7 @@ impl ServeArgs {
         let hosted = start_cluster(&self.host, options)?;
         let cluster = &hosted.cluster;
         let bootstrap = cluster.bootstrap_servers();
-        let output = BackgroundWriter::spawn(escape::stdout(), Arc::clone(&shutdown))?;
+        let output = BackgroundOutputWriter::spawn(escape::stdout(), Arc::clone(&shutdown))?;
         let mut printer = EventPrinter { cluster, output, last_event: 0, encoder: JsonEventEncoder::default() };
         let ready_event = await_ready(cluster, &mut printer, &shutdown);
         if ready_event.is_err() || shutdown.load(Ordering::Acquire) {
@@ -219,7 +219,7 @@ fn await_ready(cluster: &LiveCluster, printer: &mut EventPrinter, shutdown: &Ato
 /// Prints events as lines. It continues without a reader.
 struct EventPrinter<'a> {
     cluster: &'a LiveCluster,
-    output: BackgroundWriter,
+    output: BackgroundOutputWriter,
     /// The number of the last printed event.
     last_event: u64,
     encoder: JsonEventEncoder,
@@ -251,7 +251,7 @@ impl EventPrinter<'_> {
                 }
             }
             *last_event = event.number;
-            if let ClusterEventKind::Host(HostEvent::Warning { text }) = &event.kind {
+            if let ClusterEventKind::Host(BrokerHostEvent::Warning { text }) = &event.kind {
                 output::print_notice(&format!("kafkarium: warning: {text}"));
             }
             if let Some(line) = line {

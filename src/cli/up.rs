@@ -14,7 +14,7 @@ use kafkarium_cluster::player::LessonBackend;
 use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::{Command, Reply};
-use kafkarium_tui::screens::error_pages::{PortInUseChoice, PortInUsePage};
+use kafkarium_tui::screens::error_pages::{PortInUseChoice, PortInUseErrorPage};
 use kafkarium_tui::terminal::run::{self, ConsoleOptions};
 use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
@@ -174,7 +174,7 @@ impl UpArgs {
             .find(|port| std::net::TcpListener::bind((options.listen, *port)).is_err());
         let Some(port) = taken else { return Err(failure) };
         let free = ports::find_free_range(options.listen, options.first_port, options.brokers);
-        let page = PortInUsePage { port, holder: ports::port_owner(port), free };
+        let page = PortInUseErrorPage { port, holder: ports::port_owner(port), free };
         match run::prompt_for_port(&page, console)? {
             PortInUseChoice::UseFrom(first) => Ok(Some(first)),
             PortInUseChoice::TryAgain => Ok(Some(options.first_port)),

@@ -11,7 +11,7 @@ use super::remote_args::AdminCommandArgs;
 use clap::{Subcommand, ValueEnum};
 use kafkarium_client::sasl::SaslMechanism;
 use kafkarium_client::secret::Secret;
-use kafkarium_command::{Command, ScramUserCommand, UserCommand};
+use kafkarium_command::{Command, ScramUserCommand, UserAccountCommand};
 use kafkarium_net::scram_users::DEFAULT_ITERATIONS;
 use kafkarium_observer::view::NewScramCredential;
 use std::io::{IsTerminal, Read};
@@ -88,7 +88,7 @@ impl UsersArgs {
     pub fn run(&self) -> CliResult {
         let (name, password_file, mechanism, iterations) = match &self.verb {
             UsersSubcommand::Spoken(verb) => {
-                return self.cluster.execute(&Command::User(UserCommand::Scram(verb.clone())), self.output);
+                return self.cluster.execute(&Command::User(UserAccountCommand::Scram(verb.clone())), self.output);
             }
             UsersSubcommand::Add { name, password_file, mechanism, iterations } => {
                 (name, password_file, mechanism, iterations)

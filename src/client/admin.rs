@@ -1,6 +1,6 @@
 //! One admin request and its response, repeated while the error is retriable.
 
-use crate::{Client, OutgoingRequest, PollOutput, RequestError, RequestResult, RequestTarget};
+use crate::{Client, ClientRequestResult, ClientStateMachineOutput, OutgoingRequest, RequestError, RequestTarget};
 use kafkarium_protocol::codec::{Request, Response};
 
 /// Wait before a repetition, in milliseconds.
@@ -10,7 +10,7 @@ const TIMEOUT_MS: u64 = 10_000;
 
 /// One admin request, which is retried until it gets a response or its deadline passes.
 #[derive(Debug, Clone)]
-pub struct RetryingRequest {
+pub struct RetryingAdminRequest {
     request: Request,
     to: RequestTarget,
     deadline_ms: u64,
@@ -21,16 +21,16 @@ pub struct RetryingRequest {
     pub outcome: Option<Result<Response, RequestError>>,
 }
 
-impl RetryingRequest {
+impl RetryingAdminRequest {
     /// A request that is repeated until a moment.
-    pub fn new(to: RequestTarget, request: Request, deadline_ms: u64) -> RetryingRequest {
-        RetryingRequest { request, to, deadline_ms, not_before_ms: 0, call: 0, is_in_flight: false, outcome: None }
+    pub fn new(to: RequestTarget, request: Request, deadline_ms: u64) -> RetryingAdminRequest {
+        RetryingAdminRequest { request, to, deadline_ms, not_before_ms: 0, call: 0, is_in_flight: false, outcome: None }
     }
 }
 
-impl Client for RetryingRequest {
-    fn poll(&mut self, now_ms: u64) -> PollOutput {
-        let mut output = PollOutput::default();
+impl Client for RetryingAdminRequest {
+    fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
+        let mut output = ClientStateMachineOutput::default();
         if self.outcome.is_some() || self.is_in_flight {
             return output;
         }
@@ -50,15 +50,15 @@ impl Client for RetryingRequest {
         output
     }
 
-    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
+    fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult) {
         if call != self.call {
             return;
         }
         self.is_in_flight = false;
         match result {
-            RequestResult::Response(response) => self.outcome = Some(Ok(*response)),
-            RequestResult::Failed(reason) if now_ms >= self.deadline_ms => self.outcome = Some(Err(reason)),
-            RequestResult::Failed(_) => self.not_before_ms = now_ms + RETRY_BACKOFF_MS,
+            ClientRequestResult::Response(response) => self.outcome = Some(Ok(*response)),
+            ClientRequestResult::Failed(reason) if now_ms >= self.deadline_ms => self.outcome = Some(Err(reason)),
+            ClientRequestResult::Failed(_) => self.not_before_ms = now_ms + RETRY_BACKOFF_MS,
         }
     }
 }

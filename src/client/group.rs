@@ -8,9 +8,9 @@
 //! Not here: the group protocol (`member`) and reading (`consumer`).
 
 use crate::consumer::{Consumer, ConsumerOptions, ConsumerRecord, OffsetResetStrategy, StartOffset};
-use crate::member::{GroupMember, MemberOptions, MembershipEvent, OffsetAndEpoch};
+use crate::member::{GroupMember, GroupMemberClientEvent, GroupMembershipOptions, OffsetAndEpoch};
 use crate::metadata::TopicPartition;
-use crate::{Client, ConsumerError, PollOutput, RequestResult};
+use crate::{Client, ClientRequestResult, ClientStateMachineOutput, ConsumerError};
 use std::collections::{BTreeMap, VecDeque};
 
 /// A consumer in a group: it fetches the partitions that are assigned to its member, and commits processed offsets.
@@ -23,14 +23,14 @@ pub struct GroupConsumer {
     buffered: VecDeque<ConsumerRecord>,
     /// The positions after the records that the caller has taken, to commit them when they are processed.
     returned_positions: BTreeMap<TopicPartition, OffsetAndEpoch>,
-    events: Vec<MembershipEvent>,
+    events: Vec<GroupMemberClientEvent>,
     errors: Vec<ConsumerError>,
     is_paused: bool,
 }
 
 impl GroupConsumer {
     /// A member of a group that reads with these options; `options.start` and `options.partitions` do not count.
-    pub fn new(member: MemberOptions, options: ConsumerOptions) -> GroupConsumer {
+    pub fn new(member: GroupMembershipOptions, options: ConsumerOptions) -> GroupConsumer {
         GroupConsumer {
             reset: options.reset,
             member: GroupMember::new(member),
@@ -81,7 +81,7 @@ impl GroupConsumer {
     }
 
     /// The events of its membership since the last call, in order.
-    pub fn take_events(&mut self) -> Vec<MembershipEvent> {
+    pub fn take_events(&mut self) -> Vec<GroupMemberClientEvent> {
         std::mem::take(&mut self.events)
     }
 
@@ -131,13 +131,13 @@ impl GroupConsumer {
     fn handle_member_events(&mut self) {
         for event in self.member.take_events() {
             match &event {
-                MembershipEvent::Assigned(assigned) => self.assign_partitions(assigned),
-                MembershipEvent::Revoked(partitions) | MembershipEvent::Lost(partitions) => {
+                GroupMemberClientEvent::Assigned(assigned) => self.assign_partitions(assigned),
+                GroupMemberClientEvent::Revoked(partitions) | GroupMemberClientEvent::Lost(partitions) => {
                     self.buffered.extend(self.consumer.take_records());
                     self.buffered.retain(|read| !partitions.contains(&read.partition));
                     partitions.iter().for_each(|partition| self.consumer.revoke(partition));
                 }
-                MembershipEvent::Joined { .. } | MembershipEvent::Warning(_) => {}
+                GroupMemberClientEvent::Joined { .. } | GroupMemberClientEvent::Warning(_) => {}
             }
             self.events.push(event);
         }
@@ -165,10 +165,10 @@ impl GroupConsumer {
 }
 
 impl Client for GroupConsumer {
-    fn poll(&mut self, now_ms: u64) -> PollOutput {
+    fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
         let mut output = self.member.poll(now_ms);
         self.handle_member_events();
-        let mut reading = if self.is_paused { PollOutput::default() } else { self.consumer.poll(now_ms) };
+        let mut reading = if self.is_paused { ClientStateMachineOutput::default() } else { self.consumer.poll(now_ms) };
         // Each has numbers of its own for its calls: even ones are the member's.
         output.requests.iter_mut().for_each(|call| call.id *= 2);
         reading.requests.iter_mut().for_each(|call| call.id = call.id * 2 + 1);
@@ -180,7 +180,7 @@ impl Client for GroupConsumer {
         output
     }
 
-    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
+    fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult) {
         if call.is_multiple_of(2) {
             self.member.on_result(now_ms, call / 2, result);
             self.handle_member_events();

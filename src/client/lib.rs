@@ -56,7 +56,7 @@ pub struct OutgoingRequest {
 
 /// How a request ended.
 #[derive(Debug, Clone, PartialEq)]
-pub enum RequestResult {
+pub enum ClientRequestResult {
     /// With a response.
     Response(Box<Response>),
     /// Without a response (refused, reset or timed out), with the reason.
@@ -65,7 +65,7 @@ pub enum RequestResult {
 
 /// The output of [`Client::poll`].
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct PollOutput {
+pub struct ClientStateMachineOutput {
     /// Requests to send.
     pub requests: Vec<OutgoingRequest>,
     /// When its next timer expires, in milliseconds of the driver's clock.
@@ -74,7 +74,7 @@ pub struct PollOutput {
     pub addresses: Vec<(BrokerId, String, u16)>,
 }
 
-impl PollOutput {
+impl ClientStateMachineOutput {
     /// Adds a timer. The earliest one counts.
     pub fn wake_at(&mut self, at_ms: u64) {
         self.wake_at_ms = Some(self.wake_at_ms.map_or(at_ms, |earlier| earlier.min(at_ms)));
@@ -97,7 +97,7 @@ impl<P> InFlightRequests<P> {
     /// Adds a request to the output. A request without a purpose gets no response.
     fn send(
         &mut self,
-        output: &mut PollOutput,
+        output: &mut ClientStateMachineOutput,
         to: RequestTarget,
         request: Request,
         timeout_ms: u64,
@@ -117,9 +117,9 @@ impl<P> InFlightRequests<P> {
 /// A client that is driven from outside.
 pub trait Client {
     /// Advances the client. The driver calls it at the start, at the returned wake time, and after any input.
-    fn poll(&mut self, now_ms: u64) -> PollOutput;
+    fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput;
     /// Handles the result of the request with this id.
-    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult);
+    fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult);
 }
 
 /// The newest version of an API for our state machines' requests: the last one with topic names.

@@ -61,13 +61,13 @@ impl From<SaslError> for LoginError {
 
 /// The validity of a login.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct LoginSession {
+pub struct SaslSessionLifetime {
     /// How long it is valid, in milliseconds; `None`: as long as the connection.
     pub lifetime_ms: Option<u64>,
 }
 
 /// A client's SASL login on one connection: creates the requests, and handles the responses.
-pub struct SaslLogin {
+pub struct SaslClientExchange {
     mechanism: SaslMechanism,
     exchange: SaslClient,
     client_id: String,
@@ -76,14 +76,14 @@ pub struct SaslLogin {
     next_message: Option<Vec<u8>>,
 }
 
-impl fmt::Debug for SaslLogin {
+impl fmt::Debug for SaslClientExchange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // The next message can contain the password.
         f.debug_struct("Login").field("mechanism", &self.mechanism).finish_non_exhaustive()
     }
 }
 
-impl SaslLogin {
+impl SaslClientExchange {
     /// Starts a login. `newest_version` is the broker's latest version of `SaslAuthenticate`; `nonce` is as for [`SaslClient::new`].
     ///
     /// # Errors
@@ -94,10 +94,10 @@ impl SaslLogin {
         nonce: &str,
         client_id: &str,
         newest_version: i16,
-    ) -> Result<SaslLogin, LoginError> {
+    ) -> Result<SaslClientExchange, LoginError> {
         let exchange = SaslClient::new(mechanism, credentials, nonce)?;
         let version = newest_version.clamp(0, AUTHENTICATE_VERSION);
-        Ok(SaslLogin { mechanism, exchange, client_id: client_id.to_owned(), version, next_message: None })
+        Ok(SaslClientExchange { mechanism, exchange, client_id: client_id.to_owned(), version, next_message: None })
     }
 
     /// The next request, with its length and correlation id.
@@ -133,7 +133,7 @@ impl SaslLogin {
     ///
     /// # Errors
     /// Why the login failed.
-    pub fn on_response(&mut self, mut frame: Bytes) -> Result<Option<LoginSession>, LoginError> {
+    pub fn on_response(&mut self, mut frame: Bytes) -> Result<Option<SaslSessionLifetime>, LoginError> {
         let broken = |_| LoginError::InvalidResponse("the broker's answer to a login cannot be read".to_owned());
         ResponseHeader::decode(&mut frame, RESPONSE_HEADER).map_err(broken)?;
         if self.next_message.is_none() {
@@ -161,7 +161,7 @@ impl SaslLogin {
         }
         self.next_message = self.exchange.evaluate_challenge(&response.auth_bytes)?;
         let lifetime_ms = u64::try_from(response.session_lifetime_ms).ok().filter(|lifetime_ms| *lifetime_ms > 0);
-        Ok(self.next_message.is_none().then_some(LoginSession { lifetime_ms }))
+        Ok(self.next_message.is_none().then_some(SaslSessionLifetime { lifetime_ms }))
     }
 }
 
@@ -169,13 +169,13 @@ impl SaslLogin {
 mod tests {
     use super::*;
 
-    fn login(mechanism: SaslMechanism) -> SaslLogin {
+    fn login(mechanism: SaslMechanism) -> SaslClientExchange {
         let credentials = SaslCredentials::Password {
             user: "ada".to_owned(),
             password: "hunter2".into(),
             is_delegation_token: false,
         };
-        SaslLogin::new(mechanism, &credentials, "nonce", "test", 2).expect("fits")
+        SaslClientExchange::new(mechanism, &credentials, "nonce", "test", 2).expect("fits")
     }
 
     /// A response in the format of a broker.
@@ -195,7 +195,10 @@ mod tests {
         assert_eq!(login.on_response(response(&SaslHandshakeResponse::default(), 1)), Ok(None));
         assert!(login.next_request(8).ends_with(b"\0ada\0hunter2"));
         let accepted = SaslAuthenticateResponse::default().with_session_lifetime_ms(60_000);
-        assert_eq!(login.on_response(response(&accepted, 1)), Ok(Some(LoginSession { lifetime_ms: Some(60_000) })));
+        assert_eq!(
+            login.on_response(response(&accepted, 1)),
+            Ok(Some(SaslSessionLifetime { lifetime_ms: Some(60_000) }))
+        );
     }
 
     #[test]

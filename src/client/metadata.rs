@@ -43,13 +43,13 @@ pub fn to_topic_name(name: &str) -> TopicName {
 
 /// A client's cache of partition leaders, topic ids and topic errors.
 #[derive(Debug, Clone, Default)]
-pub struct MetadataCache {
+pub struct ClientMetadataCache {
     leaders: BTreeMap<TopicPartition, (Option<BrokerId>, i32)>,
     errors: BTreeMap<String, ErrorCode>,
     ids: BTreeMap<String, uuid::Uuid>,
 }
 
-impl MetadataCache {
+impl ClientMetadataCache {
     /// Requests topics; `None` for all.
     pub fn build_request(topics: Option<&[String]>, create: bool) -> Request {
         let topic = |name: &String| MetadataRequestTopic::default().with_name(Some(to_topic_name(name)));

@@ -290,7 +290,7 @@ impl ControlSocketClient {
 mod tests {
     use super::*;
     use kafkarium_command::Command;
-    use kafkarium_observer::cluster_api::{ClusterReport, EventPage, ReportScope};
+    use kafkarium_observer::cluster_api::{ClusterReport, ClusterReportScope, EventPage};
     use serde_json::json;
 
     /// Repeats each command; `kill 9` fails. It has this recording.
@@ -308,7 +308,7 @@ mod tests {
             self.0.clone()
         }
 
-        fn report(&self, _: &ReportScope) -> ClusterReport {
+        fn report(&self, _: &ClusterReportScope) -> ClusterReport {
             unreachable!("the control socket reads no report")
         }
 

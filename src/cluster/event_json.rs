@@ -5,7 +5,7 @@
 use kafkarium_engine::log::CleanerStats;
 use kafkarium_engine::observe::EventKind::{AuthenticationFailed, AuthorizationFailed, ClientThrottled};
 use kafkarium_engine::observe::{
-    EventKind, GroupEvent, PartitionElectionReason, QuorumRole, TransactionEvent, TruncationReason,
+    EventKind, GroupCoordinatorEvent, PartitionElectionReason, QuorumRole, TransactionEvent, TruncationReason,
 };
 use kafkarium_protocol::ids::{PartitionId, TopicId};
 use serde_json::{Value, json};
@@ -170,24 +170,26 @@ fn txn_event_json(event: &TransactionEvent, name: impl Fn(&PartitionId) -> Strin
     }
 }
 
-fn group_event_json(event: &GroupEvent, name: impl Fn(&PartitionId) -> String) -> (&'static str, Value) {
+fn group_event_json(event: &GroupCoordinatorEvent, name: impl Fn(&PartitionId) -> String) -> (&'static str, Value) {
     match event {
-        GroupEvent::CoordinatorLoaded { partition, groups } => {
+        GroupCoordinatorEvent::CoordinatorLoaded { partition, groups } => {
             ("group_coordinator_loaded", json!({"partition": name(partition), "groups": groups}))
         }
-        GroupEvent::CoordinatorUnloaded { partition } => {
+        GroupCoordinatorEvent::CoordinatorUnloaded { partition } => {
             ("group_coordinator_unloaded", json!({"partition": name(partition)}))
         }
-        GroupEvent::Rebalancing { group: group_event_json, generation, cause } => {
+        GroupCoordinatorEvent::Rebalancing { group: group_event_json, generation, cause } => {
             ("group_rebalancing", json!({"group": group_event_json, "generation": generation, "cause": cause}))
         }
-        GroupEvent::Stable { group: group_event_json, generation, members } => {
+        GroupCoordinatorEvent::Stable { group: group_event_json, generation, members } => {
             ("group_stable", json!({"group": group_event_json, "generation": generation, "members": members}))
         }
-        GroupEvent::Empty { group: group_event_json, generation } => {
+        GroupCoordinatorEvent::Empty { group: group_event_json, generation } => {
             ("group_empty", json!({"group": group_event_json, "generation": generation}))
         }
-        GroupEvent::Deleted { group: group_event_json } => ("group_deleted", json!({"group": group_event_json})),
+        GroupCoordinatorEvent::Deleted { group: group_event_json } => {
+            ("group_deleted", json!({"group": group_event_json}))
+        }
     }
 }
 

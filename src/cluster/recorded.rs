@@ -10,10 +10,10 @@ use kafkarium_command::{
 };
 use kafkarium_observer::observation::Observer;
 use kafkarium_observer::observation::file::Recording;
-use kafkarium_observer::observation::recorder::StateRecorder;
+use kafkarium_observer::observation::recorder::ClusterStateRecorder;
 use kafkarium_observer::view::{
-    ClockMode, ClusterView, CommandId, CommandReply, ConsoleBackend, HostCapabilities, PredictedEffect, TailId,
-    TailRequest, TailUpdate, TopicSummary, ViewRequest, ViewUpdateKind,
+    ClusterView, ConsoleBackend, ConsoleCommandId, ConsoleCommandReply, HostCapabilities, PredictedEffect, TailId,
+    TailUpdate, TopicSummary, TopicTailRequest, ViewRequest, ViewTimeMode, ViewUpdateKind,
 };
 use std::sync::Arc;
 
@@ -22,12 +22,12 @@ const READ_ONLY_ERROR: &str = "this is a recording, which is read-only";
 
 /// The console's read-only backend for a recording.
 pub struct PlaybackBackend {
-    recorder: StateRecorder,
+    recorder: ClusterStateRecorder,
     /// The last moment, with everything that happened until then.
     present: Observer,
     commands: Vec<CommandDoc>,
     last_id: u64,
-    replies: Vec<CommandReply>,
+    replies: Vec<ConsoleCommandReply>,
 }
 
 impl PlaybackBackend {
@@ -40,11 +40,11 @@ impl PlaybackBackend {
         PlaybackBackend { recorder, present, commands: commands.collect(), last_id: 0, replies: Vec::new() }
     }
 
-    fn reject(&mut self, line: &str) -> CommandId {
+    fn reject(&mut self, line: &str) -> ConsoleCommandId {
         self.last_id += 1;
-        let (id, reason) = (CommandId(self.last_id), READ_ONLY_ERROR.to_owned());
+        let (id, reason) = (ConsoleCommandId(self.last_id), READ_ONLY_ERROR.to_owned());
         let outcome = ConsoleCommandOutcome::Failed { reason, hint: String::new() };
-        self.replies.push(CommandReply { id, line: line.to_owned(), outcome });
+        self.replies.push(ConsoleCommandReply { id, line: line.to_owned(), outcome });
         id
     }
 }
@@ -54,7 +54,7 @@ impl ConsoleBackend for PlaybackBackend {
         let past = request.at_ms.and_then(|at_ms| self.recorder.view_at(&mut self.present, request, at_ms));
         let mut view = past.unwrap_or_else(|| {
             let recorded = self.recorder.range_until_now();
-            ClusterView { recorded, clock: ClockMode::Paused { stale_ms: None }, ..self.present.view(request) }
+            ClusterView { recorded, clock: ViewTimeMode::Paused { stale_ms: None }, ..self.present.view(request) }
         });
         // A view has those of its own time.
         view.host = self.present.host_info();
@@ -65,11 +65,11 @@ impl ConsoleBackend for PlaybackBackend {
         self.present.change_since_last_view()
     }
 
-    fn submit(&mut self, line: &str) -> CommandId {
+    fn submit(&mut self, line: &str) -> ConsoleCommandId {
         self.reject(line)
     }
 
-    fn take_replies(&mut self) -> Vec<CommandReply> {
+    fn take_replies(&mut self) -> Vec<ConsoleCommandReply> {
         std::mem::take(&mut self.replies)
     }
 
@@ -93,11 +93,11 @@ impl ConsoleBackend for PlaybackBackend {
         self.present.topic_summaries(containing, limit)
     }
 
-    fn produce(&mut self, draft: &ProduceFormInput) -> CommandId {
+    fn produce(&mut self, draft: &ProduceFormInput) -> ConsoleCommandId {
         self.reject(&format!("produce {}", draft.topic))
     }
 
-    fn open_reader(&mut self, _request: &TailRequest) -> TailId {
+    fn open_reader(&mut self, _request: &TopicTailRequest) -> TailId {
         TailId(0)
     }
 

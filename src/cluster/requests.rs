@@ -7,10 +7,10 @@
 //! Not here: commands (each host's `execute`), and the view (`observation`).
 
 use kafkarium_command::{Command, ConsoleCommandOutcome, ProduceFormInput, Reply, execute_line};
-use kafkarium_observer::view::{CommandId, CommandReply, SqlQueryState, TailId, TailRequest};
+use kafkarium_observer::view::{ConsoleCommandId, ConsoleCommandReply, SqlQueryState, TailId, TopicTailRequest};
 use kafkarium_sql::repeating_query::RepeatingQuery;
 use kafkarium_sql::system_tables::EventRowsFn;
-use kafkarium_workload::Workload;
+use kafkarium_workload::WorkloadTasks;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread::Builder;
 use std::time::Duration;
@@ -32,11 +32,11 @@ impl<T> Default for ReplyChannel<T> {
 
 /// The commands, record readers and SQL query that a console has running against brokers on sockets.
 #[derive(Debug, Default)]
-pub(super) struct ConsoleTasks {
+pub(super) struct ConsoleClientTasks {
     last_id: u64,
-    replies: ReplyChannel<CommandReply>,
-    /// The reply that ended [`ConsoleTasks::await_reply`].
-    awaited: Option<CommandReply>,
+    replies: ReplyChannel<ConsoleCommandReply>,
+    /// The reply that ended [`ConsoleClientTasks::await_reply`].
+    awaited: Option<ConsoleCommandReply>,
     /// Readers that are open.
     tails: Vec<TailId>,
     /// Replies to lines that the console runs by itself.
@@ -44,16 +44,16 @@ pub(super) struct ConsoleTasks {
     sql_query: Option<RepeatingQuery>,
 }
 
-impl ConsoleTasks {
-    fn next_id(&mut self) -> CommandId {
+impl ConsoleClientTasks {
+    fn next_id(&mut self) -> ConsoleCommandId {
         self.last_id += 1;
-        CommandId(self.last_id)
+        ConsoleCommandId(self.last_id)
     }
 
     /// Replies to a line at once.
-    pub(super) fn reply_now(&mut self, line: &str, outcome: ConsoleCommandOutcome) -> CommandId {
+    pub(super) fn reply_now(&mut self, line: &str, outcome: ConsoleCommandOutcome) -> ConsoleCommandId {
         let id = self.next_id();
-        drop(self.replies.0.send(CommandReply { id, line: line.to_owned(), outcome }));
+        drop(self.replies.0.send(ConsoleCommandReply { id, line: line.to_owned(), outcome }));
         id
     }
 
@@ -62,16 +62,16 @@ impl ConsoleTasks {
         &mut self,
         line: &str,
         work: impl FnOnce() -> ConsoleCommandOutcome + Send + 'static,
-    ) -> CommandId {
+    ) -> ConsoleCommandId {
         let (id, sender, owned_line) = (self.next_id(), self.replies.0.clone(), line.to_owned());
         let thread = Builder::new().name("command".to_owned()).spawn(move || {
             let outcome = work();
             // The console may be gone.
-            drop(sender.send(CommandReply { id, line: owned_line, outcome }));
+            drop(sender.send(ConsoleCommandReply { id, line: owned_line, outcome }));
         });
         if let Err(error) = thread {
             let outcome = ConsoleCommandOutcome::Failed { reason: error.to_string(), hint: String::new() };
-            drop(self.replies.0.send(CommandReply { id, line: line.to_owned(), outcome }));
+            drop(self.replies.0.send(ConsoleCommandReply { id, line: line.to_owned(), outcome }));
         }
         id
     }
@@ -79,10 +79,10 @@ impl ConsoleTasks {
     /// Writes records; `error`: why that is not allowed.
     pub(super) fn produce(
         &mut self,
-        workload: &Workload,
+        workload: &WorkloadTasks,
         draft: &ProduceFormInput,
         error: Option<String>,
-    ) -> CommandId {
+    ) -> ConsoleCommandId {
         let line = format!("produce {}", draft.topic);
         if let Some(reason) = error {
             return self.reply_now(&line, ConsoleCommandOutcome::Failed { reason, hint: String::new() });
@@ -93,13 +93,13 @@ impl ConsoleTasks {
                 Ok(summary) => ConsoleCommandOutcome::Done { summary, output: Vec::new() },
                 Err(reason) => ConsoleCommandOutcome::Failed { reason, hint: String::new() },
             };
-            drop(sender.send(CommandReply { id, line, outcome }));
+            drop(sender.send(ConsoleCommandReply { id, line, outcome }));
         });
         id
     }
 
     /// The replies since the last call.
-    pub(super) fn take_replies(&mut self) -> Vec<CommandReply> {
+    pub(super) fn take_replies(&mut self) -> Vec<ConsoleCommandReply> {
         self.awaited.take().into_iter().chain(self.replies.1.try_iter()).collect()
     }
 
@@ -111,24 +111,24 @@ impl ConsoleTasks {
     }
 
     /// Starts reading records.
-    pub(super) fn open_tail(&mut self, workload: &Workload, request: &TailRequest) -> TailId {
+    pub(super) fn open_tail(&mut self, workload: &WorkloadTasks, request: &TopicTailRequest) -> TailId {
         let id = workload.open_tail(request);
         self.tails.push(id);
         id
     }
 
     /// Ends a reader.
-    pub(super) fn close_tail(&mut self, workload: &Workload, tail: TailId) {
+    pub(super) fn close_tail(&mut self, workload: &WorkloadTasks, tail: TailId) {
         workload.close_tail(tail);
         self.tails.retain(|open| *open != tail);
     }
 
     /// Ends all readers: the console is gone.
-    pub(super) fn close_all_tails(&mut self, workload: &Workload) {
+    pub(super) fn close_all_tails(&mut self, workload: &WorkloadTasks) {
         std::mem::take(&mut self.tails).into_iter().for_each(|tail| workload.close_tail(tail));
     }
 
-    /// Runs a line that the user has not typed. [`ConsoleTasks::take_background_reply`] returns its reply.
+    /// Runs a line that the user has not typed. [`ConsoleClientTasks::take_background_reply`] returns its reply.
     pub(super) fn run_in_background(&self, line: &str, execute: impl FnOnce(Command) -> Reply + Send + 'static) {
         let (sender, owned_line) = (self.background_replies.0.clone(), line.to_owned());
         let work = move || {
@@ -148,7 +148,7 @@ impl ConsoleTasks {
     /// Repeats an SQL query, with at least `interval` between two results. `None` ends it.
     pub(super) fn set_repeating_query(
         &mut self,
-        workload: &Workload,
+        workload: &WorkloadTasks,
         query: Option<&str>,
         interval: Duration,
         event_source: EventRowsFn,

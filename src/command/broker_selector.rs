@@ -6,7 +6,7 @@
 //! Not here: the broker at this moment, which the host finds when the command runs.
 
 use super::values::{PartitionArg, join_ids, parse_broker_id};
-use super::{BrokerCommand, ClockCommand, Command, DiskCommand};
+use super::{BrokerCommand, ClockSkewCommand, Command, DiskCommand};
 use kafkarium_protocol::ids::BrokerId;
 use std::fmt;
 use std::str::FromStr;
@@ -89,7 +89,7 @@ fn selector_mut(command: &mut Command) -> Option<&mut BrokerSelector> {
             | DiskCommand::Corrupt { who: selector, .. }
             | DiskCommand::Heal { who: selector },
         ) => Some(selector),
-        Command::Clock(ClockCommand::Skew(skew)) => Some(&mut skew.brokers),
+        Command::Clock(ClockSkewCommand::Skew(skew)) => Some(&mut skew.brokers),
         Command::Cert(cert) => cert.selector_mut(),
         _ => None,
     }

@@ -3,7 +3,7 @@
 //! Invariants: each completion starts with the typed text, ignoring ASCII case; ranking and fuzzy search belong to the
 //! console. For an empty or invalid line the result can be empty, never wrong.
 //!
-//! Not here: the names in the cluster, which the host provides ([`CompletionSource`]).
+//! Not here: the names in the cluster, which the host provides ([`CommandCompletionSource`]).
 
 use super::access::resource_type_name;
 use super::help::COMMAND_TREE;
@@ -37,7 +37,7 @@ pub struct CompletionCandidate {
 use kafka_protocol::messages::ApiKey;
 
 /// Provides the names that exist in a cluster, for completion.
-pub trait CompletionSource {
+pub trait CommandCompletionSource {
     /// Brokers: `2`, `already dead`.
     fn broker_candidates(&self) -> Vec<CompletionCandidate>;
     /// Topics with this prefix.
@@ -53,7 +53,7 @@ pub trait CompletionSource {
 }
 
 /// Completes the last word of a line.
-pub fn complete(line: &str, names: &dyn CompletionSource) -> LineCompletion {
+pub fn complete(line: &str, names: &dyn CommandCompletionSource) -> LineCompletion {
     let from = line.rfind(char::is_whitespace).map_or(0, |at| at + line[at..].chars().next().map_or(1, char::len_utf8));
     let typed = &line[from..];
     let before: Vec<&str> = line[..from].split_whitespace().collect();
@@ -70,7 +70,11 @@ pub fn complete(line: &str, names: &dyn CompletionSource) -> LineCompletion {
 }
 
 /// The name of the argument that `typed` begins, and everything that can stand there after the words `before`.
-fn line_candidates(before: &[&str], typed: &str, names: &dyn CompletionSource) -> (String, Vec<CompletionCandidate>) {
+fn line_candidates(
+    before: &[&str],
+    typed: &str,
+    names: &dyn CommandCompletionSource,
+) -> (String, Vec<CompletionCandidate>) {
     let mut verb = &*COMMAND_TREE;
     let mut arguments = before;
     while let [word, rest @ ..] = arguments {
@@ -105,7 +109,7 @@ fn complete_last_argument(
     verb: &clap::Command,
     before: &[&str],
     typed: &str,
-    names: &dyn CompletionSource,
+    names: &dyn CommandCompletionSource,
 ) -> (String, Vec<CompletionCandidate>) {
     let flags = || verb.get_arguments().filter(|argument| argument.get_long().is_some() && argument.get_id() != "help");
     if typed.starts_with('-') {
@@ -170,7 +174,7 @@ fn argument_candidates(
     argument: &clap::Arg,
     typed_words: &[&str],
     typed: &str,
-    names: &dyn CompletionSource,
+    names: &dyn CommandCompletionSource,
 ) -> Vec<CompletionCandidate> {
     let words = |words: &[&str]| words.iter().map(|word| plain_candidate(word)).collect::<Vec<_>>();
     match (name, typed_words) {
@@ -220,7 +224,11 @@ fn argument_candidates(
 }
 
 /// The next word of a condition.
-fn condition_candidates(typed_words: &[&str], typed: &str, names: &dyn CompletionSource) -> Vec<CompletionCandidate> {
+fn condition_candidates(
+    typed_words: &[&str],
+    typed: &str,
+    names: &dyn CommandCompletionSource,
+) -> Vec<CompletionCandidate> {
     let words = |words: &[&str]| words.iter().map(|word| plain_candidate(word)).collect::<Vec<_>>();
     match typed_words {
         [] => words(&SUBJECTS),
@@ -253,7 +261,7 @@ mod tests {
 
     struct FakeCompletionSource;
 
-    impl CompletionSource for FakeCompletionSource {
+    impl CommandCompletionSource for FakeCompletionSource {
         fn broker_candidates(&self) -> Vec<CompletionCandidate> {
             vec![plain_candidate("1"), plain_candidate("2"), plain_candidate("3")]
         }

@@ -52,7 +52,7 @@ pub enum ConsoleCommand {
     /// Sort the rows
     Sort {
         /// The order
-        order: PartitionSortOrder,
+        order: PartitionSortArg,
     },
     /// Show or hide the legend
     Legend {
@@ -138,7 +138,7 @@ impl ClientLibrary {
 
 /// An order of rows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum PartitionSortOrder {
+pub enum PartitionSortArg {
     /// Partitions that need attention first
     Worst,
     /// By name

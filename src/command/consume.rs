@@ -89,7 +89,7 @@ pub struct BackgroundConsumerSpec {
 
 /// What can follow `consume` instead of a topic.
 #[derive(Subcommand)]
-enum ConsumeSubcommand {
+enum BackgroundConsumerCommand {
     /// Stop a background reader: it leaves its group
     Stop {
         /// The reader's name; the default is all
@@ -150,7 +150,7 @@ impl Args for ConsumeCommand {
             .value_parser(clap::value_parser!(RecordRate))
             .help_heading("Consumer group")
             .help("Process at most this many records");
-        ConsumeSubcommand::augment_subcommands(ConsumeOptions::augment_args(command).arg(name).arg(rate))
+        BackgroundConsumerCommand::augment_subcommands(ConsumeOptions::augment_args(command).arg(name).arg(rate))
             .args_conflicts_with_subcommands(true)
             .subcommand_negates_reqs(true)
     }
@@ -171,13 +171,13 @@ impl FromArgMatches for ConsumeCommand {
                 None => ConsumeCommand::Records(consume),
             });
         }
-        Ok(match ConsumeSubcommand::from_arg_matches(matches)? {
-            ConsumeSubcommand::Stop { name } => ConsumeCommand::Stop { name },
-            ConsumeSubcommand::Kill { name } => ConsumeCommand::Kill { name },
-            ConsumeSubcommand::Pause { name } => ConsumeCommand::Pause { name },
-            ConsumeSubcommand::Resume { name } => ConsumeCommand::Resume { name },
-            ConsumeSubcommand::Slow { name, rate } => ConsumeCommand::Slow { name, rate },
-            ConsumeSubcommand::Acknowledge { name, with } => ConsumeCommand::Acknowledge { name, with },
+        Ok(match BackgroundConsumerCommand::from_arg_matches(matches)? {
+            BackgroundConsumerCommand::Stop { name } => ConsumeCommand::Stop { name },
+            BackgroundConsumerCommand::Kill { name } => ConsumeCommand::Kill { name },
+            BackgroundConsumerCommand::Pause { name } => ConsumeCommand::Pause { name },
+            BackgroundConsumerCommand::Resume { name } => ConsumeCommand::Resume { name },
+            BackgroundConsumerCommand::Slow { name, rate } => ConsumeCommand::Slow { name, rate },
+            BackgroundConsumerCommand::Acknowledge { name, with } => ConsumeCommand::Acknowledge { name, with },
         })
     }
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), Error> {

@@ -5,10 +5,10 @@
 //! Not here: the format of values (`values.rs`, `broker_selector.rs`, `predicate.rs`).
 
 use super::subcommands::{
-    AutoOffsetReset, BrokerCommand, ClockCommand, ClockSkewArgs, ConfigCommand, ConsumeOptions, DiskCommand,
+    AutoOffsetReset, BrokerCommand, ClockSkewArgs, ClockSkewCommand, ConfigCommand, ConsumeOptions, DiskCommand,
     DropMessageCommand, ElectCommand, GroupCommand, GroupMemberOptions, GroupProtocol, InFlightMessageCommand,
-    LinkCommand, OnOff, ProduceCommand, ProduceOptions, QuorumCommand, ReassignCommand, ReassignOptions, TopicCommand,
-    TransactionCommand,
+    LinkFaultCommand, OnOff, ProduceCommand, ProduceCommandArgs, QuorumCommand, ReassignCommand, ReassignOptions,
+    TopicCommand, TransactionCommand,
 };
 use super::values::{KeyValueArg, LinkSelector, format_duration_arg};
 use super::{ClientLibrary, Command, ConsoleCommand, PartitionArg, values};
@@ -141,7 +141,7 @@ fn build_command_line(command: &Command) -> CommandLine {
         Command::Break { api: Some(api), off } => CommandLine::new("break").with_words(api).flag_if("--off", *off),
         Command::Break { api: None, off } => CommandLine::new("break").flag_if("--off", *off),
         Command::Disk(command) => format_disk_command(command),
-        Command::Clock(ClockCommand::Skew(ClockSkewArgs { brokers, skew })) => {
+        Command::Clock(ClockSkewCommand::Skew(ClockSkewArgs { brokers, skew })) => {
             CommandLine::new("clock skew").with_words(brokers).with_words(skew)
         }
         Command::Cert(command) => command.to_line(),
@@ -235,19 +235,19 @@ fn format_message_command(command: &InFlightMessageCommand) -> CommandLine {
     }
 }
 
-fn format_link_command(command: &LinkCommand) -> CommandLine {
+fn format_link_command(command: &LinkFaultCommand) -> CommandLine {
     let line = |verb: &str, link: &LinkSelector| CommandLine::new("link").with_words(verb).with_words(link);
     match command {
-        LinkCommand::Cut { link } => line("cut", link),
-        LinkCommand::Delay { link, by, jitter } => line("delay", link)
+        LinkFaultCommand::Cut { link } => line("cut", link),
+        LinkFaultCommand::Delay { link, by, jitter } => line("delay", link)
             .with_words(format_duration_arg(*by))
             .optional_flag("--jitter", jitter.map(format_duration_arg)),
-        LinkCommand::Lose { link, share } => line("lose", link).with_words(share),
-        LinkCommand::Reorder { link, share } => line("reorder", link).with_words(share),
-        LinkCommand::Hold { link } => line("hold", link),
-        LinkCommand::Release { link } => line("release", link),
-        LinkCommand::Throttle { link, rate } => line("throttle", link).with_words(rate),
-        LinkCommand::Heal { link } => line("heal", link),
+        LinkFaultCommand::Lose { link, share } => line("lose", link).with_words(share),
+        LinkFaultCommand::Reorder { link, share } => line("reorder", link).with_words(share),
+        LinkFaultCommand::Hold { link } => line("hold", link),
+        LinkFaultCommand::Release { link } => line("release", link),
+        LinkFaultCommand::Throttle { link, rate } => line("throttle", link).with_words(rate),
+        LinkFaultCommand::Heal { link } => line("heal", link),
     }
 }
 
@@ -339,8 +339,8 @@ fn format_config_command(command: &ConfigCommand) -> CommandLine {
     }
 }
 
-fn format_produce_command(records: &ProduceOptions) -> CommandLine {
-    let ProduceOptions { topic, value, tombstone, key, header, partition, acks, open_transaction, load } = records;
+fn format_produce_command(records: &ProduceCommandArgs) -> CommandLine {
+    let ProduceCommandArgs { topic, value, tombstone, key, header, partition, acks, open_transaction, load } = records;
     let acks: Option<&str> = match acks {
         Acks::All => None,
         Acks::Leader => Some("1"),

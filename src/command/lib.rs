@@ -40,8 +40,8 @@ pub mod values;
 
 pub use access::{AclCommand, QuotaCommand, ScramUserCommand};
 pub use broker_selector::{BrokerSelector, resolve_selector};
-pub use completion::{CompletionCandidate, CompletionSource, LineCompletion, complete};
-pub use console::{ClientLibrary, ConsoleCommand, PartitionSortOrder};
+pub use completion::{CommandCompletionSource, CompletionCandidate, LineCompletion, complete};
+pub use console::{ClientLibrary, ConsoleCommand, PartitionSortArg};
 pub use consume::{AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeCommand};
 pub use documentation::{ArgumentDoc, CommandDoc};
 pub use help::{add_help_texts, build_grammar, command_docs};
@@ -51,12 +51,13 @@ pub use pipeline_records::PipelineRecordsArgs;
 pub use predicate::ClusterPredicate;
 pub use records::{Acks, DisplayRecord, ProduceFormInput};
 pub use reply::{ConsoleCommandOutcome, Reply};
-pub use security::{CertCommand, UserCommand};
+pub use security::{CertCommand, UserAccountCommand};
 pub use subcommands::{
-    AutoOffsetReset, BrokerCommand, ClockCommand, ClockRunLimit, ClockSkewArgs, ConfigCommand, ConfigEntity,
-    ConsumeOptions, DiskCommand, DropMessageCommand, ElectCommand, GroupCommand, GroupMemberOptions, GroupProtocol,
-    InFlightMessageCommand, LinkCommand, MessageSelector, OnOff, ProduceCommand, ProduceLoadOptions, ProduceOptions,
-    QuorumCommand, ReassignCommand, ReassignOptions, RequestOrResponse, TopicCommand, TransactionCommand, parse_acks,
+    ApiMessageSelector, AutoOffsetReset, BrokerCommand, ClockRunLimit, ClockSkewArgs, ClockSkewCommand, ConfigCommand,
+    ConfigEntity, ConsumeOptions, DiskCommand, DropMessageCommand, ElectCommand, GroupCommand, GroupMemberOptions,
+    GroupProtocol, InFlightMessageCommand, LinkFaultCommand, OnOff, ProduceCommand, ProduceCommandArgs,
+    ProduceLoadOptions, QuorumCommand, ReassignCommand, ReassignOptions, RequestOrResponse, TopicCommand,
+    TransactionCommand, parse_acks,
 };
 pub use values::PartitionArg;
 
@@ -167,7 +168,7 @@ pub enum Command {
     },
     /// Cut, delay, throttle and heal network links
     #[command(subcommand, visible_alias = "links")]
-    Link(LinkCommand),
+    Link(LinkFaultCommand),
     /// Drop single messages
     #[command(subcommand)]
     Drop(DropMessageCommand),
@@ -188,13 +189,13 @@ pub enum Command {
     Disk(DiskCommand),
     /// Set a broker's clock ahead or behind
     #[command(subcommand, visible_alias = "clocks")]
-    Clock(ClockCommand),
+    Clock(ClockSkewCommand),
     /// Expire and replace the certificates of brokers
     #[command(subcommand, visible_alias = "certs")]
     Cert(CertCommand),
     /// List, remove and lock users, or change their passwords
     #[command(subcommand, visible_alias = "users")]
-    User(UserCommand),
+    User(UserAccountCommand),
     /// Bring back a bug from Kafka's history in a simulated cluster
     Plant {
         /// The bug, as `kafkarium sim --mutants` lists it; `none` removes it
@@ -366,7 +367,7 @@ impl Command {
             Command::Transaction(transaction) => !matches!(transaction, TransactionCommand::Abort { .. }),
             Command::Group(group) => !group.is_mutating(),
             Command::Acl(acl) => !acl.is_mutating(),
-            Command::User(user) => matches!(user, UserCommand::Scram(ScramUserCommand::List)),
+            Command::User(user) => matches!(user, UserAccountCommand::Scram(ScramUserCommand::List)),
             Command::Quota(quota) => matches!(quota, QuotaCommand::List),
             _ => false,
         }
@@ -394,7 +395,7 @@ impl Command {
             Command::Transaction(transaction) => matches!(transaction, TransactionCommand::Abort { .. }),
             // Clients that work today may be refused from then on.
             Command::Acl(acl) => matches!(acl, AclCommand::Remove(_)),
-            Command::User(user) => matches!(user, UserCommand::Scram(ScramUserCommand::Remove { .. })),
+            Command::User(user) => matches!(user, UserAccountCommand::Scram(ScramUserCommand::Remove { .. })),
             Command::Quota(quota) => matches!(quota, QuotaCommand::Remove { .. }),
             _ => false,
         }
@@ -473,20 +474,24 @@ impl Command {
             Command::Pause => Some(Command::Run { far: ClockRunLimit::Unlimited }),
             Command::Run { far: ClockRunLimit::Unlimited } => Some(Command::Pause),
             Command::Link(link) => match link {
-                LinkCommand::Heal { .. } => None,
-                LinkCommand::Hold { link } => Some(Command::Link(LinkCommand::Release { link: link.clone() })),
-                other => Some(Command::Link(LinkCommand::Heal { link: other.link_selector().clone() })),
+                LinkFaultCommand::Heal { .. } => None,
+                LinkFaultCommand::Hold { link } => {
+                    Some(Command::Link(LinkFaultCommand::Release { link: link.clone() }))
+                }
+                other => Some(Command::Link(LinkFaultCommand::Heal { link: other.link_selector().clone() })),
             },
             Command::Disk(
                 DiskCommand::Slow { who: brokers, .. }
                 | DiskCommand::Full { who: brokers }
                 | DiskCommand::Fail { who: brokers },
             ) => Some(Command::Disk(DiskCommand::Heal { who: brokers.clone() })),
-            Command::Clock(ClockCommand::Skew(ClockSkewArgs { brokers, .. })) => {
+            Command::Clock(ClockSkewCommand::Skew(ClockSkewArgs { brokers, .. })) => {
                 let skew = values::SkewMillis { millis: 0 };
-                Some(Command::Clock(ClockCommand::Skew(ClockSkewArgs { brokers: brokers.clone(), skew })))
+                Some(Command::Clock(ClockSkewCommand::Skew(ClockSkewArgs { brokers: brokers.clone(), skew })))
             }
-            Command::Produce(ProduceCommand::Records(ProduceOptions { topic, load, .. })) if load.rate.is_some() => {
+            Command::Produce(ProduceCommand::Records(ProduceCommandArgs { topic, load, .. }))
+                if load.rate.is_some() =>
+            {
                 let name = load.name.clone().unwrap_or_else(|| topic.clone());
                 Some(Command::Produce(ProduceCommand::Stop { name: Some(name) }))
             }

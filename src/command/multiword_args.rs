@@ -9,7 +9,8 @@ use super::access::{AclResource, AclResourceFilter};
 use super::broker_selector::BrokerSelector;
 use super::predicate::ClusterPredicate;
 use super::subcommands::{
-    ClockRunLimit, ClockSkewArgs, ConfigEntity, MessageSelector, ProduceCommand, ProduceOptions, RequestOrResponse,
+    ApiMessageSelector, ClockRunLimit, ClockSkewArgs, ConfigEntity, ProduceCommand, ProduceCommandArgs,
+    RequestOrResponse,
 };
 use super::values::{ApiKeyArg, LinkSelector, SkewMillis, format_duration_arg, parse_broker_id, parse_duration};
 use clap::error::ErrorKind;
@@ -58,7 +59,7 @@ impl_multiword_arg!(
     "CONDITION",
     "leader orders-0 = 2, isr orders-0 = 1,2,3, lost = 0, controller != none; in a shell with quotes: 'lag billing < 10'"
 );
-impl_multiword_arg!(MessageSelector, "traffic", "MESSAGE", "response of Produce, request of AlterPartition");
+impl_multiword_arg!(ApiMessageSelector, "traffic", "MESSAGE", "response of Produce, request of AlterPartition");
 impl_multiword_arg!(
     ConfigEntity,
     "entity",
@@ -108,9 +109,9 @@ impl fmt::Display for ClockRunLimit {
     }
 }
 
-impl FromStr for MessageSelector {
+impl FromStr for ApiMessageSelector {
     type Err = String;
-    fn from_str(text: &str) -> Result<MessageSelector, String> {
+    fn from_str(text: &str) -> Result<ApiMessageSelector, String> {
         let words: Vec<&str> = text.split_whitespace().collect();
         let [direction, "of", api] = words.as_slice() else {
             return Err(format!("`{text}` is not a message: write response of Produce"));
@@ -120,11 +121,11 @@ impl FromStr for MessageSelector {
             "response" => RequestOrResponse::Response,
             other => return Err(format!("`{other}` of {api}: write request or response")),
         };
-        Ok(MessageSelector { direction, api: api.parse::<ApiKeyArg>()? })
+        Ok(ApiMessageSelector { direction, api: api.parse::<ApiKeyArg>()? })
     }
 }
 
-impl fmt::Display for MessageSelector {
+impl fmt::Display for ApiMessageSelector {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let direction = match self.direction {
             RequestOrResponse::Request => "request",
@@ -203,7 +204,7 @@ enum ProduceSubcommand {
 
 impl Args for ProduceCommand {
     fn augment_args(command: Command) -> Command {
-        ProduceSubcommand::augment_subcommands(ProduceOptions::augment_args(command))
+        ProduceSubcommand::augment_subcommands(ProduceCommandArgs::augment_args(command))
             .args_conflicts_with_subcommands(true)
             .subcommand_negates_reqs(true)
     }
@@ -215,7 +216,7 @@ impl Args for ProduceCommand {
 impl FromArgMatches for ProduceCommand {
     fn from_arg_matches(matches: &ArgMatches) -> Result<ProduceCommand, Error> {
         if matches.subcommand_name().is_none() {
-            return ProduceOptions::from_arg_matches(matches).map(ProduceCommand::Records);
+            return ProduceCommandArgs::from_arg_matches(matches).map(ProduceCommand::Records);
         }
         let ProduceSubcommand::Stop { name } = ProduceSubcommand::from_arg_matches(matches)?;
         Ok(ProduceCommand::Stop { name })

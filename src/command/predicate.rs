@@ -170,7 +170,7 @@ impl GroupMetric {
         GroupMetric::NAMES.iter().find(|(_, metric)| *metric == self).expect("every metric has a name").0
     }
 
-    fn value_in(self, source: &GroupMetrics) -> Option<i64> {
+    fn value_in(self, source: &GroupPredicateValues) -> Option<i64> {
         match self {
             GroupMetric::Lag => source.lag,
             GroupMetric::Members => i64::try_from(source.members).ok(),
@@ -185,7 +185,7 @@ impl GroupMetric {
 
 /// What a consumer group does, in a word: `state orders-app = stable`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum GroupPhase {
+pub enum PredicateGroupState {
     /// It has no members.
     Empty,
     /// Its partitions are being assigned.
@@ -194,19 +194,22 @@ pub enum GroupPhase {
     Stable,
 }
 
-impl GroupPhase {
-    const NAMES: [(&'static str, GroupPhase); 3] =
-        [("empty", GroupPhase::Empty), ("rebalancing", GroupPhase::Rebalancing), ("stable", GroupPhase::Stable)];
+impl PredicateGroupState {
+    const NAMES: [(&'static str, PredicateGroupState); 3] = [
+        ("empty", PredicateGroupState::Empty),
+        ("rebalancing", PredicateGroupState::Rebalancing),
+        ("stable", PredicateGroupState::Stable),
+    ];
 
     fn name(self) -> &'static str {
-        GroupPhase::NAMES.iter().find(|(_, phase)| *phase == self).expect("every phase has a name").0
+        PredicateGroupState::NAMES.iter().find(|(_, phase)| *phase == self).expect("every phase has a name").0
     }
 }
 
 /// The state, members, lag and committed offsets of a group.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct GroupMetrics {
-    pub phase: GroupPhase,
+pub struct GroupPredicateValues {
+    pub phase: PredicateGroupState,
     pub members: usize,
     /// Its generation or epoch; `None` if the cluster does not report it.
     pub generation: Option<i32>,
@@ -217,12 +220,12 @@ pub struct GroupMetrics {
     pub share_stats: Option<ShareRecordCounts>,
 }
 
-impl GroupMetrics {
+impl GroupPredicateValues {
     /// The same of a share group: its lag is the number of unacknowledged records.
     #[must_use]
-    pub fn with_share_stats(self, share_stats: Option<ShareRecordCounts>) -> GroupMetrics {
+    pub fn with_share_stats(self, share_stats: Option<ShareRecordCounts>) -> GroupPredicateValues {
         let lag = share_stats.map(|share_stats| share_stats.available + share_stats.acquired).or(self.lag);
-        GroupMetrics { lag, share_stats, ..self }
+        GroupPredicateValues { lag, share_stats, ..self }
     }
 }
 
@@ -309,7 +312,7 @@ pub enum ClusterPredicate {
         group: String,
         /// `!=` instead of `=`.
         negated: bool,
-        phase: GroupPhase,
+        phase: PredicateGroupState,
     },
     /// `committed orders-app orders-0 >= 5`: the next offset that the group reads after a restart.
     Committed { group: String, partition: PartitionArg, comparison: ComparisonOp, value: i64 },
@@ -339,7 +342,7 @@ pub trait PredicateValueSource {
     fn partition_metric(&self, metric: PartitionMetric, partition: &PartitionArg, on: Option<BrokerId>) -> Option<i64>;
     fn cluster_metric(&self, metric: ClusterMetric) -> Option<u64>;
     /// A consumer group; `None` if there is none of that name, or no coordinator responds.
-    fn group_metrics(&self, _group: &str) -> Option<GroupMetrics> {
+    fn group_metrics(&self, _group: &str) -> Option<GroupPredicateValues> {
         None
     }
     /// The applications that write or read a topic, by name; `None` if there is no such topic.
@@ -429,7 +432,7 @@ impl ClusterPredicate {
             }
             ClusterPredicate::GroupState { group, negated, phase } => {
                 let observed = source.group_metrics(group).map(|source| source.phase);
-                let word = |observed: &GroupPhase| observed.name().to_owned();
+                let word = |observed: &PredicateGroupState| observed.name().to_owned();
                 build_result(format!("state {group}"), observed, |observed| (observed == phase) != *negated, word)
             }
             ClusterPredicate::Committed { group, partition, comparison, value } => {
@@ -635,8 +638,8 @@ fn parse_negation(comparison: ComparisonOp, text: &str) -> Result<bool, String> 
     }
 }
 
-fn parse_phase(text: &str) -> Result<GroupPhase, String> {
-    let found = GroupPhase::NAMES.iter().find(|(word, _)| *word == text);
+fn parse_phase(text: &str) -> Result<PredicateGroupState, String> {
+    let found = PredicateGroupState::NAMES.iter().find(|(word, _)| *word == text);
     found
         .map(|(_, phase)| *phase)
         .ok_or_else(|| format!("`{text}` is not a state of a group: stable, rebalancing or empty"))

@@ -28,7 +28,7 @@ pub enum CertCommand {
 
 /// Verbs about the users of a secured cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
-pub enum UserCommand {
+pub enum UserAccountCommand {
     /// Lock a user
     Lock {
         /// The user
@@ -78,34 +78,34 @@ impl CertCommand {
     }
 }
 
-impl UserCommand {
+impl UserAccountCommand {
     /// The user; empty: all of them.
     pub fn name(&self) -> &str {
         match self {
-            UserCommand::Lock { name }
-            | UserCommand::Password { name }
-            | UserCommand::Restore { name }
-            | UserCommand::Scram(ScramUserCommand::Remove { name }) => name,
-            UserCommand::Scram(ScramUserCommand::List) => "",
+            UserAccountCommand::Lock { name }
+            | UserAccountCommand::Password { name }
+            | UserAccountCommand::Restore { name }
+            | UserAccountCommand::Scram(ScramUserCommand::Remove { name }) => name,
+            UserAccountCommand::Scram(ScramUserCommand::List) => "",
         }
     }
 
     /// The command that reverts this one.
-    pub fn undo_command(&self) -> Option<UserCommand> {
+    pub fn undo_command(&self) -> Option<UserAccountCommand> {
         match self {
-            UserCommand::Lock { name } | UserCommand::Password { name } => {
-                Some(UserCommand::Restore { name: name.clone() })
+            UserAccountCommand::Lock { name } | UserAccountCommand::Password { name } => {
+                Some(UserAccountCommand::Restore { name: name.clone() })
             }
-            UserCommand::Restore { .. } | UserCommand::Scram(_) => None,
+            UserAccountCommand::Restore { .. } | UserAccountCommand::Scram(_) => None,
         }
     }
 
     pub(super) fn to_line(&self) -> CommandLine {
         let verb = match self {
-            UserCommand::Lock { .. } => "user lock",
-            UserCommand::Password { .. } => "user password",
-            UserCommand::Restore { .. } => "user restore",
-            UserCommand::Scram(command) => return command.to_line(),
+            UserAccountCommand::Lock { .. } => "user lock",
+            UserAccountCommand::Password { .. } => "user password",
+            UserAccountCommand::Restore { .. } => "user restore",
+            UserAccountCommand::Scram(command) => return command.to_line(),
         };
         CommandLine::new(verb).arg(self.name())
     }

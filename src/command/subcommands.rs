@@ -46,7 +46,7 @@ pub enum ClockRunLimit {
 
 /// Verbs about links between brokers.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
-pub enum LinkCommand {
+pub enum LinkFaultCommand {
     /// Cut a link: everything sent over it is lost
     Cut {
         #[command(flatten)]
@@ -104,32 +104,34 @@ pub enum LinkCommand {
     },
 }
 
-impl LinkCommand {
+impl LinkFaultCommand {
     /// The links it is about.
     pub fn link_selector(&self) -> &LinkSelector {
         match self {
-            LinkCommand::Cut { link }
-            | LinkCommand::Delay { link, .. }
-            | LinkCommand::Lose { link, .. }
-            | LinkCommand::Reorder { link, .. }
-            | LinkCommand::Hold { link }
-            | LinkCommand::Release { link }
-            | LinkCommand::Throttle { link, .. }
-            | LinkCommand::Heal { link } => link,
+            LinkFaultCommand::Cut { link }
+            | LinkFaultCommand::Delay { link, .. }
+            | LinkFaultCommand::Lose { link, .. }
+            | LinkFaultCommand::Reorder { link, .. }
+            | LinkFaultCommand::Hold { link }
+            | LinkFaultCommand::Release { link }
+            | LinkFaultCommand::Throttle { link, .. }
+            | LinkFaultCommand::Heal { link } => link,
         }
     }
 
     /// Applies the command to the faults of a link.
     pub fn apply_to(&self, faults: &mut LinkFaults) {
         match self {
-            LinkCommand::Cut { .. } => faults.is_cut = true,
-            LinkCommand::Delay { by, jitter, .. } => (faults.delay, faults.jitter) = (*by, jitter.unwrap_or_default()),
-            LinkCommand::Lose { share, .. } => faults.loss_per_million = share.per_million,
-            LinkCommand::Reorder { share, .. } => faults.reordered_per_million = share.per_million,
-            LinkCommand::Hold { .. } => faults.is_held = true,
-            LinkCommand::Release { .. } => faults.is_held = false,
-            LinkCommand::Throttle { rate, .. } => faults.bytes_per_s = Some(rate.0.0),
-            LinkCommand::Heal { .. } => *faults = LinkFaults::default(),
+            LinkFaultCommand::Cut { .. } => faults.is_cut = true,
+            LinkFaultCommand::Delay { by, jitter, .. } => {
+                (faults.delay, faults.jitter) = (*by, jitter.unwrap_or_default())
+            }
+            LinkFaultCommand::Lose { share, .. } => faults.loss_per_million = share.per_million,
+            LinkFaultCommand::Reorder { share, .. } => faults.reordered_per_million = share.per_million,
+            LinkFaultCommand::Hold { .. } => faults.is_held = true,
+            LinkFaultCommand::Release { .. } => faults.is_held = false,
+            LinkFaultCommand::Throttle { rate, .. } => faults.bytes_per_s = Some(rate.0.0),
+            LinkFaultCommand::Heal { .. } => *faults = LinkFaults::default(),
         }
     }
 }
@@ -145,7 +147,7 @@ pub enum RequestOrResponse {
 
 /// `response of Produce`: a kind of message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct MessageSelector {
+pub struct ApiMessageSelector {
     /// Which half of the exchange.
     pub direction: RequestOrResponse,
     /// Of which request.
@@ -159,7 +161,7 @@ pub enum DropMessageCommand {
     Next {
         /// Which kind.
         #[command(flatten)]
-        traffic: MessageSelector,
+        traffic: ApiMessageSelector,
         /// Only at this broker; the default is the broker that gets the next one
         #[arg(long, value_name = "ID", value_parser = parse_broker_id)]
         broker: Option<BrokerId>,
@@ -241,7 +243,7 @@ pub enum DiskCommand {
 
 /// Verbs about clocks.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
-pub enum ClockCommand {
+pub enum ClockSkewCommand {
     /// Set a broker's wall clock ahead or behind; +0s corrects it
     Skew(ClockSkewArgs),
 }
@@ -540,7 +542,7 @@ pub enum OnOff {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ProduceCommand {
     /// Write records.
-    Records(ProduceOptions),
+    Records(ProduceCommandArgs),
     /// End a steady load; without a name, all of them.
     Stop {
         /// The load's name: `--name`, or else the topic.
@@ -550,7 +552,7 @@ pub enum ProduceCommand {
 
 /// Records to write. A topic of the name `stop` has to be written to by other means.
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
-pub struct ProduceOptions {
+pub struct ProduceCommandArgs {
     /// The topic
     pub topic: String,
     /// The value; %n is the record's number [default: generated values]
@@ -580,11 +582,11 @@ pub struct ProduceOptions {
     pub load: ProduceLoadOptions,
 }
 
-impl ProduceOptions {
+impl ProduceCommandArgs {
     /// The options for the records of the console's produce form.
-    pub fn from_form(draft: &ProduceFormInput) -> ProduceOptions {
+    pub fn from_form(draft: &ProduceFormInput) -> ProduceCommandArgs {
         let header = |(key, value): &(String, String)| KeyValueArg { key: key.clone(), value: value.clone() };
-        ProduceOptions {
+        ProduceCommandArgs {
             topic: draft.topic.clone(),
             value: draft.value.clone(),
             tombstone: draft.value.is_none(),

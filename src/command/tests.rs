@@ -2,12 +2,12 @@
 
 use super::access::{AclChangeArgs, AclOperations, AclResource, QuotaTarget};
 use super::predicate::{
-    ClusterMetric, ComparisonOp, GroupMetric, GroupMetrics, GroupPhase, PartitionMetric, PredicateResult,
-    PredicateValueSource, ReplicaListKind, ShareRecordCounts, TopicAccessKind,
+    ClusterMetric, ComparisonOp, GroupMetric, GroupPredicateValues, PartitionMetric, PredicateGroupState,
+    PredicateResult, PredicateValueSource, ReplicaListKind, ShareRecordCounts, TopicAccessKind,
 };
 use super::values::{
     ApiKeyArg, ByteRate, ByteSize, ConsumeStartPosition, KeyValueArg, LinkSelector, MessageApiName, Percentage,
-    RateUnit, RecordRate, ReplicaAssignment, SkewMillis, SpeedFactor,
+    RateTimeUnit, RecordRate, ReplicaAssignment, SkewMillis, SpeedFactor,
 };
 use super::*;
 use crate::Acks;
@@ -62,7 +62,7 @@ fn links_are_one_way_or_both() {
         ("link cut clients to 1,2", link(&[-1], &[1, 2], true)),
         ("link cut 1 2,3,clients", link(&[1], &[2, 3, -1], false)),
     ] {
-        assert_eq!(parsed(line), Command::Link(LinkCommand::Cut { link: expected }), "{line}");
+        assert_eq!(parsed(line), Command::Link(LinkFaultCommand::Cut { link: expected }), "{line}");
     }
     let pairs = |pairs: &[(i32, i32)]| pairs.iter().map(|(a, b)| (BrokerId(*a), BrokerId(*b))).collect::<Vec<_>>();
     assert_eq!(link(&[1], &[2, 3], false).directed_links(), pairs(&[(1, 2), (1, 3), (2, 1), (3, 1)]));
@@ -75,15 +75,15 @@ fn links_are_one_way_or_both() {
 fn faults_take_their_amount_last() {
     let link = LinkSelector { from: ids(&[1]), to: ids(&[2]), one_way: false };
     let by = Duration::from_millis(200);
-    let delay = |jitter| Command::Link(LinkCommand::Delay { link: link.clone(), by, jitter });
+    let delay = |jitter| Command::Link(LinkFaultCommand::Delay { link: link.clone(), by, jitter });
     assert_eq!(parsed("link delay 1 2 200ms"), delay(None));
     assert_eq!(parsed("link delay 1 2 200ms --jitter 50ms"), delay(Some(Duration::from_millis(50))));
-    let lose = Command::Link(LinkCommand::Lose { link: link.clone(), share: Percentage { per_million: 205_000 } });
+    let lose = Command::Link(LinkFaultCommand::Lose { link: link.clone(), share: Percentage { per_million: 205_000 } });
     assert_eq!(parsed("link lose 1 2 20.5%"), lose);
     let rate = ByteRate(ByteSize(64 * 1024));
-    assert_eq!(parsed("link throttle 1 2 64KiB/s"), Command::Link(LinkCommand::Throttle { link, rate }));
+    assert_eq!(parsed("link throttle 1 2 64KiB/s"), Command::Link(LinkFaultCommand::Throttle { link, rate }));
     let skew = |millis| {
-        Command::Clock(ClockCommand::Skew(ClockSkewArgs {
+        Command::Clock(ClockSkewCommand::Skew(ClockSkewArgs {
             brokers: BrokerSelector::Ids(ids(&[2])),
             skew: SkewMillis { millis },
         }))
@@ -92,7 +92,7 @@ fn faults_take_their_amount_last() {
     assert_eq!(parsed("clock skew 2 -500ms"), skew(-500));
     let slow = DiskCommand::Slow { who: BrokerSelector::LeaderOf(orders(0)), by: Duration::from_millis(50) };
     assert_eq!(parsed("disk slow leader of orders-0 50ms"), Command::Disk(slow));
-    let traffic = MessageSelector { direction: RequestOrResponse::Response, api: ApiKeyArg(ApiKey::Produce) };
+    let traffic = ApiMessageSelector { direction: RequestOrResponse::Response, api: ApiKeyArg(ApiKey::Produce) };
     assert_eq!(
         parsed("drop next response of produce"),
         Command::Drop(DropMessageCommand::Next { traffic, broker: None, count: 1 })
@@ -143,12 +143,12 @@ fn predicate_results_name_the_observed_value() {
         fn cluster_metric(&self, count: ClusterMetric) -> Option<u64> {
             (count == ClusterMetric::Alive).then_some(2)
         }
-        fn group_metrics(&self, group: &str) -> Option<GroupMetrics> {
-            let phase = GroupPhase::Rebalancing;
+        fn group_metrics(&self, group: &str) -> Option<GroupPredicateValues> {
+            let phase = PredicateGroupState::Rebalancing;
             let committed = vec![(orders(0), 5)];
             let share_stats = Some(ShareRecordCounts { available: 3, acquired: 0, acknowledged: 9, archived: 1 });
             let generation = Some(7);
-            (group == "app").then_some(GroupMetrics {
+            (group == "app").then_some(GroupPredicateValues {
                 phase,
                 members: 2,
                 generation,
@@ -203,7 +203,7 @@ fn produce_writes_or_stops() {
         panic!("no records")
     };
     assert_eq!((produce.topic.as_str(), produce.acks), ("orders", Acks::Leader));
-    assert_eq!(produce.load.rate, Some(RecordRate { count: 50, per: RateUnit::Second }));
+    assert_eq!(produce.load.rate, Some(RecordRate { count: 50, per: RateTimeUnit::Second }));
     assert_eq!(produce.load.rate.map(RecordRate::interval), Some(Duration::from_millis(20)));
     let stop = |name: Option<&str>| Command::Produce(ProduceCommand::Stop { name: name.map(str::to_owned) });
     assert_eq!(parsed("produce stop"), stop(None));
@@ -423,7 +423,7 @@ fn any_comparison() -> impl Strategy<Value = ComparisonOp> {
 }
 
 fn any_rate() -> impl Strategy<Value = RecordRate> {
-    let per = prop_oneof![Just(RateUnit::Second), Just(RateUnit::Minute), Just(RateUnit::Hour)];
+    let per = prop_oneof![Just(RateTimeUnit::Second), Just(RateTimeUnit::Minute), Just(RateTimeUnit::Hour)];
     (1..u32::MAX, per).prop_map(|(count, per)| RecordRate { count, per })
 }
 
@@ -436,7 +436,11 @@ fn any_predicate() -> impl Strategy<Value = ClusterPredicate> {
         Just(PartitionMetric::LogEndOffset)
     ];
     let of_group = prop_oneof![Just(GroupMetric::Lag), Just(GroupMetric::Members), Just(GroupMetric::Generation)];
-    let phase = prop_oneof![Just(GroupPhase::Empty), Just(GroupPhase::Rebalancing), Just(GroupPhase::Stable)];
+    let phase = prop_oneof![
+        Just(PredicateGroupState::Empty),
+        Just(PredicateGroupState::Rebalancing),
+        Just(PredicateGroupState::Stable)
+    ];
     let count = proptest::sample::select(ClusterMetric::NAMES.to_vec()).prop_map(|(_, count)| count);
     prop_oneof![
         (any_partition(), any::<bool>(), one()).prop_map(|(partition, negated, broker)| ClusterPredicate::Leader {
@@ -510,7 +514,7 @@ fn any_produce() -> impl Strategy<Value = Command> {
             let open_transaction = (acks == Acks::All && rate.is_none()).then(|| name.clone()).flatten();
             let load = ProduceLoadOptions { count, rate, size, name };
             let topic = if topic == "stop" || topic == "help" { "halt".to_owned() } else { topic };
-            Command::Produce(ProduceCommand::Records(ProduceOptions {
+            Command::Produce(ProduceCommand::Records(ProduceCommandArgs {
                 topic,
                 tombstone: value.is_none() && load.size.is_none() && key.is_some(),
                 value,
@@ -574,18 +578,18 @@ fn any_fault() -> impl Strategy<Value = Command> {
     let api = proptest::sample::select(ApiKey::iter().collect::<Vec<_>>()).prop_map(ApiKeyArg);
     let direction = prop_oneof![Just(RequestOrResponse::Request), Just(RequestOrResponse::Response)];
     let link = prop_oneof![
-        any_link().prop_map(|link| LinkCommand::Cut { link }),
+        any_link().prop_map(|link| LinkFaultCommand::Cut { link }),
         (any_link(), any_duration(), proptest::option::of(any_duration()))
-            .prop_map(|(link, by, jitter)| LinkCommand::Delay { link, by, jitter }),
+            .prop_map(|(link, by, jitter)| LinkFaultCommand::Delay { link, by, jitter }),
         (any_link(), 0..=1_000_000_u32)
-            .prop_map(|(link, per_million)| LinkCommand::Lose { link, share: Percentage { per_million } }),
+            .prop_map(|(link, per_million)| LinkFaultCommand::Lose { link, share: Percentage { per_million } }),
         (any_link(), 0..=1_000_000_u32)
-            .prop_map(|(link, per_million)| LinkCommand::Reorder { link, share: Percentage { per_million } }),
+            .prop_map(|(link, per_million)| LinkFaultCommand::Reorder { link, share: Percentage { per_million } }),
         (any_link(), 1..u64::MAX)
-            .prop_map(|(link, bytes)| LinkCommand::Throttle { link, rate: ByteRate(ByteSize(bytes)) }),
-        any_link().prop_map(|link| LinkCommand::Hold { link }),
-        any_link().prop_map(|link| LinkCommand::Release { link }),
-        any_link().prop_map(|link| LinkCommand::Heal { link }),
+            .prop_map(|(link, bytes)| LinkFaultCommand::Throttle { link, rate: ByteRate(ByteSize(bytes)) }),
+        any_link().prop_map(|link| LinkFaultCommand::Hold { link }),
+        any_link().prop_map(|link| LinkFaultCommand::Release { link }),
+        any_link().prop_map(|link| LinkFaultCommand::Heal { link }),
     ];
     let disk = prop_oneof![
         (any_selector(), any_duration()).prop_map(|(selector, by)| DiskCommand::Slow { who: selector, by }),
@@ -617,10 +621,10 @@ fn any_fault() -> impl Strategy<Value = Command> {
         link.prop_map(Command::Link),
         disk.prop_map(Command::Disk),
         (any_selector(), -10_000_000..10_000_000_i64).prop_map(|(selector, millis)| Command::Clock(
-            ClockCommand::Skew(ClockSkewArgs { brokers: selector, skew: SkewMillis { millis } })
+            ClockSkewCommand::Skew(ClockSkewArgs { brokers: selector, skew: SkewMillis { millis } })
         )),
         (direction, api, proptest::option::of(any_id()), 1..9_u32).prop_map(|(direction, api, broker, count)| {
-            Command::Drop(DropMessageCommand::Next { traffic: MessageSelector { direction, api }, broker, count })
+            Command::Drop(DropMessageCommand::Next { traffic: ApiMessageSelector { direction, api }, broker, count })
         }),
     ]
 }
@@ -678,7 +682,7 @@ fn any_access() -> impl Strategy<Value = Command> {
         (user(), operation(), resource, name()).prop_map(|(principal, operation, resource, host)| {
             Command::Acl(AclCommand::Explain { principal, operation, resource, host })
         }),
-        any_name().prop_map(|name| Command::User(UserCommand::Scram(ScramUserCommand::Remove { name }))),
+        any_name().prop_map(|name| Command::User(UserAccountCommand::Scram(ScramUserCommand::Remove { name }))),
         (target, quotas).prop_map(|(target, quotas)| {
             let quota = |(key, value): (String, u32)| KeyValueArg { key, value: value.to_string() };
             Command::Quota(QuotaCommand::Set { whose: target, quotas: quotas.into_iter().map(quota).collect() })

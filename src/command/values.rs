@@ -227,7 +227,7 @@ impl fmt::Display for ByteSize {
 
 /// The unit of time a rate counts in.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum RateUnit {
+pub enum RateTimeUnit {
     /// `/s`
     Second,
     /// `/m`
@@ -242,16 +242,16 @@ pub struct RecordRate {
     /// How many, from 1.
     pub count: u32,
     /// In which time.
-    pub per: RateUnit,
+    pub per: RateTimeUnit,
 }
 
 impl RecordRate {
     /// The pause between two records that keeps the rate.
     pub fn interval(self) -> Duration {
         let unit = match self.per {
-            RateUnit::Second => Duration::from_secs(1),
-            RateUnit::Minute => Duration::from_secs(60),
-            RateUnit::Hour => Duration::from_secs(3_600),
+            RateTimeUnit::Second => Duration::from_secs(1),
+            RateTimeUnit::Minute => Duration::from_secs(60),
+            RateTimeUnit::Hour => Duration::from_secs(3_600),
         };
         unit / self.count
     }
@@ -264,9 +264,9 @@ impl FromStr for RecordRate {
         let (count, unit) = text.split_once('/').unwrap_or((text, "s"));
         let count = count.trim().parse::<u32>().ok().filter(|count| *count > 0).ok_or_else(error)?;
         let per = match unit.trim() {
-            "s" | "sec" | "second" => RateUnit::Second,
-            "m" | "min" | "minute" => RateUnit::Minute,
-            "h" | "hour" => RateUnit::Hour,
+            "s" | "sec" | "second" => RateTimeUnit::Second,
+            "m" | "min" | "minute" => RateTimeUnit::Minute,
+            "h" | "hour" => RateTimeUnit::Hour,
             _ => return Err(error()),
         };
         Ok(RecordRate { count, per })
@@ -276,9 +276,9 @@ impl FromStr for RecordRate {
 impl fmt::Display for RecordRate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let unit = match self.per {
-            RateUnit::Second => "s",
-            RateUnit::Minute => "m",
-            RateUnit::Hour => "h",
+            RateTimeUnit::Second => "s",
+            RateTimeUnit::Minute => "m",
+            RateTimeUnit::Hour => "h",
         };
         write!(f, "{}/{unit}", self.count)
     }

@@ -4,11 +4,13 @@
 
 use crate::api::ControllerHandler;
 use crate::config::{BrokerConfig, ClusterConfig};
-use crate::controller::admin::AdminRequester;
+use crate::controller::admin::AdminRequestOrigin;
 use crate::controller::damaged::OrphanLog;
 use crate::controller::image::MetadataImage;
 use crate::controller::record::MetadataRecord;
-use crate::controller::{Controller, ControllerDecision, ControllerEnv, ControllerReply, ControllerRequest};
+use crate::controller::{
+    Controller, ControllerDecision, ControllerDecisionContext, ControllerReply, ControllerRequest,
+};
 use crate::io::{Ctx, RequestToken, Wake};
 use crate::mutant::Mutant;
 use crate::quorum::Quorum;
@@ -112,7 +114,7 @@ impl ControllerRuntime {
         quorum: &mut Quorum,
         config: &ClusterConfig,
         origin: ControllerRequestOrigin,
-        requester: AdminRequester,
+        requester: AdminRequestOrigin,
         request: &dyn ControllerHandler,
     ) {
         let decision =
@@ -196,8 +198,12 @@ impl ControllerRuntime {
     }
 }
 
-fn build_controller_env<'a>(cx: &'a mut Ctx, quorum: &Quorum, config: &'a ClusterConfig) -> ControllerEnv<'a> {
-    ControllerEnv {
+fn build_controller_env<'a>(
+    cx: &'a mut Ctx,
+    quorum: &Quorum,
+    config: &'a ClusterConfig,
+) -> ControllerDecisionContext<'a> {
+    ControllerDecisionContext {
         now: cx.now,
         wall_ms: cx.wall.0,
         next_offset: quorum.log_end(),

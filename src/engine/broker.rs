@@ -4,8 +4,8 @@
 //! Invariants: a request gets exactly one response. The metadata image only moves forward along the committed log. No
 //! response depends on a write that is not safe yet. There are no sockets, threads or files here.
 
-use crate::access::AccessControl;
-use crate::access::acl::AccessConfig;
+use crate::access::BrokerAuthState;
+use crate::access::acl::BrokerAuthConfig;
 use crate::access::login::ANONYMOUS;
 use crate::active_controller::{ControllerRequestOrigin, ControllerRuntime, ReadyControllerReply};
 use crate::api::request_context::RequestContext;
@@ -18,12 +18,12 @@ use crate::group::{GroupCoordinators, OFFSETS_TOPIC};
 use crate::io::{Ctx, Effect, Input, LogReadError, LogReader, Wake};
 use crate::lifecycle::BrokerLifecycle;
 use crate::mutant::Mutant;
-use crate::observe::{BrokerSnapshot, BrokerSnapshotScope, EventKind, LeaderLogStatus};
+use crate::observe::{BrokerSnapshot, BrokerSnapshotScope, EventKind, LeaderLogCleanupProgress};
 use crate::producer_ids::ProducerIdManager;
 use crate::quorum::{CommittedMetadata, Quorum, QuorumRequest};
 use crate::quota::QuotaManager;
 use crate::replica::{ReplicaEnv, ReplicaManager};
-use crate::rpc::{RpcPurpose, RpcResult, RpcTracker};
+use crate::rpc::{PeerRequestResult, RpcPurpose, RpcTracker};
 use crate::share::ShareCoordinators;
 use crate::share::leader::SharePartitionManager;
 use crate::share::shard::ShareStateRequester;
@@ -70,7 +70,7 @@ pub struct Broker {
     /// Clients' requests for the controller that are in progress, or wait for a controller.
     pub(crate) forwards: crate::api::forward_queue::ForwardingManager,
     /// The logins and rights of clients; `None` while nothing is restricted.
-    access: Option<Box<AccessControl>>,
+    access: Option<Box<BrokerAuthState>>,
     /// Metrics that clients push.
     pub(crate) telemetry: ClientMetricsManager,
     /// The usage of clients; `None` without quotas.
@@ -327,13 +327,13 @@ impl Broker {
     #[must_use]
     pub fn with_authorizer(mut self) -> Broker {
         self.config.cluster.has_authorizer = true;
-        self.config.cluster.access = AccessConfig::default();
+        self.config.cluster.access = BrokerAuthConfig::default();
         self.access.get_or_insert_default();
         self
     }
 
     /// The log of a partition that this broker leads.
-    pub fn leader_log_status(&self, id: PartitionId) -> Option<LeaderLogStatus> {
+    pub fn leader_log_status(&self, id: PartitionId) -> Option<LeaderLogCleanupProgress> {
         self.replicas.leader_log_status(id)
     }
 
@@ -455,7 +455,7 @@ impl Broker {
             PeerMessageBody::Request(request) => self.on_peer_request(cx, from, message.correlation_id, request),
             PeerMessageBody::Response(response) => {
                 if let Some(request) = self.rpc.take_request(from, message.correlation_id) {
-                    self.on_rpc_result(cx, RpcResult { request, outcome: Ok(response) });
+                    self.on_rpc_result(cx, PeerRequestResult { request, outcome: Ok(response) });
                 }
             }
         }
@@ -517,7 +517,7 @@ impl Broker {
     }
 
     /// Handles the response to a request of this broker, or its absence.
-    fn on_rpc_result(&mut self, cx: &mut Ctx, result: RpcResult) {
+    fn on_rpc_result(&mut self, cx: &mut Ctx, result: PeerRequestResult) {
         match result.request.purpose {
             RpcPurpose::Quorum => self.quorum.on_rpc_result(cx, &mut self.rpc, result),
             RpcPurpose::Lifecycle => self.lifecycle.on_response(cx, &self.config, result.outcome.ok()),
@@ -775,12 +775,12 @@ impl Broker {
     }
 }
 
-fn principal_of(access: Option<&AccessControl>, connection: ConnectionId) -> &str {
+fn principal_of(access: Option<&BrokerAuthState>, connection: ConnectionId) -> &str {
     access.and_then(|access| access.principal(connection)).unwrap_or(ANONYMOUS)
 }
 
 /// The user name, which is the principal without `User:`.
-fn user_name_of(access: Option<&AccessControl>, connection: ConnectionId) -> &str {
+fn user_name_of(access: Option<&BrokerAuthState>, connection: ConnectionId) -> &str {
     let principal = principal_of(access, connection);
     principal.split_once(':').map_or(principal, |(_, name)| name)
 }

@@ -3,11 +3,11 @@
 //! Kafka's, except the replication factors and `min.insync.replicas`, which depend on the number of brokers, so that a
 //! new cluster is safe.
 
-use crate::access::acl::AccessConfig;
+use crate::access::acl::BrokerAuthConfig;
 use crate::access::delegation::DelegationTokenConfig;
 use crate::access::jwt::JwtValidator;
 use crate::access::random::SecureRandomKey;
-use crate::group::consumer::assignor::Assignor;
+use crate::group::consumer::assignor::ServerSideAssignor;
 use crate::mutant::Mutant;
 use crate::quota::rate::QuotaWindows;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId};
@@ -71,7 +71,7 @@ impl GroupMigrationPolicy {
 /// The brokers' settings about clients: quotas, telemetry, replica selection and tokens.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct ClientHandlingConfig {
+pub struct BrokerClientFeatureConfig {
     /// `quota.window.num` and `quota.window.size.seconds`.
     pub quota: QuotaWindows,
     /// `controller.quota.window.num` and `controller.quota.window.size.seconds`.
@@ -90,9 +90,9 @@ pub struct ClientHandlingConfig {
     pub random_key: SecureRandomKey,
 }
 
-impl Default for ClientHandlingConfig {
-    fn default() -> ClientHandlingConfig {
-        ClientHandlingConfig {
+impl Default for BrokerClientFeatureConfig {
+    fn default() -> BrokerClientFeatureConfig {
+        BrokerClientFeatureConfig {
             quota: QuotaWindows::default(),
             controller_quota: QuotaWindows::default(),
             telemetry_max_bytes: 1_048_576,
@@ -290,7 +290,7 @@ pub struct ClusterConfig {
     pub min_insync_replicas: i32,
     pub producer_id_expiration_ms: u64,
     /// `group.consumer.assignors`, the first being the default.
-    pub group_consumer_assignors: Vec<Assignor>,
+    pub group_consumer_assignors: Vec<ServerSideAssignor>,
     pub group_consumer_heartbeat_interval_ms: u64,
     pub group_consumer_max_heartbeat_interval_ms: u64,
     pub group_consumer_max_session_timeout_ms: u64,
@@ -328,14 +328,14 @@ pub struct ClusterConfig {
     /// Groups of Kafka Streams.
     pub streams: StreamsGroupConfig,
     /// The settings for clients.
-    pub clients: ClientHandlingConfig,
+    pub clients: BrokerClientFeatureConfig,
     /// Settings without a field, by Kafka's name: the brokers' static configuration. DescribeConfigs returns them, and
     /// topics inherit them where the broker's key is a topic key's default.
     pub properties: std::collections::BTreeMap<String, String>,
     /// `authorizer.class.name`: whether ACLs are checked.
     pub has_authorizer: bool,
     /// `super.users`, `allow.everyone.if.no.acl.found` and `connections.max.reauth.ms`.
-    pub access: AccessConfig,
+    pub access: BrokerAuthConfig,
     pub ssl_principal_mapping_rules: String,
     /// A planted bug, in a simulated cluster: see [`ClusterConfig::with_mutant`].
     #[serde(skip)]
@@ -383,7 +383,7 @@ impl ClusterConfig {
             default_replication_factor: i16::try_from(brokers.min(3)).expect("at most three"),
             min_insync_replicas: if brokers >= 3 { 2 } else { 1 },
             producer_id_expiration_ms: 86_400_000,
-            group_consumer_assignors: vec![Assignor::Uniform, Assignor::Range],
+            group_consumer_assignors: vec![ServerSideAssignor::Uniform, ServerSideAssignor::Range],
             group_consumer_heartbeat_interval_ms: timing.pick(500, 5_000),
             group_consumer_max_heartbeat_interval_ms: 15_000,
             group_consumer_max_session_timeout_ms: 60_000,
@@ -412,10 +412,10 @@ impl ClusterConfig {
             transactional_id_expiration_ms: 604_800_000,
             share: ShareGroupConfig::for_timing(timing, brokers),
             streams: StreamsGroupConfig::for_timing(timing),
-            clients: ClientHandlingConfig::default(),
+            clients: BrokerClientFeatureConfig::default(),
             properties: std::collections::BTreeMap::new(),
             has_authorizer: false,
-            access: AccessConfig::default(),
+            access: BrokerAuthConfig::default(),
             ssl_principal_mapping_rules: "DEFAULT".to_owned(),
             mutant: None,
         }

@@ -21,7 +21,7 @@ use kafkarium_protocol::peer::{
 const EPOCH_KEY: &str = "broker/epoch";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum RegistrationState {
+enum BrokerRegistrationState {
     Unregistered,
     Registered { broker_epoch: i64 },
 }
@@ -29,7 +29,7 @@ enum RegistrationState {
 /// A broker's registration, heartbeats and controlled shutdown (Kafka's `BrokerLifecycleManager`).
 #[derive(Debug, Clone)]
 pub struct BrokerLifecycle {
-    registration: RegistrationState,
+    registration: BrokerRegistrationState,
     previous_broker_epoch: i64,
     is_fenced: bool,
     is_shutdown_requested: bool,
@@ -51,7 +51,7 @@ impl BrokerLifecycle {
         }
         let previous_broker_epoch = if is_clean { stored.unwrap_or(-1) } else { -1 };
         BrokerLifecycle {
-            registration: RegistrationState::Unregistered,
+            registration: BrokerRegistrationState::Unregistered,
             previous_broker_epoch,
             is_fenced: true,
             is_shutdown_requested: false,
@@ -64,8 +64,8 @@ impl BrokerLifecycle {
     /// The broker epoch, once registered.
     pub fn broker_epoch(&self) -> Option<i64> {
         match self.registration {
-            RegistrationState::Unregistered => None,
-            RegistrationState::Registered { broker_epoch } => Some(broker_epoch),
+            BrokerRegistrationState::Unregistered => None,
+            BrokerRegistrationState::Registered { broker_epoch } => Some(broker_epoch),
         }
     }
 
@@ -96,7 +96,9 @@ impl BrokerLifecycle {
     /// After a change of the controller or the metadata: sends the next request at once if the broker waits for something.
     pub fn retry_now_if_waiting(&mut self, now: Instant) {
         if !self.in_flight
-            && (self.registration == RegistrationState::Unregistered || self.is_fenced || self.is_shutdown_requested)
+            && (self.registration == BrokerRegistrationState::Unregistered
+                || self.is_fenced
+                || self.is_shutdown_requested)
         {
             self.next_attempt = self.next_attempt.min(now);
         }
@@ -121,7 +123,7 @@ impl BrokerLifecycle {
         self.in_flight = true;
         self.next_attempt = now.plus_millis(config.cluster.broker_heartbeat_interval_ms);
         Some(match self.registration {
-            RegistrationState::Unregistered => ControllerRequest::Register(RegisterBrokerRequest {
+            BrokerRegistrationState::Unregistered => ControllerRequest::Register(RegisterBrokerRequest {
                 broker: config.broker,
                 incarnation: config.incarnation,
                 directory: config.directory,
@@ -132,14 +134,16 @@ impl BrokerLifecycle {
                 is_controller: config.initial_voters.contains_key(&config.broker),
                 damage: damages.all_losses(),
             }),
-            RegistrationState::Registered { broker_epoch } => ControllerRequest::Heartbeat(BrokerHeartbeatRequest {
-                broker: config.broker,
-                broker_epoch,
-                current_metadata_offset: applied_end - 1,
-                want_fence: false,
-                want_shut_down: self.is_shutdown_requested,
-                damaged: damages.unreported_losses(),
-            }),
+            BrokerRegistrationState::Registered { broker_epoch } => {
+                ControllerRequest::Heartbeat(BrokerHeartbeatRequest {
+                    broker: config.broker,
+                    broker_epoch,
+                    current_metadata_offset: applied_end - 1,
+                    want_fence: false,
+                    want_shut_down: self.is_shutdown_requested,
+                    damaged: damages.unreported_losses(),
+                })
+            }
         })
     }
 
@@ -159,7 +163,7 @@ impl BrokerLifecycle {
             self.next_attempt = cx.now.plus_millis(config.cluster.broker_heartbeat_interval_ms / 4 + 1);
             return;
         }
-        self.registration = RegistrationState::Registered { broker_epoch: response.broker_epoch };
+        self.registration = BrokerRegistrationState::Registered { broker_epoch: response.broker_epoch };
         self.is_fenced = true;
         self.next_attempt = cx.now;
         let value = Bytes::copy_from_slice(&response.broker_epoch.to_be_bytes());
@@ -175,10 +179,10 @@ impl BrokerLifecycle {
             }
             // The controller does not know this registration: the broker has to register again.
             ErrorCode::StaleBrokerEpoch | ErrorCode::BrokerIdNotRegistered => {
-                if let RegistrationState::Registered { broker_epoch } = self.registration {
+                if let BrokerRegistrationState::Registered { broker_epoch } = self.registration {
                     self.previous_broker_epoch = broker_epoch;
                 }
-                self.registration = RegistrationState::Unregistered;
+                self.registration = BrokerRegistrationState::Unregistered;
                 self.is_fenced = true;
                 self.next_attempt = cx.now.plus_millis(config.cluster.broker_heartbeat_interval_ms / 4 + 1);
             }
@@ -189,8 +193,8 @@ impl BrokerLifecycle {
     /// When the next request is due.
     pub fn next_wake(&self) -> Option<Wake> {
         let reason = match self.registration {
-            RegistrationState::Unregistered => "registration",
-            RegistrationState::Registered { .. } => "heartbeat",
+            BrokerRegistrationState::Unregistered => "registration",
+            BrokerRegistrationState::Registered { .. } => "heartbeat",
         };
         (!self.in_flight && !self.may_stop).then_some(Wake { at: self.next_attempt, reason })
     }

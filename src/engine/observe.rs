@@ -6,7 +6,7 @@ use crate::access::failure::LoginError;
 use crate::controller::image::MetadataImage;
 use crate::controller::record::MetadataRecord;
 use crate::group::snapshot::GroupSnapshot;
-use crate::log::{CleanerStats, ProducerSummary};
+use crate::log::{CleanerStats, DescribedProducerState};
 use crate::quota::limit::{QuotaLimit, QuotaType};
 use crate::share::snapshot::SharePartitionSnapshot;
 use crate::time::{Instant, Wake};
@@ -144,7 +144,7 @@ pub enum EventKind {
     /// A leader's high watermark rose (progress).
     HighWatermark { partition: PartitionId, leader_epoch: i32, offset: i64 },
     /// An event of a group, or of its coordinator on this broker.
-    Group(GroupEvent),
+    Group(GroupCoordinatorEvent),
     /// An event of a transaction, or of its coordinator on this broker.
     Transaction(TransactionEvent),
     /// A client has exceeded a quota and is throttled, for the first time after a while.
@@ -177,7 +177,7 @@ pub enum EventKind {
 /// Events of groups, from their coordinator.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[expect(missing_docs, reason = "the fields are named for what they hold")]
-pub enum GroupEvent {
+pub enum GroupCoordinatorEvent {
     /// This broker became the coordinator for a partition of `__consumer_offsets`.
     CoordinatorLoaded { partition: PartitionId, groups: usize },
     /// This broker is no longer its coordinator.
@@ -384,7 +384,7 @@ pub struct ReplicaLogOutline {
 
 /// A log that a broker leads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct LeaderLogStatus {
+pub struct LeaderLogCleanupProgress {
     pub log: LogId,
     /// The leader epoch of this broker.
     pub leader_epoch: i32,
@@ -433,7 +433,7 @@ impl BatchSummary {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProducerStateDetail {
     /// Its state.
-    pub summary: ProducerSummary,
+    pub summary: DescribedProducerState,
     /// The offset of its last record.
     pub last_offset: Option<i64>,
 }

@@ -52,7 +52,7 @@ pub enum RpcFailure {
 
 /// The result of a request.
 #[derive(Debug, Clone, PartialEq)]
-pub struct RpcResult {
+pub struct PeerRequestResult {
     pub request: InFlightRpc,
     /// The response, or why there is none.
     pub outcome: Result<PeerResponse, RpcFailure>,
@@ -107,7 +107,7 @@ impl RpcTracker {
     }
 
     /// Removes and returns requests that have timed out.
-    pub fn expire(&mut self, now: Instant) -> Vec<RpcResult> {
+    pub fn expire(&mut self, now: Instant) -> Vec<PeerRequestResult> {
         let mut expired = Vec::new();
         while let Some(&(deadline, id)) = self.deadlines.first() {
             if deadline > now {
@@ -115,23 +115,23 @@ impl RpcTracker {
             }
             self.deadlines.pop_first();
             let request = self.in_flight.remove(&id).expect("a deadline belongs to a request in flight");
-            expired.push(RpcResult { request, outcome: Err(RpcFailure::TimedOut) });
+            expired.push(PeerRequestResult { request, outcome: Err(RpcFailure::TimedOut) });
         }
         expired
     }
 
     /// Removes and returns requests to a peer whose connection was reset.
-    pub fn fail_requests_to(&mut self, peer: BrokerId) -> Vec<RpcResult> {
+    pub fn fail_requests_to(&mut self, peer: BrokerId) -> Vec<PeerRequestResult> {
         self.fail_matching(peer, |_| true)
     }
 
     /// Gives up some requests to a peer, selected by their purpose. They end as if the connection had been reset.
-    pub fn fail_matching(&mut self, peer: BrokerId, matches: impl Fn(RpcPurpose) -> bool) -> Vec<RpcResult> {
+    pub fn fail_matching(&mut self, peer: BrokerId, matches: impl Fn(RpcPurpose) -> bool) -> Vec<PeerRequestResult> {
         let matches = |request: &&InFlightRpc| request.to == peer && matches(request.purpose);
         let ids: Vec<u64> = self.in_flight.values().filter(matches).map(|request| request.id).collect();
         ids.into_iter()
             .filter_map(|id| self.take_request(peer, id))
-            .map(|request| RpcResult { request, outcome: Err(RpcFailure::LinkDown) })
+            .map(|request| PeerRequestResult { request, outcome: Err(RpcFailure::LinkDown) })
             .collect()
     }
 

@@ -11,7 +11,7 @@ use crate::io::{Effect, Input, LogReader, RequestToken, Wake};
 use crate::observe::{BrokerEvent, EventKind};
 use crate::prng::Prng;
 use crate::quorum::VoterSet;
-use crate::rpc::{RpcResult, RpcTracker};
+use crate::rpc::{PeerRequestResult, RpcTracker};
 use crate::testing::{MemoryStore, START_WALL_MS, StepHarness};
 use crate::time::{Instant, WallTime};
 use kafka_protocol::messages as m;
@@ -199,7 +199,7 @@ fn directory(id: BrokerId, generation: u64) -> DirectoryId {
 }
 
 /// The results of the requests in flight that an input ends, for fixtures that run a part of a broker.
-pub fn rpc_results(rpc: &mut RpcTracker, now: Instant, input: &Input) -> Vec<RpcResult> {
+pub fn rpc_results(rpc: &mut RpcTracker, now: Instant, input: &Input) -> Vec<PeerRequestResult> {
     match input {
         Input::Wake => rpc.expire(now),
         Input::LinkDown { peer } => rpc.fail_requests_to(*peer),
@@ -208,7 +208,7 @@ pub fn rpc_results(rpc: &mut RpcTracker, now: Instant, input: &Input) -> Vec<Rpc
             message: PeerMessage { correlation_id, body: PeerMessageBody::Response(response), .. },
         } => {
             let request = rpc.take_request(*from, *correlation_id);
-            request.map(|request| RpcResult { request, outcome: Ok(response.clone()) }).into_iter().collect()
+            request.map(|request| PeerRequestResult { request, outcome: Ok(response.clone()) }).into_iter().collect()
         }
         _ => Vec::new(),
     }

@@ -178,10 +178,10 @@ impl EventBroadcaster {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kafkarium_observer::cluster_api::JsonEvent;
+    use kafkarium_observer::cluster_api::ClusterEventJson;
 
     fn page(moments: std::ops::Range<u64>) -> EventPage {
-        let event = |at_ms| JsonEvent { at_ms, json: json!({ "at_ms": at_ms }) };
+        let event = |at_ms| ClusterEventJson { at_ms, json: json!({ "at_ms": at_ms }) };
         EventPage { last_id: moments.end, events: moments.map(event).collect(), has_gap: false }
     }
 

@@ -53,7 +53,7 @@ impl MetricSampleWriter<'_> {
             self.page.push(if index == 0 { '{' } else { ',' });
             // Writing into a string cannot fail.
             let _ = write!(self.page, "{name}=\"");
-            let _ = write!(LabelEscaper(self.page), "{label}");
+            let _ = write!(PrometheusLabelEscaper(self.page), "{label}");
             self.page.push('"');
         }
         let _ = writeln!(self.page, "{} {value}", if labels.is_empty() { "" } else { "}" });
@@ -67,9 +67,9 @@ impl MetricSampleWriter<'_> {
 }
 
 /// Escapes what is written as the value of a label.
-struct LabelEscaper<'a>(&'a mut String);
+struct PrometheusLabelEscaper<'a>(&'a mut String);
 
-impl Write for LabelEscaper<'_> {
+impl Write for PrometheusLabelEscaper<'_> {
     fn write_str(&mut self, text: &str) -> std::fmt::Result {
         for letter in text.chars() {
             match letter {

@@ -18,9 +18,9 @@ use utoipa::{Modify, ToResponse, ToSchema};
 struct Refused(HttpErrorBody);
 
 /// Adds the token, and the error response of each endpoint that needs it.
-pub(super) struct AuthAndErrorDocs;
+pub(super) struct OpenApiAuthModifier;
 
-impl Modify for AuthAndErrorDocs {
+impl Modify for OpenApiAuthModifier {
     fn modify(&self, document: &mut OpenApi) {
         let token = HttpBuilder::new().scheme(HttpAuthScheme::Bearer).description(Some(
             "The token of `--http-token`. Without a token, only programs on the same machine get responses.",

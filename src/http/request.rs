@@ -39,9 +39,9 @@ impl IntoResponse for HttpError {
 /// the names that a page has.
 #[derive(Deserialize)]
 #[serde(transparent)]
-pub(super) struct QueryParams(Vec<(String, String)>);
+pub(super) struct UrlQueryParams(Vec<(String, String)>);
 
-impl QueryParams {
+impl UrlQueryParams {
     /// The values of the parameters with this name.
     pub(super) fn values(&self, name: &str) -> impl Iterator<Item = &str> {
         self.0.iter().filter(move |(other, _)| other == name).map(|(_, value)| value.as_str())
@@ -98,7 +98,7 @@ mod tests {
             ("%C3%9F=%FF", &["ß=\u{fffd}"]),
         ] {
             let uri = format!("/?{query}").parse().expect("a URI");
-            let Query(QueryParams(pairs)) = Query::try_from_uri(&uri).expect("every query has pairs");
+            let Query(UrlQueryParams(pairs)) = Query::try_from_uri(&uri).expect("every query has pairs");
             let found: Vec<String> = pairs.iter().map(|(name, value)| format!("{name}={value}")).collect();
             assert_eq!(found, expected, "{query}");
         }

@@ -10,8 +10,8 @@ use super::events::{EventBroadcaster, EventStreamStart};
 use super::guard::HttpAccessGuard;
 use super::lag::WatermarkHistory;
 use super::metrics;
-use super::openapi::{AuthAndErrorDocs, StatusSchema};
-use super::request::{HttpError, HttpErrorBody, QueryParams};
+use super::openapi::{OpenApiAuthModifier, StatusSchema};
+use super::request::{HttpError, HttpErrorBody, UrlQueryParams};
 use axum::extract::{Query, Request, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::middleware::{self, Next};
@@ -20,8 +20,8 @@ use axum::routing::{MethodRouter, get, post};
 use axum::{Json, Router};
 use kafkarium_command::{Command, CommandReplyJson, PipelineRecordsArgs, Reply};
 use kafkarium_observer::cluster_api::{
-    BrokerReport, ClusterApi, ClusterReport, GroupReport, NameFilter, PartitionReport, ReportScope, TopicLedger,
-    TopicReport,
+    BrokerReport, ClusterApi, ClusterReport, ClusterReportScope, GroupReport, PartitionReport, ReportItemSelection,
+    TopicLedger, TopicReport,
 };
 use kafkarium_observer::view::{LedgerView, PipelineGraph};
 use serde::Serialize;
@@ -35,7 +35,7 @@ use utoipa::{OpenApi, ToSchema};
 const QUERY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A request that waits for a cluster report of some scope.
-pub(super) type ReportRequest = (ReportScope, oneshot::Sender<Arc<ClusterReport>>);
+pub(super) type ReportRequest = (ClusterReportScope, oneshot::Sender<Arc<ClusterReport>>);
 
 /// The state of all handlers.
 pub(super) struct HttpApiState {
@@ -55,7 +55,7 @@ fn unavailable_error<E>(_: E) -> HttpError {
 
 impl HttpApiState {
     /// Returns a report that began after this call.
-    async fn report(&self, scope: ReportScope) -> HandlerResult<Arc<ClusterReport>> {
+    async fn report(&self, scope: ClusterReportScope) -> HandlerResult<Arc<ClusterReport>> {
         let (sender, receiver) = oneshot::channel();
         self.report_requests.try_send((scope, sender)).map_err(unavailable_error)?;
         tokio::time::timeout(QUERY_TIMEOUT, receiver).await.map_err(unavailable_error)?.map_err(unavailable_error)
@@ -114,7 +114,7 @@ async fn get_pipelines(State(service): SharedApiState) -> HandlerResult<Json<Val
 #[utoipa::path(get, path = "/brokers", operation_id = "brokers",
     responses((status = 200, description = "The brokers", body = [BrokerReport])))]
 async fn get_brokers(State(service): SharedApiState) -> HandlerResult {
-    Ok(Json(&service.report(ReportScope::BROKERS).await?.brokers).into_response())
+    Ok(Json(&service.report(ClusterReportScope::BROKERS).await?.brokers).into_response())
 }
 
 /// All topics, ordered by name.
@@ -125,19 +125,19 @@ async fn get_topics(State(service): SharedApiState) -> HandlerResult<Json<Vec<To
 }
 
 /// The partitions of one topic, or of all, and no groups.
-fn partition_scope(topic: Option<&str>) -> ReportScope {
-    ReportScope { partitions: name_filter(topic), groups: NameFilter::None }
+fn partition_scope(topic: Option<&str>) -> ClusterReportScope {
+    ClusterReportScope { partitions: name_filter(topic), groups: ReportItemSelection::None }
 }
 
-fn name_filter(name: Option<&str>) -> NameFilter {
-    name.map_or(NameFilter::All, |name| NameFilter::One(name.to_owned()))
+fn name_filter(name: Option<&str>) -> ReportItemSelection {
+    name.map_or(ReportItemSelection::All, |name| ReportItemSelection::One(name.to_owned()))
 }
 
 /// Partitions with their replicas, ordered by name.
 #[utoipa::path(get, path = "/partitions", operation_id = "partitions",
     params(("topic" = Option<String>, Query, description = "Only this topic")),
     responses((status = 200, description = "The partitions", body = [PartitionReport])))]
-async fn get_partitions(State(service): SharedApiState, query: Query<QueryParams>) -> HandlerResult {
+async fn get_partitions(State(service): SharedApiState, query: Query<UrlQueryParams>) -> HandlerResult {
     let [topic] = query.extract_known(["topic"])?;
     Ok(Json(&service.report(partition_scope(topic)).await?.partitions).into_response())
 }
@@ -146,9 +146,11 @@ async fn get_partitions(State(service): SharedApiState, query: Query<QueryParams
 #[utoipa::path(get, path = "/groups", operation_id = "groups",
     params(("group" = Option<String>, Query, description = "Only the group with this name")),
     responses((status = 200, description = "The groups", body = [GroupReport])))]
-async fn get_groups(State(service): SharedApiState, query: Query<QueryParams>) -> HandlerResult {
+async fn get_groups(State(service): SharedApiState, query: Query<UrlQueryParams>) -> HandlerResult {
     let [group] = query.extract_known(["group"])?;
-    let report = service.report(ReportScope { partitions: NameFilter::None, groups: name_filter(group) }).await?;
+    let report = service
+        .report(ClusterReportScope { partitions: ReportItemSelection::None, groups: name_filter(group) })
+        .await?;
     Ok(Json(&report.groups).into_response())
 }
 
@@ -173,9 +175,12 @@ struct LedgerResponse {
 #[utoipa::path(get, path = "/ledger", operation_id = "ledger",
     params(("topic" = Option<String>, Query, description = "Only this topic")),
     responses((status = 200, description = "The ledger", body = LedgerResponse)))]
-async fn get_ledger(State(service): SharedApiState, query: Query<QueryParams>) -> HandlerResult<Json<LedgerResponse>> {
+async fn get_ledger(
+    State(service): SharedApiState,
+    query: Query<UrlQueryParams>,
+) -> HandlerResult<Json<LedgerResponse>> {
     let [topic] = query.extract_known(["topic"])?;
-    let own = service.report(ReportScope::BROKERS).await?.ledger;
+    let own = service.report(ClusterReportScope::BROKERS).await?.ledger;
     let topics = service.call_api(|api| api.ledger()).await?;
     let is_wanted = |one: &TopicLedger| topic.is_none_or(|topic| topic == one.topic);
     let topics = topics.map(|topics| topics.into_iter().filter(is_wanted).collect::<Vec<_>>());
@@ -194,7 +199,7 @@ async fn get_ledger(State(service): SharedApiState, query: Query<QueryParams>) -
         ("after" = Option<String>, Query, description = "Begin after the event with this id, like the header `Last-Event-ID`"),
     ),
     responses((status = 200, description = "The events", body = String, content_type = "text/event-stream")))]
-async fn get_events(State(service): SharedApiState, query: Query<QueryParams>, headers: HeaderMap) -> HandlerResult {
+async fn get_events(State(service): SharedApiState, query: Query<UrlQueryParams>, headers: HeaderMap) -> HandlerResult {
     let [from_ms, after] = query.extract_known(["from_ms", "after"])?;
     let last = headers.get("last-event-id").and_then(|id| id.to_str().ok());
     let wrong = |problem: String| HttpError(StatusCode::BAD_REQUEST, problem);
@@ -222,7 +227,7 @@ async fn get_recording(State(service): SharedApiState) -> HandlerResult {
 #[utoipa::path(get, path = "/metrics", operation_id = "metrics",
     responses((status = 200, description = "Prometheus' text format", body = String)))]
 async fn get_metrics(State(service): SharedApiState) -> HandlerResult {
-    let report = service.report(ReportScope::default()).await?;
+    let report = service.report(ClusterReportScope::default()).await?;
     let page = {
         let mut watermarks = service.watermarks.lock().unwrap_or_else(PoisonError::into_inner);
         watermarks.record(&report);
@@ -262,14 +267,14 @@ async fn get_readyz(State(service): SharedApiState) -> HandlerResult<&'static st
         post_command, get_status, get_pipelines, get_brokers, get_topics, get_partitions, get_groups, get_ledger, get_events,
         get_recording, get_metrics, get_healthz, get_readyz,
     ),
-    modifiers(&AuthAndErrorDocs),
+    modifiers(&OpenApiAuthModifier),
 )]
-struct ApiDoc;
+struct OpenApiDocument;
 
 /// The endpoints as OpenAPI 3.1 in JSON. Tests compare it with the routes, the rules of OpenAPI, and real responses.
 pub static OPENAPI_JSON: LazyLock<String> = LazyLock::new(|| {
     // The descriptions are comments of Rust types, and their readers know JSON.
-    ApiDoc::openapi().to_pretty_json().expect("the description is JSON").replace("`None`", "`null`") + "\n"
+    OpenApiDocument::openapi().to_pretty_json().expect("the description is JSON").replace("`None`", "`null`") + "\n"
 });
 
 /// Each endpoint, and its response in a sentence.

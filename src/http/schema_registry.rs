@@ -8,7 +8,7 @@
 //! Not here: the registry itself (`kafkarium_schemas`).
 
 use super::guard::HttpAccessGuard;
-use super::request::{HttpError, QueryParams, read_body};
+use super::request::{HttpError, UrlQueryParams, read_body};
 use axum::body::Bytes;
 use axum::extract::{FromRequest, Path, Query, Request, State};
 use axum::http::{StatusCode, header};
@@ -66,7 +66,7 @@ struct RegistryPathParams {
 /// The path parameters, the query and the body of a request.
 struct SchemaRegistryRequest {
     path_params: RegistryPathParams,
-    query: QueryParams,
+    query: UrlQueryParams,
     /// Empty for `GET` and `DELETE`.
     json_body: Result<Bytes, HttpError>,
 }

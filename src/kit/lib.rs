@@ -31,7 +31,7 @@ use kafkarium_cluster::live::LiveCluster;
 use kafkarium_cluster::options::{ClusterOptions, DataDirLocation, ExtraListenerOptions};
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_command::{Reply, parse_line};
-use kafkarium_observer::cluster_api::{ClusterApi, NameFilter, ReportScope};
+use kafkarium_observer::cluster_api::{ClusterApi, ClusterReportScope, ReportItemSelection};
 use kafkarium_text::escape;
 use serde_json::Value;
 use std::fmt::{self, Display};
@@ -429,7 +429,10 @@ impl Cluster {
 
     fn count_acked_records(&self, topic: &str, until: Instant) -> Result<Ledger, Error> {
         let RunningCluster { live, api, .. } = self.running_cluster();
-        let scope = ReportScope { partitions: NameFilter::One(topic.to_owned()), groups: NameFilter::None };
+        let scope = ClusterReportScope {
+            partitions: ReportItemSelection::One(topic.to_owned()),
+            groups: ReportItemSelection::None,
+        };
         if api.report(&scope).partitions.is_empty() {
             return Err(Error::NoTopic(topic.to_owned()));
         }

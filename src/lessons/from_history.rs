@@ -9,10 +9,10 @@
 
 use kafkarium_command::values::format_duration_arg;
 use kafkarium_command::{
-    BrokerCommand, BrokerSelector, ClockCommand, Command, ConfigCommand, ConfigEntity, ConsumeCommand, DEMO_TOPICS,
-    DiskCommand, PartitionArg, ProduceCommand, TopicCommand, UserCommand, command_docs,
+    BrokerCommand, BrokerSelector, ClockSkewCommand, Command, ConfigCommand, ConfigEntity, ConsumeCommand, DEMO_TOPICS,
+    DiskCommand, PartitionArg, ProduceCommand, TopicCommand, UserAccountCommand, command_docs,
 };
-use kafkarium_observer::command_history::{CommandHistory, CommandHistoryEntry};
+use kafkarium_observer::command_history::{ClusterCommandHistory, CommandHistoryEntry};
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeSet;
 use std::fmt::Write;
@@ -38,7 +38,7 @@ enum LessonCommandRole {
 
 fn command_kind(command: &Command) -> LessonCommandRole {
     match command {
-        Command::User(UserCommand::Scram(_)) => LessonCommandRole::Ignored,
+        Command::User(UserAccountCommand::Scram(_)) => LessonCommandRole::Ignored,
         Command::Stop { .. }
         | Command::Kill { .. }
         | Command::Powerloss { .. }
@@ -50,7 +50,7 @@ fn command_kind(command: &Command) -> LessonCommandRole {
         | Command::Link(_)
         | Command::Drop(_)
         | Command::Disk(_)
-        | Command::Clock(ClockCommand::Skew(_))
+        | Command::Clock(ClockSkewCommand::Skew(_))
         | Command::Cert(_)
         | Command::User(_)
         | Command::Plant { .. }
@@ -227,7 +227,7 @@ fn command_summary(command: &Command) -> String {
 ///
 /// # Errors
 /// If there was no fault yet.
-pub fn lesson_from_history(history: &CommandHistory, name: &str) -> Result<String, String> {
+pub fn lesson_from_history(history: &ClusterCommandHistory, name: &str) -> Result<String, String> {
     let all = resolve_undos(&history.entries);
     let begin = lesson_start_index(&all).ok_or("nothing was broken yet: break something first")?;
     let (before, since) = all.split_at(begin);
@@ -260,14 +260,14 @@ pub fn lesson_from_history(history: &CommandHistory, name: &str) -> Result<Strin
 }
 
 /// The approximate duration of the lesson, in the cluster's time.
-pub fn lesson_duration(history: &CommandHistory) -> Duration {
+pub fn lesson_duration(history: &ClusterCommandHistory) -> Duration {
     let all = resolve_undos(&history.entries);
     let since = &all[lesson_start_index(&all).unwrap_or(0)..];
     let first = since.iter().find(|entry| command_kind(&entry.command) == LessonCommandRole::Fault);
     history.now.saturating_sub(first.map_or(Duration::ZERO, |entry| entry.started_at))
 }
 
-fn format_lesson_header(history: &CommandHistory, name: &str, lines: &str) -> String {
+fn format_lesson_header(history: &ClusterCommandHistory, name: &str, lines: &str) -> String {
     let title = name.replace(['-', '_'], " ");
     let (seed, live) = (history.seed.unwrap_or(1), if history.seed.is_none() { "live: true\n" } else { "" });
     let brokers = history.brokers;

@@ -242,7 +242,7 @@ fn find_word(text: &str, word: &str) -> Option<usize> {
 mod tests {
     use super::*;
     use crate::{lessons, parse_builtin};
-    use kafkarium_observer::lesson_model::{Lesson, LessonPart, TextSpan};
+    use kafkarium_observer::lesson_model::{Lesson, LessonPart, LessonTextSpan};
 
     /// The text of a lesson that readers see, in order. Bold text has `**` around it.
     fn visible_text(lesson: &Lesson) -> String {
@@ -251,7 +251,7 @@ mod tests {
             match part {
                 LessonPart::Text(paragraph) => {
                     for span in &paragraph.spans {
-                        let mark = if matches!(span, TextSpan::Strong(_)) { "**" } else { "" };
+                        let mark = if matches!(span, LessonTextSpan::Strong(_)) { "**" } else { "" };
                         text.extend([mark, span.text(), mark]);
                     }
                 }

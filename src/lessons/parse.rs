@@ -16,8 +16,8 @@ use kafkarium_command::{ClusterPredicate, Command, CommandParseError, parse_line
 use kafkarium_engine::config::{ClusterConfig, Timing};
 use kafkarium_engine::controller::static_config::set_static;
 use kafkarium_observer::lesson_model::{
-    CommandBlock, ExpectedOutput, Lesson, LessonCommand, LessonCommandAction, LessonFocus, LessonPart, LessonScene,
-    Paragraph, QuizChoice, QuizQuestion, TextSpan,
+    ExpectedLessonOutput, Lesson, LessonCommandBlock, LessonFocus, LessonPart, LessonScene, LessonScriptAction,
+    LessonScriptLine, LessonTextSpan, Paragraph, QuizChoice, QuizQuestion,
 };
 use pulldown_cmark::{CodeBlockKind, Event, MetadataBlockKind, Options, Parser, Tag, TagEnd};
 use std::ops::Range;
@@ -120,7 +120,7 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
             match event {
                 Event::Start(Tag::Heading { .. }) => {
                     let title = self.parse_spans(MarkdownEndTag::Heading)?;
-                    let title = title.iter().map(TextSpan::text).collect();
+                    let title = title.iter().map(LessonTextSpan::text).collect();
                     self.lesson.scenes.push(LessonScene { title, parts: Vec::new() });
                 }
                 Event::Start(Tag::Paragraph) => self.parse_paragraph(&range, item_depth > 0)?,
@@ -220,8 +220,8 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
     }
 
     /// Parses the text up to the end of a tag.
-    fn parse_spans(&mut self, end: MarkdownEndTag) -> Result<Vec<TextSpan>, ParseErrorAtOffset> {
-        let mut spans: Vec<TextSpan> = Vec::new();
+    fn parse_spans(&mut self, end: MarkdownEndTag) -> Result<Vec<LessonTextSpan>, ParseErrorAtOffset> {
+        let mut spans: Vec<LessonTextSpan> = Vec::new();
         let mut is_strong = false;
         for (event, range) in self.events.by_ref() {
             let plain = match event {
@@ -235,9 +235,10 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
                     continue;
                 }
                 Event::Code(text) => {
-                    let claim =
-                        ClusterPredicate::from_str(&text).ok().map(|claim| TextSpan::Claim(claim, text.to_string()));
-                    spans.push(claim.unwrap_or_else(|| TextSpan::Code(text.to_string())));
+                    let claim = ClusterPredicate::from_str(&text)
+                        .ok()
+                        .map(|claim| LessonTextSpan::Claim(claim, text.to_string()));
+                    spans.push(claim.unwrap_or_else(|| LessonTextSpan::Code(text.to_string())));
                     continue;
                 }
                 Event::Text(text) => text.to_string(),
@@ -247,18 +248,18 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
                 _ => return Err((range.start, "a paragraph has only plain, `code` and **strong** text".to_owned())),
             };
             match (spans.last_mut(), is_strong) {
-                (Some(TextSpan::Plain(before)), false) | (Some(TextSpan::Strong(before)), true) => {
+                (Some(LessonTextSpan::Plain(before)), false) | (Some(LessonTextSpan::Strong(before)), true) => {
                     before.push_str(&plain)
                 }
-                (_, true) => spans.push(TextSpan::Strong(plain)),
-                (_, false) => spans.push(TextSpan::Plain(plain)),
+                (_, true) => spans.push(LessonTextSpan::Strong(plain)),
+                (_, false) => spans.push(LessonTextSpan::Plain(plain)),
             }
         }
         Ok(spans)
     }
 
     /// Parses commands and their output.
-    fn parse_command_block(&mut self, outer: &Range<usize>) -> Result<CommandBlock, ParseErrorAtOffset> {
+    fn parse_command_block(&mut self, outer: &Range<usize>) -> Result<LessonCommandBlock, ParseErrorAtOffset> {
         let mut end = outer.start;
         for (event, range) in self.events.by_ref() {
             match event {
@@ -270,7 +271,7 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
     }
 
     /// Parses hidden commands.
-    fn parse_hidden_block(&mut self, outer: &Range<usize>) -> Result<CommandBlock, ParseErrorAtOffset> {
+    fn parse_hidden_block(&mut self, outer: &Range<usize>) -> Result<LessonCommandBlock, ParseErrorAtOffset> {
         for (event, _) in self.events.by_ref() {
             if matches!(event, Event::End(TagEnd::HtmlBlock)) {
                 break;
@@ -289,7 +290,7 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
         match block
             .lines
             .iter()
-            .find(|line| !matches!(line.action, LessonCommandAction::Command(_) | LessonCommandAction::Advance(_)))
+            .find(|line| !matches!(line.action, LessonScriptAction::Command(_) | LessonScriptAction::Advance(_)))
         {
             Some(line) => Err((outer.start, format!("`{}`: an aside has no reader", line.text))),
             None => Ok(block),
@@ -297,8 +298,8 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
     }
 
     /// Parses the commands after the first line, which only opens the block, and the output of the last one.
-    fn parse_commands(&self, outer: Range<usize>) -> Result<CommandBlock, ParseErrorAtOffset> {
-        let (mut block, end) = (CommandBlock::default(), outer.end);
+    fn parse_commands(&self, outer: Range<usize>) -> Result<LessonCommandBlock, ParseErrorAtOffset> {
+        let (mut block, end) = (LessonCommandBlock::default(), outer.end);
         let opened = &self.source[outer.clone()];
         let mut at = outer.start + opened.find('\n').map_or(opened.len(), |newline| newline + 1);
         while at < end {
@@ -308,17 +309,22 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
             if text == OUTPUT_SEPARATOR {
                 let range = at + length..end;
                 let output = self.source[range.clone()].trim_end().to_owned();
-                block.expected = Some(ExpectedOutput { line: self.line_of(range.start), range, text: output });
+                block.expected = Some(ExpectedLessonOutput { line: self.line_of(range.start), range, text: output });
                 break;
             }
             if !text.is_empty() && !text.starts_with('#') {
                 let refused = text.strip_prefix(MUST_FAIL_PREFIX);
                 let action = parse_action(refused.unwrap_or(text)).map_err(|reason| (at, reason))?;
                 let must_fail = refused.is_some();
-                if must_fail && !matches!(action, LessonCommandAction::Command(_)) {
+                if must_fail && !matches!(action, LessonScriptAction::Command(_)) {
                     return Err((at, format!("`{text}`: only a command can be refused")));
                 }
-                block.lines.push(LessonCommand { number: self.line_of(at), text: text.to_owned(), must_fail, action });
+                block.lines.push(LessonScriptLine {
+                    number: self.line_of(at),
+                    text: text.to_owned(),
+                    must_fail,
+                    action,
+                });
             }
             at += length;
         }
@@ -438,22 +444,22 @@ fn parse_settings(text: &str) -> Result<Vec<KeyValueArg>, String> {
 }
 
 /// Parses a line of a block.
-fn parse_action(text: &str) -> Result<LessonCommandAction, String> {
+fn parse_action(text: &str) -> Result<LessonScriptAction, String> {
     let (verb, rest) = text.split_once(' ').unwrap_or((text, ""));
     let rest = rest.trim();
     match verb {
         // A lesson's time passes only while a command runs, so `run until` is the same as `wait`.
         "run" if !rest.is_empty() && !rest.starts_with("until") => {
-            parse_duration(rest).map(LessonCommandAction::Advance)
+            parse_duration(rest).map(LessonScriptAction::Advance)
         }
         "run" | "pause" | "step" | "rewind" | "branch" if !rest.starts_with("until") => {
             Err(format!("`{verb}` is the reader's, not the demo's: write `run 2s`"))
         }
         "pace" => SpeedFactor::from_str(rest)
-            .map(|speed| LessonCommandAction::Pace(speed.permille))
+            .map(|speed| LessonScriptAction::Pace(speed.permille))
             .map_err(|error| error.clone()),
-        "focus" => LessonFocus::from_str(rest).map(LessonCommandAction::LessonFocus),
-        "mark" if !rest.is_empty() => Ok(LessonCommandAction::Mark(rest.to_owned())),
+        "focus" => LessonFocus::from_str(rest).map(LessonScriptAction::LessonFocus),
+        "mark" if !rest.is_empty() => Ok(LessonScriptAction::Mark(rest.to_owned())),
         "mark" => Err("`mark` needs a name".to_owned()),
         _ => {
             let line = rest.strip_prefix("until ").filter(|_| verb == "run").map(|what| format!("wait {what}"));
@@ -464,7 +470,7 @@ fn parse_action(text: &str) -> Result<LessonCommandAction, String> {
             if command.is_console_local() {
                 return Err(format!("`{verb}` is about a console, not about a cluster"));
             }
-            Ok(LessonCommandAction::Command(Box::<Command>::new(command)))
+            Ok(LessonScriptAction::Command(Box::<Command>::new(command)))
         }
     }
 }
@@ -499,19 +505,19 @@ mod tests {
         let LessonPart::Text(paragraph) = &lesson.scenes[0].parts[0] else { panic!("text") };
         assert_eq!((paragraph.line, paragraph.spans.len()), (8, 5));
         assert!(
-            matches!(&paragraph.spans[3], TextSpan::Claim(ClusterPredicate::Leader { .. }, text) if text == "leader orders-0 = 1")
+            matches!(&paragraph.spans[3], LessonTextSpan::Claim(ClusterPredicate::Leader { .. }, text) if text == "leader orders-0 = 1")
         );
         let lines: Vec<(usize, &str)> = lesson.command_lines().map(|line| (line.number, line.text.as_str())).collect();
         assert_eq!(lines[..2], [(12, "run 2s"), (13, "kill leader of orders-0")]);
         let LessonPart::Text(item) = &lesson.scenes[1].parts[0] else { panic!("an item") };
-        assert!(item.is_item && matches!(&item.spans[1], TextSpan::Code(code) if code == "acks"));
+        assert!(item.is_item && matches!(&item.spans[1], LessonTextSpan::Code(code) if code == "acks"));
         assert!(
-            matches!(&lesson.scenes[1].parts[1], LessonPart::Text(item) if item.spans == [TextSpan::Strong("two".to_owned())])
+            matches!(&lesson.scenes[1].parts[1], LessonPart::Text(item) if item.spans == [LessonTextSpan::Strong("two".to_owned())])
         );
         let expected = lesson.command_blocks().last().and_then(|block| block.expected.clone()).expect("an answer");
         assert_eq!((expected.text.as_str(), expected.line), ("1 up\n2 up", 23));
         assert_eq!(&lesson.source[expected.range], "1 up\n2 up\n");
-        assert!(matches!(&lesson.command_lines().nth(2).expect("a line").action, LessonCommandAction::Command(wait)
+        assert!(matches!(&lesson.command_lines().nth(2).expect("a line").action, LessonScriptAction::Command(wait)
             if matches!(**wait, Command::Wait { .. })));
     }
 

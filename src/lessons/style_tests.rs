@@ -1,11 +1,11 @@
 //! Tests for the style of lessons: short sentences, correct times, existing titles.
 
 use super::lessons;
-use kafkarium_client::member::MemberOptions;
+use kafkarium_client::member::GroupMembershipOptions;
 use kafkarium_command::timeouts::{format_with_kafka_default, kafka_default_config};
 use kafkarium_command::{Command, ConsumeCommand};
 use kafkarium_engine::config::{ClusterConfig, Timing};
-use kafkarium_observer::lesson_model::{Lesson, LessonCommandAction, LessonPart};
+use kafkarium_observer::lesson_model::{Lesson, LessonPart, LessonScriptAction};
 
 /// The longest sentence.
 const WORDS_MAX: usize = 24;
@@ -69,9 +69,9 @@ fn known_times(lesson: &Lesson) -> Vec<String> {
         // A lesson about retention sets its own.
         format_with_kafka_default(here.own_retention_check_interval_ms, kafka.own_retention_check_interval_ms),
     ];
-    let consumers = MemberOptions::new("", &[]);
+    let consumers = GroupMembershipOptions::new("", &[]);
     for line in lesson.command_lines() {
-        let LessonCommandAction::Command(command) = &line.action else { continue };
+        let LessonScriptAction::Command(command) = &line.action else { continue };
         let Command::Consume(ConsumeCommand::Join(join)) = &**command else { continue };
         let session_ms = u64::try_from(join.consume.membership.session_timeout.as_millis()).expect("a short time");
         known.push(format_with_kafka_default(session_ms, u64::from(consumers.session_timeout_ms)));

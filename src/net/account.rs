@@ -12,7 +12,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// The source of the credentials for a login.
 #[derive(Debug)]
-pub enum CredentialSource {
+pub enum SaslCredentialSource {
     /// A name and its password.
     Password {
         /// The name.
@@ -34,14 +34,14 @@ pub struct SaslAccount {
     /// How we log in.
     pub mechanism: SaslMechanism,
     /// The credentials.
-    pub source: CredentialSource,
+    pub source: SaslCredentialSource,
     /// How often in a row the password was refused, on any connection, and why.
     login_failures: Mutex<(u32, String)>,
 }
 
 impl SaslAccount {
     /// An account that no broker has refused yet.
-    pub fn new(mechanism: SaslMechanism, source: CredentialSource) -> SaslAccount {
+    pub fn new(mechanism: SaslMechanism, source: SaslCredentialSource) -> SaslAccount {
         SaslAccount { mechanism, source, login_failures: Mutex::default() }
     }
 
@@ -63,12 +63,12 @@ impl SaslAccount {
     /// Why there is no token.
     pub async fn credentials(&self) -> Result<SaslCredentials, String> {
         Ok(match &self.source {
-            CredentialSource::Password { user, password, is_delegation_token } => SaslCredentials::Password {
+            SaslCredentialSource::Password { user, password, is_delegation_token } => SaslCredentials::Password {
                 user: user.clone(),
                 password: password.clone(),
                 is_delegation_token: *is_delegation_token,
             },
-            CredentialSource::Tokens(tokens) => {
+            SaslCredentialSource::Tokens(tokens) => {
                 SaslCredentials::Token { token: tokens.token().await?, extensions: tokens.extensions.clone() }
             }
         })
@@ -77,8 +77,8 @@ impl SaslAccount {
     /// The broker refused the credentials, for this reason: the next login does not use the same token again.
     pub async fn on_login_failure(&self, reason: &str) {
         match &self.source {
-            CredentialSource::Tokens(tokens) => tokens.invalidate().await,
-            CredentialSource::Password { .. } => {
+            SaslCredentialSource::Tokens(tokens) => tokens.invalidate().await,
+            SaslCredentialSource::Password { .. } => {
                 let mut login_failures = self.lock_login_failures();
                 *login_failures = (login_failures.0 + 1, reason.to_owned());
             }
@@ -93,8 +93,8 @@ impl SaslAccount {
     /// The account in messages to people.
     pub fn display_name(&self) -> String {
         match &self.source {
-            CredentialSource::Password { user, .. } => format!("{user}, by {}", self.mechanism),
-            CredentialSource::Tokens(_) => format!("whom the token names, by {}", self.mechanism),
+            SaslCredentialSource::Password { user, .. } => format!("{user}, by {}", self.mechanism),
+            SaslCredentialSource::Tokens(_) => format!("whom the token names, by {}", self.mechanism),
         }
     }
 }

@@ -4,7 +4,7 @@
 //! read-only cluster is not sent.
 
 use super::config::ConnectionConfig;
-use super::connection::{self, ConnectionActivityTracker, ReadyConnection};
+use super::connection::{self, ConnectionActivityTracker, NegotiatedBrokerConnection};
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::{RequestHeader, ResponseHeader};
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request, StrBytes};
@@ -19,7 +19,7 @@ const FLEXIBLE_HEADER: i16 = 2;
 /// A blocking connection to one broker that sends one request at a time.
 pub struct BlockingConnection {
     runtime: Runtime,
-    connection: ReadyConnection,
+    connection: NegotiatedBrokerConnection,
     config: Arc<ConnectionConfig>,
     correlation_id: i32,
 }

@@ -28,12 +28,12 @@ pub struct ConnectionConfig {
     /// Whether requests that change anything are refused before they are sent.
     pub is_read_only: bool,
     /// The schema registry of its records, or what is wrong with its settings: an error only where schemas are needed. `None`: no setting.
-    pub registry: Option<Result<Arc<SchemaRegistryConfig>, String>>,
+    pub registry: Option<Result<Arc<SchemaRegistryClientConfig>, String>>,
 }
 
 /// The address and login of a schema registry.
 #[derive(Debug, Clone)]
-pub struct SchemaRegistryConfig {
+pub struct SchemaRegistryClientConfig {
     /// Its address, without a login.
     pub url: String,
     /// The value of the header `Authorization`; `None`: no header.
@@ -42,12 +42,12 @@ pub struct SchemaRegistryConfig {
     pub trusted_cas: Option<Vec<CertificateDer<'static>>>,
 }
 
-impl SchemaRegistryConfig {
+impl SchemaRegistryClientConfig {
     /// A registry at a URL, which may have a login as `http://user:password@host`.
     ///
     /// # Errors
     /// If it is no URL. The error omits the text, which may contain a password.
-    pub fn from_url(url: &str) -> Result<SchemaRegistryConfig, String> {
+    pub fn from_url(url: &str) -> Result<SchemaRegistryClientConfig, String> {
         let wrong = || "the schema registry has no URL of this kind: http://localhost:8081".to_owned();
         let (scheme, rest) = url.trim().trim_end_matches('/').split_once("://").ok_or_else(wrong)?;
         if !matches!(scheme, "http" | "https") || rest.is_empty() {
@@ -55,8 +55,8 @@ impl SchemaRegistryConfig {
         }
         let (authorization, authority) =
             rest.rsplit_once('@').map_or((None, rest), |(authorization, authority)| (Some(authorization), authority));
-        let authorization = authorization.map(SchemaRegistryConfig::basic_auth_header);
-        Ok(SchemaRegistryConfig { url: format!("{scheme}://{authority}"), authorization, trusted_cas: None })
+        let authorization = authorization.map(SchemaRegistryClientConfig::basic_auth_header);
+        Ok(SchemaRegistryClientConfig { url: format!("{scheme}://{authority}"), authorization, trusted_cas: None })
     }
 
     /// A login of a user and a password, as `user:password`.

@@ -13,8 +13,8 @@ use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::ApiVersionsRequest;
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::consumer::validation;
-use kafkarium_client::login::{LoginError, LoginSession, SaslLogin};
-use kafkarium_client::{RequestError, RequestErrorKind, RequestResult, max_request_version};
+use kafkarium_client::login::{LoginError, SaslClientExchange, SaslSessionLifetime};
+use kafkarium_client::{ClientRequestResult, RequestError, RequestErrorKind, max_request_version};
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{self, Request, RequestHeader, Response};
 use kafkarium_protocol::ids::BrokerId;
@@ -56,10 +56,10 @@ pub(super) enum ConnectionTarget {
 }
 
 /// A message from a connection to the driver.
-pub(super) enum ConnectionEvent {
+pub(super) enum ClientTransportEvent {
     Completed {
         call: u64,
-        result: RequestResult,
+        result: ClientRequestResult,
     },
     /// `was_open`: requests may have been sent on it.
     Closed {
@@ -71,7 +71,7 @@ pub(super) enum ConnectionEvent {
 }
 
 /// A request that waits for the task of its connection.
-pub(super) struct QueuedRequest {
+pub(super) struct UnsentClientRequest {
     pub call: u64,
     pub request: Request,
     pub expects_response: bool,
@@ -171,14 +171,14 @@ impl fmt::Display for ConnectError {
 
 /// The activity on a connection, by which a timeout distinguishes a slow response from none.
 #[derive(Debug, Default)]
-pub struct ConnectionActivity {
+pub struct ConnectionReceiveActivity {
     /// Bytes of responses received so far.
     received_bytes: AtomicU64,
     /// The moment from which silence counts, in milliseconds of the driver's clock.
     last_activity_ms: AtomicU64,
 }
 
-impl ConnectionActivity {
+impl ConnectionReceiveActivity {
     /// Bytes received so far.
     pub fn received_bytes(&self) -> u64 {
         self.received_bytes.load(Ordering::Relaxed)
@@ -193,7 +193,7 @@ impl ConnectionActivity {
 /// Records the activity of a connection against the driver's clock.
 #[derive(Debug, Clone)]
 pub struct ConnectionActivityTracker {
-    pub activity: Arc<ConnectionActivity>,
+    pub activity: Arc<ConnectionReceiveActivity>,
     /// When the clock began.
     pub started_at: Instant,
 }
@@ -322,7 +322,7 @@ impl BrokerStream {
         &mut self,
         config: &ConnectionConfig,
         versions: &ApiVersionRanges,
-    ) -> Result<Option<LoginSession>, ConnectError> {
+    ) -> Result<Option<SaslSessionLifetime>, ConnectError> {
         let Some(mut login) = begin_login(config, versions).await? else { return Ok(None) };
         for correlation_id in 0.. {
             let frame =
@@ -349,7 +349,7 @@ pub async fn prefetch_token(config: &ConnectionConfig) -> Result<(), ConnectErro
 async fn begin_login(
     config: &ConnectionConfig,
     versions: &ApiVersionRanges,
-) -> Result<Option<SaslLogin>, ConnectError> {
+) -> Result<Option<SaslClientExchange>, ConnectError> {
     let Some(account) = &config.account else { return Ok(None) };
     if let Some(reason) = account.lockout_reason() {
         return Err(ConnectError {
@@ -359,7 +359,8 @@ async fn begin_login(
     }
     let credentials = account.credentials().await.map_err(|reason| ConnectError::new(ConnectStep::Login, reason))?;
     let newest = versions.get(&SASL_AUTHENTICATE).map_or(0, |(_, newest)| *newest);
-    let login = SaslLogin::new(account.mechanism, &credentials, &account::random_nonce(), &config.client_id, newest);
+    let login =
+        SaslClientExchange::new(account.mechanism, &credentials, &account::random_nonce(), &config.client_id, newest);
     login.map(Some).map_err(|login_error| ConnectError::from_login_error(&login_error))
 }
 
@@ -376,7 +377,7 @@ fn request_header(api: ApiKey, version: i16, correlation_id: i32, client_id: &st
 }
 
 /// What to do with the response to a request.
-enum ResponseRoute {
+enum ClientResponseRecipient {
     /// Pass it to the client. An API, its version, and a name that an older version does not repeat.
     Request(u64, ApiKey, i16, Option<StrBytes>),
     /// Continue the renewal of the login.
@@ -384,17 +385,17 @@ enum ResponseRoute {
 }
 
 /// Requests that wait for their response on a connection, in order of correlation id.
-type InFlightRequests = Arc<Mutex<BTreeMap<i32, ResponseRoute>>>;
+type InFlightRequests = Arc<Mutex<BTreeMap<i32, ClientResponseRecipient>>>;
 
-fn register_in_flight(in_flight: &InFlightRequests, correlation_id: i32, pending: ResponseRoute) {
+fn register_in_flight(in_flight: &InFlightRequests, correlation_id: i32, pending: ClientResponseRecipient) {
     in_flight.lock().unwrap_or_else(PoisonError::into_inner).insert(correlation_id, pending);
 }
 
 /// A connection to a broker that has negotiated versions and logged in.
-pub(super) struct ReadyConnection {
+pub(super) struct NegotiatedBrokerConnection {
     broker_stream: BrokerStream,
     versions: ApiVersionRanges,
-    session: Option<LoginSession>,
+    session: Option<SaslSessionLifetime>,
 }
 
 /// Opens a connection to a broker: TCP, TLS, ApiVersions and the login.
@@ -402,7 +403,7 @@ async fn open(
     address: &BrokerAddress,
     config: &ConnectionConfig,
     tracker: ConnectionActivityTracker,
-) -> Result<ReadyConnection, ConnectError> {
+) -> Result<NegotiatedBrokerConnection, ConnectError> {
     let addresses = resolve(address).await?;
     prefetch_token(config).await?;
     let stream = connect(&addresses).await?;
@@ -412,10 +413,10 @@ async fn open(
     let versions =
         broker_stream.fetch_versions(&config.client_id).await.map_err(|failure| failure.clarify_cert_error(config))?;
     let session = broker_stream.login(config, &versions).await?;
-    Ok(ReadyConnection { broker_stream, versions, session })
+    Ok(NegotiatedBrokerConnection { broker_stream, versions, session })
 }
 
-impl ReadyConnection {
+impl NegotiatedBrokerConnection {
     /// The versions of an API that the broker knows.
     pub(super) fn versions_of(&self, key: i16) -> Option<(i16, i16)> {
         self.versions.get(&key).copied()
@@ -432,7 +433,7 @@ pub(super) async fn open_first_reachable(
     addresses: Vec<BrokerAddress>,
     config: &Arc<ConnectionConfig>,
     tracker: &ConnectionActivityTracker,
-) -> (BrokerAddress, Result<ReadyConnection, ConnectError>) {
+) -> (BrokerAddress, Result<NegotiatedBrokerConnection, ConnectError>) {
     let mut remaining = addresses.into_iter();
     let mut attempts = JoinSet::new();
     let mut first_error: Option<(BrokerAddress, ConnectError)> = None;
@@ -469,17 +470,18 @@ pub(super) async fn open_first_reachable(
 
 /// Exchanges requests and responses until one side closes the connection.
 pub(super) async fn run_connection(
-    connection: ReadyConnection,
+    connection: NegotiatedBrokerConnection,
     config: &ConnectionConfig,
-    requests: mpsc::UnboundedReceiver<QueuedRequest>,
-    events: &mpsc::UnboundedSender<ConnectionEvent>,
+    requests: mpsc::UnboundedReceiver<UnsentClientRequest>,
+    events: &mpsc::UnboundedSender<ClientTransportEvent>,
     tracker: ConnectionActivityTracker,
 ) -> Result<(), ConnectError> {
     // Only responses after the setup count as received.
     tracker.activity.received_bytes.store(0, Ordering::Relaxed);
     let in_flight = InFlightRequests::default();
-    let ReadyConnection { broker_stream: BrokerStream { reader, writer, .. }, versions, session } = connection;
-    let request_writer = RequestWriter {
+    let NegotiatedBrokerConnection { broker_stream: BrokerStream { reader, writer, .. }, versions, session } =
+        connection;
+    let request_writer = ConnectionWriteHalf {
         writer,
         config,
         versions,
@@ -503,18 +505,18 @@ pub(super) async fn run_connection(
     }
 }
 
-fn reauth_deadline(session: Option<LoginSession>) -> Option<Instant> {
+fn reauth_deadline(session: Option<SaslSessionLifetime>) -> Option<Instant> {
     let lifetime = Duration::from_millis(session?.lifetime_ms?);
     Some(Instant::now() + lifetime.mul_f64(REAUTH_FRACTION))
 }
 
 /// The sending half of a connection.
-struct RequestWriter<'a> {
+struct ConnectionWriteHalf<'a> {
     writer: Box<dyn AsyncWrite + Send + Unpin>,
     config: &'a ConnectionConfig,
     versions: ApiVersionRanges,
     in_flight: &'a InFlightRequests,
-    events: &'a mpsc::UnboundedSender<ConnectionEvent>,
+    events: &'a mpsc::UnboundedSender<ClientTransportEvent>,
     tracker: &'a ConnectionActivityTracker,
     /// The last correlation id.
     correlation_id: i32,
@@ -522,8 +524,8 @@ struct RequestWriter<'a> {
     reauth_at: Option<Instant>,
 }
 
-impl RequestWriter<'_> {
-    async fn run(mut self, mut requests: mpsc::UnboundedReceiver<QueuedRequest>) -> Result<(), ConnectError> {
+impl ConnectionWriteHalf<'_> {
+    async fn run(mut self, mut requests: mpsc::UnboundedReceiver<UnsentClientRequest>) -> Result<(), ConnectError> {
         while let Some(queued) = requests.recv().await {
             if self.reauth_at.is_some_and(|at| Instant::now() >= at) {
                 self.reauthenticate().await?;
@@ -534,7 +536,7 @@ impl RequestWriter<'_> {
         self.writer.shutdown().await.map_err(|error| ConnectError::from_io(ConnectStep::Requests, &error))
     }
 
-    async fn send(&mut self, queued: QueuedRequest) -> io::Result<()> {
+    async fn send(&mut self, queued: UnsentClientRequest) -> io::Result<()> {
         let api = queued.request.api();
         let version = self.versions.get(&api.key()).and_then(|&(min, max)| {
             let version = max.min(max_request_version(api));
@@ -561,7 +563,7 @@ impl RequestWriter<'_> {
                     register_in_flight(
                         self.in_flight,
                         self.correlation_id,
-                        ResponseRoute::Request(queued.call, api, version, name),
+                        ClientResponseRecipient::Request(queued.call, api, version, name),
                     );
                 }
                 self.tracker.record_sent(frame.chunks.iter().map(Bytes::len).sum());
@@ -574,11 +576,11 @@ impl RequestWriter<'_> {
                 let result = match &queued.request {
                     // Consumers continue without it.
                     Request::OffsetForLeaderEpoch(request) => {
-                        RequestResult::Response(Box::new(validation::build_unsupported_response(request)))
+                        ClientRequestResult::Response(Box::new(validation::build_unsupported_response(request)))
                     }
-                    _ => RequestResult::Failed(reason),
+                    _ => ClientRequestResult::Failed(reason),
                 };
-                let _ = self.events.send(ConnectionEvent::Completed { call: queued.call, result });
+                let _ = self.events.send(ClientTransportEvent::Completed { call: queued.call, result });
             }
         }
         Ok(())
@@ -590,7 +592,7 @@ impl RequestWriter<'_> {
         loop {
             self.correlation_id = self.correlation_id.wrapping_add(1);
             let (sender, receiver) = oneshot::channel();
-            register_in_flight(self.in_flight, self.correlation_id, ResponseRoute::Login(sender));
+            register_in_flight(self.in_flight, self.correlation_id, ClientResponseRecipient::Login(sender));
             let future = async {
                 self.writer.write_all(&login.next_request(self.correlation_id)).await?;
                 self.writer.flush().await?;
@@ -613,7 +615,7 @@ impl RequestWriter<'_> {
 async fn read_responses(
     mut reader: Box<dyn AsyncRead + Send + Unpin>,
     in_flight: &InFlightRequests,
-    events: &mpsc::UnboundedSender<ConnectionEvent>,
+    events: &mpsc::UnboundedSender<ClientTransportEvent>,
     tracker: &ConnectionActivityTracker,
     response_count: &mut u64,
 ) -> Result<(), ConnectError> {
@@ -625,8 +627,8 @@ async fn read_responses(
         let id = codec::response_correlation_id(&frame).ok_or_else(|| broken("an answer that is cut short"))?;
         let pending = in_flight.lock().unwrap_or_else(PoisonError::into_inner).remove(&id);
         let (call, api, version, name) = match pending {
-            Some(ResponseRoute::Request(call, api, version, name)) => (call, api, version, name),
-            Some(ResponseRoute::Login(login)) => {
+            Some(ClientResponseRecipient::Request(call, api, version, name)) => (call, api, version, name),
+            Some(ClientResponseRecipient::Login(login)) => {
                 let _ = login.send(frame);
                 continue;
             }
@@ -634,13 +636,13 @@ async fn read_responses(
         };
         *response_count += 1;
         let result = match codec::decode_response(api, version, frame) {
-            Ok((_, response)) => RequestResult::Response(Box::new(match name {
+            Ok((_, response)) => ClientRequestResult::Response(Box::new(match name {
                 Some(name) => compat::upgrade_response(response, name),
                 None => response,
             })),
-            Err(error) => RequestResult::Failed(RequestError::connection_failed(error.to_string())),
+            Err(error) => ClientRequestResult::Failed(RequestError::connection_failed(error.to_string())),
         };
-        if events.send(ConnectionEvent::Completed { call, result }).is_err() {
+        if events.send(ClientTransportEvent::Completed { call, result }).is_err() {
             return Ok(());
         }
     }

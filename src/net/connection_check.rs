@@ -18,7 +18,7 @@ use kafka_protocol::messages::{ApiVersionsRequest, DescribeClusterRequest};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_admin::Transport;
 use kafkarium_client::RequestTarget;
-use kafkarium_client::metadata::MetadataCache;
+use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
@@ -171,10 +171,10 @@ fn check_cluster(config: &ConnectionConfig, checks: &mut Vec<ConnectionCheckStep
         checks.push(ConnectionCheckStep { step, broker: None, ok, text });
         ok
     };
-    let outcome = transport.send(RequestTarget::Any, MetadataCache::build_request(None, false));
+    let outcome = transport.send(RequestTarget::Any, ClientMetadataCache::build_request(None, false));
     let (brokers, topics) = match outcome {
         Ok(Response::Metadata(metadata)) => {
-            (MetadataCache::default().update(&Response::Metadata(metadata.clone())), metadata.topics)
+            (ClientMetadataCache::default().update(&Response::Metadata(metadata.clone())), metadata.topics)
         }
         Ok(_) => (Vec::new(), Vec::new()),
         Err(reason) => {

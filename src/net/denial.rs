@@ -1,6 +1,6 @@
 //! Messages that name the right that a connection's user lacks, and the command that grants it.
 
-use crate::account::CredentialSource;
+use crate::account::SaslCredentialSource;
 use crate::config::ConnectionConfig;
 use kafkarium_admin::permissions::{RequiredAcl, shell_quote};
 use kafkarium_protocol::error::ErrorCode;
@@ -42,7 +42,7 @@ impl ConnectionConfig {
     /// The user's name, if it is known here: only the cluster knows the user of a token or a certificate.
     fn user_name(&self) -> Option<&str> {
         match self.account.as_deref().map(|account| &account.source) {
-            Some(CredentialSource::Password { user, is_delegation_token: false, .. }) => Some(user),
+            Some(SaslCredentialSource::Password { user, is_delegation_token: false, .. }) => Some(user),
             None if self.tls.is_none() => Some("ANONYMOUS"),
             _ => None,
         }

@@ -1,4 +1,4 @@
-//! [`TcpDriver`]: runs a state machine of `client/` over TCP.
+//! [`TcpClientDriver`]: runs a state machine of `client/` over TCP.
 //!
 //! There is one connection per broker, and another one to a group's coordinator. If a request times out, its connection is closed, because a broker
 //! that is cut off sends no error. A response that arrives slowly does not time out. At the start, an address that does not answer delays the others
@@ -7,11 +7,11 @@
 use crate::address::BrokerAddress;
 use crate::config::{self, ConnectionConfig};
 use crate::connection::{
-    self, ConnectErrorKind, ConnectStep, ConnectionActivity, ConnectionActivityTracker, ConnectionEvent,
-    ConnectionTarget, QueuedRequest,
+    self, ClientTransportEvent, ConnectErrorKind, ConnectStep, ConnectionActivityTracker, ConnectionReceiveActivity,
+    ConnectionTarget, UnsentClientRequest,
 };
 use kafkarium_client::address_rotation::AddressRotation;
-use kafkarium_client::{Client, OutgoingRequest, RequestError, RequestErrorKind, RequestResult, RequestTarget};
+use kafkarium_client::{Client, ClientRequestResult, OutgoingRequest, RequestError, RequestErrorKind, RequestTarget};
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -24,12 +24,12 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The pause after a broker refused our credentials: accounts are locked after a few wrong passwords.
 const AUTH_FAILURE_BACKOFF: Duration = Duration::from_secs(10);
 
-struct ConnectionHandle {
+struct ClientConnectionTaskHandle {
     connection_id: u64,
-    requests: mpsc::UnboundedSender<QueuedRequest>,
+    requests: mpsc::UnboundedSender<UnsentClientRequest>,
     in_flight: VecDeque<u64>,
     task: tokio::task::JoinHandle<()>,
-    activity: Arc<ConnectionActivity>,
+    activity: Arc<ConnectionReceiveActivity>,
 }
 
 /// The timeout of a request.
@@ -41,17 +41,17 @@ struct RequestDeadline {
 }
 
 /// Runs a client state machine against a cluster over TCP.
-pub struct TcpDriver<M> {
+pub struct TcpClientDriver<M> {
     pub client: M,
     config: Arc<ConnectionConfig>,
     addresses: BTreeMap<BrokerId, BrokerAddress>,
-    connections: BTreeMap<ConnectionTarget, ConnectionHandle>,
+    connections: BTreeMap<ConnectionTarget, ClientConnectionTaskHandle>,
     deadlines: BTreeMap<u64, RequestDeadline>,
     started_at: Instant,
     rotation: AddressRotation,
     last_connection_id: u64,
-    event_receiver: mpsc::UnboundedReceiver<ConnectionEvent>,
-    event_sender: mpsc::UnboundedSender<ConnectionEvent>,
+    event_receiver: mpsc::UnboundedReceiver<ClientTransportEvent>,
+    event_sender: mpsc::UnboundedSender<ClientTransportEvent>,
     last_failure: Option<String>,
     /// The connection that failed last was never open.
     was_unreachable: bool,
@@ -61,20 +61,20 @@ pub struct TcpDriver<M> {
     received_bytes: u64,
 }
 
-impl<M: Client> TcpDriver<M> {
+impl<M: Client> TcpClientDriver<M> {
     /// A driver for a cluster with plain text, such as our own: `HOST:PORT`, several separated by commas. With an invalid address, every
     /// request fails.
-    pub fn new(client: M, bootstrap: &str, client_id: &str) -> TcpDriver<M> {
+    pub fn new(client: M, bootstrap: &str, client_id: &str) -> TcpClientDriver<M> {
         let config = ConnectionConfig::plaintext(bootstrap, client_id).unwrap_or_else(|_| {
             ConnectionConfig::from_addresses(vec![BrokerAddress { host: bootstrap.to_owned(), port: 0 }], client_id)
         });
-        TcpDriver::from_config(client, config)
+        TcpClientDriver::from_config(client, config)
     }
 
     /// A driver with this connection configuration. It does not connect yet.
-    pub fn from_config(client: M, config: ConnectionConfig) -> TcpDriver<M> {
+    pub fn from_config(client: M, config: ConnectionConfig) -> TcpClientDriver<M> {
         let (event_sender, event) = mpsc::unbounded_channel();
-        TcpDriver {
+        TcpClientDriver {
             client,
             config: Arc::new(config),
             addresses: BTreeMap::new(),
@@ -220,7 +220,8 @@ impl<M: Client> TcpDriver<M> {
             let timeout = Duration::from_millis(call.timeout_ms);
             self.deadlines.insert(call.id, RequestDeadline { at: Instant::now() + timeout, timeout, destination });
         }
-        let queued = QueuedRequest { call: call.id, request: call.request, expects_response: call.expects_response };
+        let queued =
+            UnsentClientRequest { call: call.id, request: call.request, expects_response: call.expects_response };
         // A connection that has just closed reports this in its own message.
         let _ = connection.requests.send(queued);
         true
@@ -247,17 +248,17 @@ impl<M: Client> TcpDriver<M> {
                 }
                 Err(error) => RequestError::connection_failed(format!("{address}: {error}")),
             };
-            let _ = event_sender.send(ConnectionEvent::Closed { destination: at, connection_id, error, was_open });
+            let _ = event_sender.send(ClientTransportEvent::Closed { destination: at, connection_id, error, was_open });
         });
         self.connections.insert(
             destination,
-            ConnectionHandle { connection_id, requests, in_flight: VecDeque::new(), task, activity },
+            ClientConnectionTaskHandle { connection_id, requests, in_flight: VecDeque::new(), task, activity },
         );
     }
 
-    fn handle_event(&mut self, event: ConnectionEvent) {
+    fn handle_event(&mut self, event: ClientTransportEvent) {
         match event {
-            ConnectionEvent::Completed { call, result } => {
+            ClientTransportEvent::Completed { call, result } => {
                 self.auth_backoff = None;
                 if let Some(RequestDeadline { destination, .. }) = self.deadlines.remove(&call) {
                     if let Some(connection) = self.connections.get_mut(&destination) {
@@ -267,7 +268,7 @@ impl<M: Client> TcpDriver<M> {
                     self.client.on_result(now_ms, call, result);
                 }
             }
-            ConnectionEvent::Closed { destination, connection_id, error, was_open } => {
+            ClientTransportEvent::Closed { destination, connection_id, error, was_open } => {
                 if error.kind == RequestErrorKind::Authentication {
                     self.auth_backoff = Some((Instant::now() + AUTH_FAILURE_BACKOFF, error.clone()));
                 }
@@ -297,7 +298,7 @@ impl<M: Client> TcpDriver<M> {
     fn fail_request(&mut self, call: u64, error: RequestError) {
         self.deadlines.remove(&call);
         let now_ms = self.now_ms();
-        self.client.on_result(now_ms, call, RequestResult::Failed(error));
+        self.client.on_result(now_ms, call, ClientRequestResult::Failed(error));
     }
 
     fn expire_requests(&mut self) {
@@ -319,7 +320,7 @@ impl<M: Client> TcpDriver<M> {
     }
 }
 
-impl<M> Drop for TcpDriver<M> {
+impl<M> Drop for TcpClientDriver<M> {
     fn drop(&mut self) {
         for connection in self.connections.values() {
             connection.task.abort();

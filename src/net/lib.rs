@@ -1,6 +1,6 @@
 //! Client connections to any Kafka cluster, with TLS and a login if the cluster needs them. No other crate connects to a broker.
 //!
-//! [`TcpDriver`] runs a state machine of `client/`, and [`TcpTransport`](tcp_transport::TcpTransport) runs the commands of `admin/`.
+//! [`TcpClientDriver`] runs a state machine of `client/`, and [`TcpTransport`](tcp_transport::TcpTransport) runs the commands of `admin/`.
 //! [`client_config`] reads the settings of a connection from the files of Kafka's clients.
 //!
 //! Not here: which requests a client sends.
@@ -27,7 +27,7 @@ mod token_parser;
 pub mod topic_lock;
 pub mod x509;
 
-pub use driver::TcpDriver;
+pub use driver::TcpClientDriver;
 
 use std::time::{SystemTime, UNIX_EPOCH};
 

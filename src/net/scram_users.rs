@@ -13,7 +13,7 @@ use kafka_protocol::messages::alter_user_scram_credentials_request::{
 };
 use kafka_protocol::messages::{AlterUserScramCredentialsRequest, DescribeUserScramCredentialsRequest};
 use kafka_protocol::protocol::StrBytes;
-use kafkarium_admin::permissions::{ProtectedResource, RequiredAcl};
+use kafkarium_admin::permissions::{RequiredAcl, RequiredAclResource};
 use kafkarium_admin::{format_table, str_bytes};
 use kafkarium_client::sasl::SaslMechanism;
 use kafkarium_client::secret::Secret;
@@ -39,7 +39,7 @@ fn check_error(
     match ErrorCode::from_code(code) {
         ErrorCode::None => Ok(()),
         ErrorCode::ClusterAuthorizationFailed => {
-            Err(connection.config().denial_message(&RequiredAcl::new(right, ProtectedResource::Cluster)))
+            Err(connection.config().denial_message(&RequiredAcl::new(right, RequiredAclResource::Cluster)))
         }
         error => {
             let message = message.map(|message| format!(": {message}")).unwrap_or_default();

@@ -6,11 +6,12 @@
 //! Not here: connections (`driver`).
 
 use crate::config::ConnectionConfig;
-use crate::{TcpDriver, scram_users, wall_ms};
+use crate::{TcpClientDriver, scram_users, wall_ms};
 use kafkarium_admin::{AdminError, Transport, permissions};
-use kafkarium_client::metadata::MetadataCache;
+use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_client::{
-    Client, OutgoingRequest, PollOutput, RequestError, RequestErrorKind, RequestResult, RequestTarget,
+    Client, ClientRequestResult, ClientStateMachineOutput, OutgoingRequest, RequestError, RequestErrorKind,
+    RequestTarget,
 };
 use kafkarium_command::{Reply, ScramUserCommand};
 use kafkarium_observer::view::NewScramCredential;
@@ -57,8 +58,11 @@ struct SingleRequestClient {
 }
 
 impl Client for SingleRequestClient {
-    fn poll(&mut self, now_ms: u64) -> PollOutput {
-        let mut output = PollOutput { addresses: std::mem::take(&mut self.addresses), ..PollOutput::default() };
+    fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
+        let mut output = ClientStateMachineOutput {
+            addresses: std::mem::take(&mut self.addresses),
+            ..ClientStateMachineOutput::default()
+        };
         let Some((to, request)) = self.pending.as_ref().filter(|_| !self.is_in_flight) else { return output };
         if now_ms < self.not_before_ms {
             output.wake_at_ms = Some(self.not_before_ms);
@@ -77,14 +81,14 @@ impl Client for SingleRequestClient {
         output
     }
 
-    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
+    fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult) {
         if call != self.request_id {
             return;
         }
         self.is_in_flight = false;
         match result {
-            RequestResult::Response(response) => {
-                let found = MetadataCache::default().update(&response);
+            ClientRequestResult::Response(response) => {
+                let found = ClientMetadataCache::default().update(&response);
                 self.known_brokers.extend(found.iter().map(|(start_fake_broker, ..)| *start_fake_broker));
                 if let Response::Metadata(metadata) = &*response {
                     self.controller =
@@ -94,8 +98,10 @@ impl Client for SingleRequestClient {
                 self.pending = None;
                 self.outcome = Some(Ok(*response));
             }
-            RequestResult::Failed(_) if now_ms < self.retry_until_ms => self.not_before_ms = now_ms + RETRY_BACKOFF_MS,
-            RequestResult::Failed(reason) => {
+            ClientRequestResult::Failed(_) if now_ms < self.retry_until_ms => {
+                self.not_before_ms = now_ms + RETRY_BACKOFF_MS
+            }
+            ClientRequestResult::Failed(reason) => {
                 self.pending = None;
                 self.outcome = Some(Err(reason));
             }
@@ -122,7 +128,7 @@ fn is_read_only_api(api: ApiKey) -> bool {
 
 /// A connection to a cluster over TCP.
 pub struct TcpTransport {
-    driver: TcpDriver<SingleRequestClient>,
+    driver: TcpClientDriver<SingleRequestClient>,
     runtime: Runtime,
     started_at: Instant,
     /// How long one command may repeat requests.
@@ -137,7 +143,7 @@ pub struct TcpTransport {
 impl TcpTransport {
     /// A cluster with plain text, such as our own, at `HOST:PORT`, several separated by commas. It does not connect yet.
     pub fn new(bootstrap: &str, client_id: &str) -> io::Result<TcpTransport> {
-        TcpTransport::from_driver(TcpDriver::new(SingleRequestClient::default(), bootstrap, client_id))
+        TcpTransport::from_driver(TcpClientDriver::new(SingleRequestClient::default(), bootstrap, client_id))
     }
 
     /// A transport with this connection configuration. It does not connect yet.
@@ -145,7 +151,7 @@ impl TcpTransport {
         let may_change = !config.is_read_only;
         Ok(TcpTransport {
             may_change,
-            ..TcpTransport::from_driver(TcpDriver::from_config(SingleRequestClient::default(), config))?
+            ..TcpTransport::from_driver(TcpClientDriver::from_config(SingleRequestClient::default(), config))?
         })
     }
 
@@ -159,7 +165,7 @@ impl TcpTransport {
         TcpTransport { timeout: RETRY_TIME_MIN, on_long_wait: Some(warn), ..self }
     }
 
-    fn from_driver(driver: TcpDriver<SingleRequestClient>) -> io::Result<TcpTransport> {
+    fn from_driver(driver: TcpClientDriver<SingleRequestClient>) -> io::Result<TcpTransport> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let (started_at, last_request) = (Instant::now(), None);
         let (on_long_wait, has_warned) = (None, false);
@@ -236,7 +242,7 @@ impl TcpTransport {
         };
         // The controller may have moved since the last time.
         if !found || changes {
-            self.request_with_retries(RequestTarget::Any, MetadataCache::build_request(Some(&[]), false))?;
+            self.request_with_retries(RequestTarget::Any, ClientMetadataCache::build_request(Some(&[]), false))?;
         }
         let client = &self.driver.client;
         match to {

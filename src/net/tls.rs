@@ -64,7 +64,7 @@ impl TlsIdentity {
 
 /// The options of TLS.
 #[derive(Default)]
-pub struct TlsOptions {
+pub struct ClientTlsOptions {
     /// The trusted authorities; `None`: those of the system.
     pub trusted_cas: Option<Vec<CertificateDer<'static>>>,
     /// Our certificate.
@@ -94,7 +94,7 @@ impl TlsClientConfig {
     ///
     /// # Errors
     /// Which option is not available.
-    pub fn new(options: TlsOptions) -> Result<TlsClientConfig, String> {
+    pub fn new(options: ClientTlsOptions) -> Result<TlsClientConfig, String> {
         let provider = Arc::new(provider_with_ciphers(&options.cipher_suites)?);
         let enabled = protocol_versions(&options.protocols)?;
         let verifier = BrokerCertVerifier::new(options.trusted_cas, options.verification, &provider)?;
@@ -415,10 +415,10 @@ mod tests {
                 // The side that refuses the certificate closes the connection.
                 let _ = TlsAcceptor::from(Arc::new(config)).accept(stream).await;
             });
-            let tls = TlsClientConfig::new(TlsOptions {
+            let tls = TlsClientConfig::new(ClientTlsOptions {
                 trusted_cas: Some(vec![fixture(trusted, "pem")]),
                 verification,
-                ..TlsOptions::default()
+                ..ClientTlsOptions::default()
             })?;
             let result = tls.handshake(TcpStream::connect(address).await.expect("connected"), host).await;
             server.await.expect("it has ended");
@@ -503,10 +503,10 @@ mod tests {
             [("p521", "p521", "such as P-521 or DSA: use a key of RSA"), ("v1", "ca", "is not that of its certificate")]
         {
             let identity = Some(TlsIdentity { chain: vec![fixture(certificate, "pem")], key: fixture(key, "key") });
-            let refused = TlsClientConfig::new(TlsOptions {
+            let refused = TlsClientConfig::new(ClientTlsOptions {
                 identity,
                 verification: CertVerification::Disabled,
-                ..TlsOptions::default()
+                ..ClientTlsOptions::default()
             });
             assert!(refused.as_ref().is_err_and(|refused| refused.contains(reason)), "{refused:?}");
         }

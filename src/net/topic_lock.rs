@@ -16,7 +16,7 @@ const RETRY_BACKOFF: Duration = Duration::from_millis(250);
 
 /// The state that a lock shares with its heartbeat thread.
 #[derive(Debug)]
-struct TopicLockState {
+struct TopicLockHeartbeatState {
     status: TopicLockStatus,
     /// The heartbeat thread has to leave the group.
     is_leaving: bool,
@@ -24,12 +24,12 @@ struct TopicLockState {
 
 #[derive(Debug)]
 struct TopicLockCondvar {
-    state: Mutex<TopicLockState>,
+    state: Mutex<TopicLockHeartbeatState>,
     changed: Condvar,
 }
 
 impl TopicLockCondvar {
-    fn lock_state(&self) -> MutexGuard<'_, TopicLockState> {
+    fn lock_state(&self) -> MutexGuard<'_, TopicLockHeartbeatState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -71,7 +71,7 @@ impl TopicLock {
         group: &str,
         partitions: &[TopicPartition],
     ) -> Result<TopicLock, TopicLockError> {
-        let state = TopicLockState { status: TopicLockStatus::Pending, is_leaving: false };
+        let state = TopicLockHeartbeatState { status: TopicLockStatus::Pending, is_leaving: false };
         let shared = Arc::new(TopicLockCondvar { state: Mutex::new(state), changed: Condvar::new() });
         let member = TopicLockMember::new(group, partitions);
         let thread_shared = Arc::clone(&shared);
@@ -79,7 +79,7 @@ impl TopicLock {
         let thread = thread.spawn(move || hold_lock(member, &config, &thread_shared));
         let thread = thread.map_err(|error| TopicLockError::Other(error.to_string()))?;
         let lock = TopicLock { shared, thread: Some(thread) };
-        let is_open = |state: &mut TopicLockState| state.status == TopicLockStatus::Pending;
+        let is_open = |state: &mut TopicLockHeartbeatState| state.status == TopicLockStatus::Pending;
         let waited = lock.shared.changed.wait_while(lock.shared.lock_state(), is_open);
         let status = waited.unwrap_or_else(PoisonError::into_inner).status.clone();
         match status {

@@ -15,7 +15,7 @@ use kafkarium_protocol::batch::{Batch, BatchHeader, HEADER_SIZE};
 use kafkarium_protocol::codec::{Request, RequestHeader, Response};
 use kafkarium_protocol::compression::Compression;
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::fetch::{FetchReply, FetchReplyTopic};
+use kafkarium_protocol::fetch::{ClientFetchResponse, FetchReplyTopic};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, PartitionId, TopicId};
 use kafkarium_protocol::telemetry::ClientMetrics;
 use serde::{Deserialize, Serialize};
@@ -56,7 +56,7 @@ pub struct ConnectionIdentity {
 
 /// The records that a connection wrote to a topic, or read from it, since the last report.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct TransferCounts {
+pub struct ConnectionTopicTraffic {
     pub records: u64,
     /// Their bytes, as they are on the wire.
     pub bytes: u64,
@@ -66,7 +66,7 @@ pub struct TransferCounts {
     pub timestamp_ms: i64,
 }
 
-impl TransferCounts {
+impl ConnectionTopicTraffic {
     fn add(&mut self, records: i32, bytes: usize, at: Instant, timestamp_ms: i64) {
         self.records += u64::try_from(records).unwrap_or(0);
         self.bytes += bytes as u64;
@@ -91,7 +91,7 @@ pub struct ConnectionTrafficReport {
     /// The client at its other end.
     pub identity: Arc<ConnectionIdentity>,
     /// The records that passed since the last report, by topic.
-    pub flows: BTreeMap<(TopicId, TopicTrafficDirection), TransferCounts>,
+    pub flows: BTreeMap<(TopicId, TopicTrafficDirection), ConnectionTopicTraffic>,
     /// The longest time between a response with records and the next fetch, in milliseconds.
     pub pause_ms: u64,
     /// The longest throttle time because the client has used up a quota, in milliseconds.
@@ -117,7 +117,7 @@ struct ConnectionTrafficCounters {
     identity: Arc<ConnectionIdentity>,
     /// In the order of their requests, and within a request in the order of its partitions.
     pending: VecDeque<UnackedBatch>,
-    flows: BTreeMap<(TopicId, TopicTrafficDirection), TransferCounts>,
+    flows: BTreeMap<(TopicId, TopicTrafficDirection), ConnectionTopicTraffic>,
     /// The topics that it fetches.
     reads: BTreeSet<TopicId>,
     /// When it received records, until its next fetch.
@@ -339,7 +339,7 @@ impl ConnectionTrafficCounters {
         has_written
     }
 
-    fn on_fetch_response(&mut self, response: &FetchReply, image: &MetadataImage, now: Instant) -> bool {
+    fn on_fetch_response(&mut self, response: &ClientFetchResponse, image: &MetadataImage, now: Instant) -> bool {
         let (mut has_read, mut is_sent) = (false, false);
         for topic in &response.topics {
             is_sent |= self.update_read_replicas(topic, image);
@@ -520,7 +520,7 @@ mod tests {
         send_fetch(&mut client_counters, 1);
         assert_eq!(
             client_counters.take_reports(at(2))[0].flows[&(ORDERS, TopicTrafficDirection::Reads)],
-            TransferCounts::default()
+            ConnectionTopicTraffic::default()
         );
         send_fetch(&mut client_counters, 3);
         assert!(client_counters.take_reports(at(4)).is_empty(), "that is known");
@@ -531,7 +531,7 @@ mod tests {
             ..FetchReplyPartition::from_error(0, ErrorCode::None)
         };
         let topic = FetchReplyTopic { name: "orders".to_owned(), id: TopicId::NONE, partitions: vec![partition] };
-        let reply = FetchReply { topics: vec![topic], ..FetchReply::from_error(ErrorCode::None) };
+        let reply = ClientFetchResponse { topics: vec![topic], ..ClientFetchResponse::from_error(ErrorCode::None) };
         client_counters.on_response((CONNECTION, RequestToken(5)), Some(&Response::Fetch(reply)), &image, at(20_000));
         send_fetch(&mut client_counters, 26_000);
         let report = client_counters.take_reports(at(26_000));
@@ -564,7 +564,7 @@ mod tests {
             let blank = FetchReplyPartition::from_error(0, ErrorCode::None);
             let partitions = vec![FetchReplyPartition { preferred_read_replica, records, ..blank }];
             let topic = FetchReplyTopic { name: "orders".to_owned(), id: TopicId::NONE, partitions };
-            let reply = FetchReply { topics: vec![topic], ..FetchReply::from_error(ErrorCode::None) };
+            let reply = ClientFetchResponse { topics: vec![topic], ..ClientFetchResponse::from_error(ErrorCode::None) };
             client_counters.on_response((CONNECTION, RequestToken(1)), Some(&Response::Fetch(reply)), &image, at(2));
             client_counters.take_reports(at(3)).into_iter().flat_map(|report| report.read_replicas).collect::<Vec<_>>()
         };

@@ -42,7 +42,7 @@ pub trait ClusterApi: Send + Sync {
     }
 
     /// The present state. Takes as long as the slowest broker's response, 200 ms at most.
-    fn report(&self, scope: &ReportScope) -> ClusterReport;
+    fn report(&self, scope: &ClusterReportScope) -> ClusterReport;
 
     /// How many records were acknowledged to producers, and how many of them are lost, by topic, since the API was
     /// started. `None`: acknowledgements are not observed. Takes some seconds if there is much to check.
@@ -73,7 +73,7 @@ pub trait ClusterApi: Send + Sync {
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct EventPage {
     /// The events, oldest first.
-    pub events: Vec<JsonEvent>,
+    pub events: Vec<ClusterEventJson>,
     /// Some events in between are no longer kept.
     pub has_gap: bool,
     /// The number for the next request.
@@ -82,7 +82,7 @@ pub struct EventPage {
 
 /// An event in the form for programs.
 #[derive(Debug, Clone, PartialEq)]
-pub struct JsonEvent {
+pub struct ClusterEventJson {
     /// When it happened, in cluster time.
     pub at_ms: u64,
     /// The event as an object, with its name in `event`.
@@ -104,7 +104,7 @@ pub(crate) fn event_to_json(event: &TimelineEvent, wall: impl Fn(u64) -> i64) ->
 
 /// Which items of a kind to include.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub enum NameFilter {
+pub enum ReportItemSelection {
     #[default]
     All,
     /// The items of this name.
@@ -114,20 +114,21 @@ pub enum NameFilter {
 
 /// What to include besides the brokers. The rest costs nothing, and is missing from the [`ClusterReport`].
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct ReportScope {
+pub struct ClusterReportScope {
     /// Partitions, by the name of their topic.
-    pub partitions: NameFilter,
+    pub partitions: ReportItemSelection,
     /// Groups, by name.
-    pub groups: NameFilter,
+    pub groups: ReportItemSelection,
 }
 
-impl ReportScope {
+impl ClusterReportScope {
     /// The brokers alone.
-    pub const BROKERS: ReportScope = ReportScope { partitions: NameFilter::None, groups: NameFilter::None };
+    pub const BROKERS: ClusterReportScope =
+        ClusterReportScope { partitions: ReportItemSelection::None, groups: ReportItemSelection::None };
 
     /// Whether its cost does not depend on the size of the cluster.
     pub fn is_bounded(&self) -> bool {
-        self.partitions != NameFilter::All && self.groups != NameFilter::All
+        self.partitions != ReportItemSelection::All && self.groups != ReportItemSelection::All
     }
 }
 

@@ -17,7 +17,7 @@ pub struct CommandHistoryEntry {
 
 /// The commands that were run on a cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct CommandHistory {
+pub struct ClusterCommandHistory {
     /// How many brokers it had at the start.
     pub brokers: u8,
     /// The seed of a simulated cluster.

@@ -91,10 +91,10 @@ pub struct LessonScene {
 pub enum LessonPart {
     Text(Paragraph),
     /// Commands on the cluster.
-    Commands(CommandBlock),
+    Commands(LessonCommandBlock),
     Question(QuizQuestion),
     /// Commands on a copy of the cluster, which the reader does not see.
-    HiddenCommands(CommandBlock),
+    HiddenCommands(LessonCommandBlock),
 }
 
 /// A paragraph, or an item of a list.
@@ -105,19 +105,19 @@ pub struct Paragraph {
     /// Whether it is an item of a list.
     pub is_item: bool,
     /// Its text.
-    pub spans: Vec<TextSpan>,
+    pub spans: Vec<LessonTextSpan>,
 }
 
 impl Paragraph {
     /// Its text without markup.
     pub fn text(&self) -> String {
-        self.spans.iter().map(TextSpan::text).collect()
+        self.spans.iter().map(LessonTextSpan::text).collect()
     }
 }
 
 /// A piece of text of one kind.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum TextSpan {
+pub enum LessonTextSpan {
     /// Plain words.
     Plain(String),
     /// Emphasized text.
@@ -128,39 +128,42 @@ pub enum TextSpan {
     Claim(ClusterPredicate, String),
 }
 
-impl TextSpan {
+impl LessonTextSpan {
     /// Its words.
     pub fn text(&self) -> &str {
         match self {
-            TextSpan::Plain(text) | TextSpan::Strong(text) | TextSpan::Code(text) | TextSpan::Claim(_, text) => text,
+            LessonTextSpan::Plain(text)
+            | LessonTextSpan::Strong(text)
+            | LessonTextSpan::Code(text)
+            | LessonTextSpan::Claim(_, text) => text,
         }
     }
 }
 
 /// Commands that run one after the other.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct CommandBlock {
+pub struct LessonCommandBlock {
     /// One command a line.
-    pub lines: Vec<LessonCommand>,
+    pub lines: Vec<LessonScriptLine>,
     /// The expected output of the last one, if the lesson has it.
-    pub expected: Option<ExpectedOutput>,
+    pub expected: Option<ExpectedLessonOutput>,
 }
 
 /// One command of a block.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LessonCommand {
+pub struct LessonScriptLine {
     /// Its line in the file, from 1.
     pub number: usize,
     /// Its text in the file.
     pub text: String,
     /// Whether the command has to fail (`! produce …`): its output is then the reason.
     pub must_fail: bool,
-    pub action: LessonCommandAction,
+    pub action: LessonScriptAction,
 }
 
 /// What a line of a block does.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum LessonCommandAction {
+pub enum LessonScriptAction {
     /// A command of the command language.
     Command(Box<Command>),
     /// `run 2s`: time passes.
@@ -224,7 +227,7 @@ pub enum ShownLessonPart {
     /// A command that was run.
     Command {
         /// The line of the lesson.
-        line: LessonCommand,
+        line: LessonScriptLine,
         /// The output of the command; may be empty.
         output: String,
     },
@@ -233,7 +236,7 @@ pub enum ShownLessonPart {
 
 /// The expected output of a command.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ExpectedOutput {
+pub struct ExpectedLessonOutput {
     /// The first line of the output in the file, from 1.
     pub line: usize,
     /// The position of the output in the source, in bytes.
@@ -265,12 +268,12 @@ pub struct QuizChoice {
 
 impl Lesson {
     /// Every command that changes its cluster, in order, without hidden commands.
-    pub fn command_lines(&self) -> impl Iterator<Item = &LessonCommand> {
+    pub fn command_lines(&self) -> impl Iterator<Item = &LessonScriptLine> {
         self.command_blocks().flat_map(|block| &block.lines)
     }
 
     /// Every block of such commands, in order.
-    pub fn command_blocks(&self) -> impl Iterator<Item = &CommandBlock> {
+    pub fn command_blocks(&self) -> impl Iterator<Item = &LessonCommandBlock> {
         self.scenes.iter().flat_map(|scene| &scene.parts).filter_map(|part| match part {
             LessonPart::Commands(block) => Some(block),
             LessonPart::Text(_) | LessonPart::Question(_) | LessonPart::HiddenCommands(_) => None,

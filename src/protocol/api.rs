@@ -30,7 +30,7 @@ macro_rules! for_each_api {
         $then! {
             $($first)*
             Produce = 0, 3, 13, broker, ProduceRequest, ProduceResponse;
-            Fetch = 1, 4, 18, replicas, FetchRequest, FetchReply;
+            Fetch = 1, 4, 18, replicas, FetchRequest, ClientFetchResponse;
             ListOffsets = 2, 1, 11, replicas, ListOffsetsRequest, ListOffsetsResponse;
             Metadata = 3, 0, 13, broker, MetadataRequest, MetadataResponse;
             OffsetCommit = 8, 2, 10, groups, OffsetCommitRequest, OffsetCommitResponse;

@@ -4,7 +4,7 @@
 //! message claims. An unsupported API or version is refused here, with the reason for the connection.
 
 use crate::api::{ApiKey, for_each_admin_api, for_each_api};
-use crate::fetch::{self, FetchReply};
+use crate::fetch::{self, ClientFetchResponse};
 use crate::messages::*;
 use crate::schema::Schema;
 use crate::{newer_versions, schema, topic_ids, varint, walk};
@@ -28,7 +28,7 @@ pub struct RequestHeader {
 
 /// Why a frame is not a valid, supported request.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum DecodeError {
+pub enum RequestDecodeError {
     /// The key is not in the table: Kafka closes the connection.
     #[error("API key {0} is not served")]
     UnknownApi(i16),
@@ -55,7 +55,7 @@ pub enum DecodeError {
 /// Why a response cannot be encoded: it has a value without a field in its version, or lacks a required one.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("no {} response of version {version} can say this: {reason}", api.name())]
-pub struct EncodeError {
+pub struct ResponseEncodeError {
     pub api: ApiKey,
     /// The requested version.
     pub version: i16,
@@ -103,14 +103,14 @@ impl EncodedFrame {
     }
 }
 
-/// A message that can be encoded: by `kafka-protocol`, or by us for [`FetchReply`] and messages that it lacks.
-trait MessageBody: Sized {
+/// A message that can be encoded: by `kafka-protocol`, or by us for [`ClientFetchResponse`] and messages that it lacks.
+trait EncodableKafkaMessage: Sized {
     fn header_version(version: i16) -> i16;
     fn decode_body(bytes: &mut Bytes, version: i16) -> Result<Self, String>;
     fn encode_body(&self, version: i16) -> Result<Vec<Bytes>, String>;
 }
 
-impl<T: Encodable + Decodable + HeaderVersion> MessageBody for T {
+impl<T: Encodable + Decodable + HeaderVersion> EncodableKafkaMessage for T {
     fn header_version(version: i16) -> i16 {
         <T as HeaderVersion>::header_version(version)
     }
@@ -128,7 +128,7 @@ impl<T: Encodable + Decodable + HeaderVersion> MessageBody for T {
 
 macro_rules! define_own_bodies {
     ($($message:ident = $header_version:literal;)*) => {
-        $(impl MessageBody for $message {
+        $(impl EncodableKafkaMessage for $message {
             fn header_version(_version: i16) -> i16 {
                 $header_version
             }
@@ -147,12 +147,12 @@ macro_rules! define_own_bodies {
 }
 own_messages!(define_own_bodies);
 
-impl MessageBody for FetchReply {
+impl EncodableKafkaMessage for ClientFetchResponse {
     fn header_version(version: i16) -> i16 {
         <m::FetchResponse as HeaderVersion>::header_version(version)
     }
 
-    fn decode_body(bytes: &mut Bytes, version: i16) -> Result<FetchReply, String> {
+    fn decode_body(bytes: &mut Bytes, version: i16) -> Result<ClientFetchResponse, String> {
         let response = m::FetchResponse::decode(bytes, version).map_err(|error| error.to_string())?;
         fetch::from_wire(response).map_err(|error| error.to_string())
     }
@@ -177,7 +177,7 @@ macro_rules! define_messages {
             /// Reads the body of a request, after its header.
             fn decode(api: ApiKey, version: i16, bytes: &mut Bytes) -> Result<Request, String> {
                 Ok(match api {
-                    $(ApiKey::$name => Request::$name(<$request as MessageBody>::decode_body(bytes, version)?),)*
+                    $(ApiKey::$name => Request::$name(<$request as EncodableKafkaMessage>::decode_body(bytes, version)?),)*
                 })
             }
 
@@ -204,7 +204,7 @@ macro_rules! define_messages {
 
             fn decode(api: ApiKey, version: i16, bytes: &mut Bytes) -> Result<Response, String> {
                 Ok(match api {
-                    $(ApiKey::$name => Response::$name(<$response as MessageBody>::decode_body(bytes, version)?),)*
+                    $(ApiKey::$name => Response::$name(<$response as EncodableKafkaMessage>::decode_body(bytes, version)?),)*
                 })
             }
 
@@ -214,11 +214,11 @@ macro_rules! define_messages {
         }
 
         fn request_header_version(api: ApiKey, version: i16) -> i16 {
-            match api { $(ApiKey::$name => <$request as MessageBody>::header_version(version),)* }
+            match api { $(ApiKey::$name => <$request as EncodableKafkaMessage>::header_version(version),)* }
         }
 
         fn response_header_version(api: ApiKey, version: i16) -> i16 {
-            match api { $(ApiKey::$name => <$response as MessageBody>::header_version(version),)* }
+            match api { $(ApiKey::$name => <$response as EncodableKafkaMessage>::header_version(version),)* }
         }
     };
 }
@@ -243,12 +243,12 @@ for_each_admin_api!(define_admin_requests);
 /// Reads a request's frame (without its length).
 ///
 /// # Errors
-/// If it is invalid or not supported; [`DecodeError`] says how to handle the connection.
-pub fn decode_request(mut frame: Bytes) -> Result<(RequestHeader, Request), DecodeError> {
+/// If it is invalid or not supported; [`RequestDecodeError`] says how to handle the connection.
+pub fn decode_request(mut frame: Bytes) -> Result<(RequestHeader, Request), RequestDecodeError> {
     let (header, body_at) = read_request_header(&frame)?;
     frame.advance(body_at);
     let (api, version) = (header.api, header.version);
-    let malformed = |reason: String| DecodeError::Malformed { what: api.name(), reason };
+    let malformed = |reason: String| RequestDecodeError::Malformed { what: api.name(), reason };
     match walk::validate(&frame, schema::request(api), version, walk::MAX_REQUEST_ELEMENTS) {
         // Kafka ignores bytes after the last field. librdkafka depends on that: it adds three bytes to a request for
         // the metadata of all topics.
@@ -299,16 +299,16 @@ fn encode_versioned(
 ///
 /// # Errors
 /// As [`decode_request`].
-pub fn read_request_header(frame: &[u8]) -> Result<(RequestHeader, usize), DecodeError> {
-    let malformed = |reason: &str| DecodeError::Malformed { what: "request header", reason: reason.to_owned() };
+pub fn read_request_header(frame: &[u8]) -> Result<(RequestHeader, usize), RequestDecodeError> {
+    let malformed = |reason: &str| RequestDecodeError::Malformed { what: "request header", reason: reason.to_owned() };
     let mut rest = frame;
     let truncated = |_| malformed("cut short");
     let key = rest.try_get_i16().map_err(truncated)?;
     let version = rest.try_get_i16().map_err(truncated)?;
     let correlation_id = rest.try_get_i32().map_err(truncated)?;
-    let api = ApiKey::from_key(key).ok_or(DecodeError::UnknownApi(key))?;
+    let api = ApiKey::from_key(key).ok_or(RequestDecodeError::UnknownApi(key))?;
     if !api.supports_version(version) {
-        return Err(DecodeError::UnsupportedVersion { api, version, correlation_id });
+        return Err(RequestDecodeError::UnsupportedVersion { api, version, correlation_id });
     }
     let length = rest.try_get_i16().map_err(truncated)?;
     let client_id = match usize::try_from(length) {
@@ -341,8 +341,8 @@ fn skip_tagged_fields(rest: &mut &[u8]) -> Option<()> {
 /// # Errors
 /// If the response is another API's, or has a value its version cannot carry: a bug of the handler, which has to respect
 /// the version. Kafka closes the connection then (`UnsupportedVersionException` of its generated writers).
-pub fn encode_response(header: &RequestHeader, response: &Response) -> Result<EncodedFrame, EncodeError> {
-    let encode_error = |reason| EncodeError { api: header.api, version: header.version, reason };
+pub fn encode_response(header: &RequestHeader, response: &Response) -> Result<EncodedFrame, ResponseEncodeError> {
+    let encode_error = |reason| ResponseEncodeError { api: header.api, version: header.version, reason };
     if header.api != response.api() {
         return Err(encode_error(format!("it is one of {}", response.api().name())));
     }
@@ -368,8 +368,8 @@ pub fn encode_response(header: &RequestHeader, response: &Response) -> Result<En
 ///
 /// # Errors
 /// If the request has a value its version cannot carry.
-pub fn encode_request(header: &RequestHeader, request: &Request) -> Result<EncodedFrame, DecodeError> {
-    let malformed = |reason: String| DecodeError::Malformed { what: header.api.name(), reason };
+pub fn encode_request(header: &RequestHeader, request: &Request) -> Result<EncodedFrame, RequestDecodeError> {
+    let malformed = |reason: String| RequestDecodeError::Malformed { what: header.api.name(), reason };
     let mut head = BytesMut::with_capacity(32);
     head.put_i16(header.api.key());
     head.put_i16(header.version);
@@ -399,10 +399,10 @@ pub fn response_correlation_id(frame: &Bytes) -> Option<i32> {
 ///
 /// # Errors
 /// If the bytes are no such response.
-pub fn decode_response(api: ApiKey, version: i16, mut frame: Bytes) -> Result<(i32, Response), DecodeError> {
+pub fn decode_response(api: ApiKey, version: i16, mut frame: Bytes) -> Result<(i32, Response), RequestDecodeError> {
     let (correlation_id, body_at) = read_response_header(api, version, &frame)?;
     frame.advance(body_at);
-    let malformed = |reason: String| DecodeError::Malformed { what: api.name(), reason };
+    let malformed = |reason: String| RequestDecodeError::Malformed { what: api.name(), reason };
     walk::validate(&frame, schema::response(api), version, walk::MAX_RESPONSE_ELEMENTS)
         .map_err(|error| malformed(error.to_string()))?;
     let (mut body, library_version) =
@@ -414,8 +414,8 @@ pub fn decode_response(api: ApiKey, version: i16, mut frame: Bytes) -> Result<(i
 ///
 /// # Errors
 /// If the header is invalid.
-pub fn read_response_header(api: ApiKey, version: i16, frame: &[u8]) -> Result<(i32, usize), DecodeError> {
-    let malformed = || DecodeError::Malformed { what: "response header", reason: "cut short".to_owned() };
+pub fn read_response_header(api: ApiKey, version: i16, frame: &[u8]) -> Result<(i32, usize), RequestDecodeError> {
+    let malformed = || RequestDecodeError::Malformed { what: "response header", reason: "cut short".to_owned() };
     let mut rest = frame;
     let correlation_id = rest.try_get_i32().map_err(|_| malformed())?;
     if response_header_version(api, version) >= 1 {
@@ -486,9 +486,10 @@ mod tests {
             put_header(&mut bytes, key, version);
             bytes.freeze()
         };
-        assert_eq!(decode_request(frame(93, 0)), Err(DecodeError::UnknownApi(93)));
-        let unsupported = DecodeError::UnsupportedVersion { api: ApiKey::ApiVersions, version: 9, correlation_id: 3 };
+        assert_eq!(decode_request(frame(93, 0)), Err(RequestDecodeError::UnknownApi(93)));
+        let unsupported =
+            RequestDecodeError::UnsupportedVersion { api: ApiKey::ApiVersions, version: 9, correlation_id: 3 };
         assert_eq!(decode_request(frame(18, 9)), Err(unsupported));
-        assert!(matches!(decode_request(frame(3, 9)), Err(DecodeError::Malformed { .. })));
+        assert!(matches!(decode_request(frame(3, 9)), Err(RequestDecodeError::Malformed { .. })));
     }
 }

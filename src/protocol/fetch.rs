@@ -12,7 +12,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 
 /// The response to Fetch.
 #[derive(Debug, Clone, PartialEq)]
-pub struct FetchReply {
+pub struct ClientFetchResponse {
     /// How long the client has to wait before its next request, in milliseconds.
     pub throttle_time_ms: i32,
     /// An error for the complete request.
@@ -25,14 +25,20 @@ pub struct FetchReply {
     pub node_endpoints: Vec<NodeEndpoint>,
 }
 
-impl FetchReply {
+impl ClientFetchResponse {
     /// An error response without a session.
-    pub fn from_error(error: ErrorCode) -> FetchReply {
-        FetchReply { throttle_time_ms: 0, error, session_id: 0, topics: Vec::new(), node_endpoints: Vec::new() }
+    pub fn from_error(error: ErrorCode) -> ClientFetchResponse {
+        ClientFetchResponse {
+            throttle_time_ms: 0,
+            error,
+            session_id: 0,
+            topics: Vec::new(),
+            node_endpoints: Vec::new(),
+        }
     }
 }
 
-/// One topic of a [`FetchReply`].
+/// One topic of a [`ClientFetchResponse`].
 #[derive(Debug, Clone, PartialEq)]
 pub struct FetchReplyTopic {
     /// Its name, for versions up to 12.
@@ -42,7 +48,7 @@ pub struct FetchReplyTopic {
     pub partitions: Vec<FetchReplyPartition>,
 }
 
-/// One partition of a [`FetchReply`].
+/// One partition of a [`ClientFetchResponse`].
 #[derive(Debug, Clone, PartialEq)]
 pub struct FetchReplyPartition {
     pub partition: i32,
@@ -166,7 +172,7 @@ impl FetchReplyWriter {
 ///
 /// # Panics
 /// If the response is larger than 2 GiB, or a name than 32 KiB.
-pub fn encode(reply: &FetchReply, version: i16) -> Vec<Bytes> {
+pub fn encode(reply: &ClientFetchResponse, version: i16) -> Vec<Bytes> {
     let (mut partitions, mut batches) = (0, 0);
     for partition in reply.topics.iter().flat_map(|topic| &topic.partitions) {
         partitions += 1;
@@ -284,7 +290,7 @@ fn encode_endpoints(to: &mut FetchReplyWriter, endpoints: &[NodeEndpoint], versi
 ///
 /// # Errors
 /// If the records are not valid batches.
-pub fn from_wire(response: kafka_protocol::messages::FetchResponse) -> Result<FetchReply, BatchError> {
+pub fn from_wire(response: kafka_protocol::messages::FetchResponse) -> Result<ClientFetchResponse, BatchError> {
     let mut topics = Vec::with_capacity(response.responses.len());
     for topic in response.responses {
         let partitions = topic.partitions.into_iter().map(partition_from_wire).collect::<Result<_, _>>()?;
@@ -296,7 +302,7 @@ pub fn from_wire(response: kafka_protocol::messages::FetchResponse) -> Result<Fe
         port: u16::try_from(node.port).unwrap_or(0),
         rack: node.rack.map(|rack| rack.to_string()),
     };
-    Ok(FetchReply {
+    Ok(ClientFetchResponse {
         throttle_time_ms: response.throttle_time_ms,
         error: ErrorCode::from_code(response.error_code),
         session_id: response.session_id,
@@ -377,7 +383,7 @@ mod tests {
         Batch::from_parts(header, Bytes::from(body))
     }
 
-    fn reply(version: i16) -> FetchReply {
+    fn reply(version: i16) -> ClientFetchResponse {
         let full = FetchReplyPartition {
             error: ErrorCode::None,
             high_watermark: 9,
@@ -400,7 +406,7 @@ mod tests {
             partitions: vec![full, moved],
         };
         let endpoint = NodeEndpoint { broker: BrokerId(3), host: "127.0.0.1".to_owned(), port: 9094, rack: None };
-        FetchReply {
+        ClientFetchResponse {
             throttle_time_ms: 250,
             error: ErrorCode::None,
             session_id: if version >= 7 { 12 } else { 0 },

@@ -4,9 +4,9 @@
 //! reason. Record batches are not decoded here, but in `records.rs`.
 
 use crate::api::ApiKey;
-use crate::codec::{self, DecodeError};
+use crate::codec::{self, RequestDecodeError};
 use crate::schema::{self, FieldType, Schema};
-use crate::walk::{self, WireDecodeError, WireFieldVisitor};
+use crate::walk::{self, KafkaMessageFieldVisitor, WireDecodeError};
 use std::ops::Range;
 
 /// The fields of one frame, in their order.
@@ -64,7 +64,7 @@ fn format_big_endian(bytes: &[u8], is_signed: bool) -> String {
 ///
 /// # Errors
 /// If the header cannot be read, or the API or version is not supported.
-pub fn from_request(frame: &[u8], max_nodes: usize) -> Result<FrameFieldTree, DecodeError> {
+pub fn from_request(frame: &[u8], max_nodes: usize) -> Result<FrameFieldTree, RequestDecodeError> {
     let (header, body_at) = codec::read_request_header(frame)?;
     let mut builder = FieldTreeBuilder::new(max_nodes);
     for (name, kind, range) in [
@@ -84,7 +84,12 @@ pub fn from_request(frame: &[u8], max_nodes: usize) -> Result<FrameFieldTree, De
 ///
 /// # Errors
 /// If the header cannot be read.
-pub fn from_response(api: ApiKey, version: i16, frame: &[u8], max_nodes: usize) -> Result<FrameFieldTree, DecodeError> {
+pub fn from_response(
+    api: ApiKey,
+    version: i16,
+    frame: &[u8],
+    max_nodes: usize,
+) -> Result<FrameFieldTree, RequestDecodeError> {
     let (_, body_at) = codec::read_response_header(api, version, frame)?;
     let mut builder = FieldTreeBuilder::new(max_nodes);
     builder.visit_value("CorrelationId", None, FieldType::Int32, 0..4, Some(0..4));
@@ -130,7 +135,7 @@ impl FieldTreeBuilder {
     }
 }
 
-impl WireFieldVisitor for FieldTreeBuilder {
+impl KafkaMessageFieldVisitor for FieldTreeBuilder {
     fn enter_container(&mut self, field: &'static str, index: Option<usize>, kind: FieldType, at: usize) {
         let node_index = self.add_node(field, index, kind, at..at, Some(at..at));
         self.open.push(node_index);

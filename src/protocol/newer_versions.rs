@@ -10,7 +10,7 @@
 use crate::api::ApiKey;
 use crate::schema::{FieldType, Schema};
 use crate::varint::{put_varint, take_u32};
-use crate::walk::{self, WireFieldVisitor};
+use crate::walk::{self, KafkaMessageFieldVisitor};
 use bytes::{BufMut, Bytes, BytesMut};
 use std::ops::Range;
 
@@ -19,7 +19,7 @@ pub type TaggedFields = std::collections::BTreeMap<i32, Bytes>;
 
 /// A field that a later version adds.
 #[derive(Debug, PartialEq)]
-pub struct NewVersionField {
+pub struct NewerApiVersionField {
     /// Kafka's name of the message.
     message: &'static str,
     /// Kafka's name of the field.
@@ -35,7 +35,7 @@ pub struct NewVersionField {
 }
 
 /// How many records ShareFetch may acquire: 0 in whole batches, 1 to the last one (KIP-1206).
-pub static ACQUIRE_MODE: NewVersionField = NewVersionField {
+pub static ACQUIRE_MODE: NewerApiVersionField = NewerApiVersionField {
     message: "ShareFetchRequest",
     name: "ShareAcquireMode",
     after: "BatchSize",
@@ -45,7 +45,7 @@ pub static ACQUIRE_MODE: NewVersionField = NewVersionField {
 };
 
 /// Whether ShareFetch only renews locks (KIP-1222).
-pub static FETCH_IS_RENEW_ACK: NewVersionField = NewVersionField {
+pub static FETCH_IS_RENEW_ACK: NewerApiVersionField = NewerApiVersionField {
     message: "ShareFetchRequest",
     name: "IsRenewAck",
     after: "BatchSize",
@@ -55,7 +55,7 @@ pub static FETCH_IS_RENEW_ACK: NewVersionField = NewVersionField {
 };
 
 /// Whether ShareAcknowledge has renewals of locks (KIP-1222).
-pub static ACKNOWLEDGE_IS_RENEW_ACK: NewVersionField = NewVersionField {
+pub static ACKNOWLEDGE_IS_RENEW_ACK: NewerApiVersionField = NewerApiVersionField {
     message: "ShareAcknowledgeRequest",
     name: "IsRenewAck",
     after: "ShareSessionEpoch",
@@ -65,7 +65,7 @@ pub static ACKNOWLEDGE_IS_RENEW_ACK: NewVersionField = NewVersionField {
 };
 
 /// How long records are locked, in milliseconds.
-pub static LOCK_TIMEOUT: NewVersionField = NewVersionField {
+pub static LOCK_TIMEOUT: NewerApiVersionField = NewerApiVersionField {
     message: "ShareAcknowledgeResponse",
     name: "AcquisitionLockTimeoutMs",
     after: "ErrorMessage",
@@ -75,7 +75,7 @@ pub static LOCK_TIMEOUT: NewVersionField = NewVersionField {
 };
 
 /// The number of finished offsets from the start offset on (KIP-1226).
-pub static WRITE_COMPLETE_COUNT: NewVersionField = NewVersionField {
+pub static WRITE_COMPLETE_COUNT: NewerApiVersionField = NewerApiVersionField {
     message: "WriteShareGroupStateRequest",
     name: "DeliveryCompleteCount",
     after: "StartOffset",
@@ -85,7 +85,7 @@ pub static WRITE_COMPLETE_COUNT: NewVersionField = NewVersionField {
 };
 
 /// The number of finished offsets, in the response to reads.
-pub static READ_COMPLETE_COUNT: NewVersionField = NewVersionField {
+pub static READ_COMPLETE_COUNT: NewerApiVersionField = NewerApiVersionField {
     message: "ReadShareGroupStateSummaryResponse",
     name: "DeliveryCompleteCount",
     after: "StartOffset",
@@ -95,7 +95,7 @@ pub static READ_COMPLETE_COUNT: NewVersionField = NewVersionField {
 };
 
 /// The group's lag, in records (KIP-1226).
-pub static LAG: NewVersionField = NewVersionField {
+pub static LAG: NewerApiVersionField = NewerApiVersionField {
     message: "DescribeShareGroupOffsetsResponse",
     name: "Lag",
     after: "LeaderEpoch",
@@ -105,7 +105,7 @@ pub static LAG: NewVersionField = NewVersionField {
 };
 
 /// The transaction version of a marker (KIP-1228).
-pub static MARKER_VERSION: NewVersionField = NewVersionField {
+pub static MARKER_VERSION: NewerApiVersionField = NewerApiVersionField {
     message: "WriteTxnMarkersRequest",
     name: "TransactionVersion",
     after: "CoordinatorEpoch",
@@ -115,7 +115,7 @@ pub static MARKER_VERSION: NewVersionField = NewVersionField {
 };
 
 /// Whether a log directory accepts no new replicas (KIP-1066). There is only one, and it always does.
-static IS_CORDONED: NewVersionField = NewVersionField {
+static IS_CORDONED: NewerApiVersionField = NewerApiVersionField {
     message: "DescribeLogDirsResponse",
     name: "IsCordoned",
     after: "UsableBytes",
@@ -124,7 +124,7 @@ static IS_CORDONED: NewVersionField = NewVersionField {
     tag: 2_000_008,
 };
 
-static ALL: [&NewVersionField; 9] = [
+static ALL: [&NewerApiVersionField; 9] = [
     &ACQUIRE_MODE,
     &FETCH_IS_RENEW_ACK,
     &ACKNOWLEDGE_IS_RENEW_ACK,
@@ -136,7 +136,7 @@ static ALL: [&NewVersionField; 9] = [
     &IS_CORDONED,
 ];
 
-impl NewVersionField {
+impl NewerApiVersionField {
     /// Its value in a structure, as a number.
     pub fn get(&self, tagged: &TaggedFields) -> i64 {
         let bytes = tagged.get(&self.tag).map_or(self.default, |bytes| &bytes[..]);
@@ -170,9 +170,9 @@ struct UnclosedWireContainer {
     /// The end of its last field without a tag; the tagged fields follow.
     untagged_end: usize,
     /// Its later fields, with their positions.
-    added_fields: Vec<(&'static NewVersionField, Range<usize>)>,
+    added_fields: Vec<(&'static NewerApiVersionField, Range<usize>)>,
     /// The positions where missing later fields belong.
-    insert_positions: Vec<(&'static NewVersionField, usize)>,
+    insert_positions: Vec<(&'static NewerApiVersionField, usize)>,
 }
 
 /// A replacement for some bytes.
@@ -181,7 +181,7 @@ type ByteEdit = (Range<usize>, Vec<u8>);
 /// Moves the added fields of a message between their positions in the newer version and tagged fields.
 struct TaggedFieldRewriter<'a> {
     body: &'a [u8],
-    fields: Vec<&'static NewVersionField>,
+    fields: Vec<&'static NewerApiVersionField>,
     /// Whether to move the later fields to tags; otherwise it moves them back.
     to_tags: bool,
     open: Vec<UnclosedWireContainer>,
@@ -265,7 +265,7 @@ impl TaggedFieldRewriter<'_> {
     }
 }
 
-impl WireFieldVisitor for TaggedFieldRewriter<'_> {
+impl KafkaMessageFieldVisitor for TaggedFieldRewriter<'_> {
     fn enter_container(&mut self, _: &'static str, _: Option<usize>, kind: FieldType, at: usize) {
         let is_structure = matches!(kind, FieldType::Struct(_));
         self.open.push(UnclosedWireContainer { is_structure, untagged_end: at, ..UnclosedWireContainer::default() });
@@ -301,7 +301,7 @@ impl WireFieldVisitor for TaggedFieldRewriter<'_> {
 }
 
 fn rewrite_fields(body: &[u8], schema: &Schema, version: i16, to_tags: bool) -> Result<Bytes, walk::WireDecodeError> {
-    let fields: Vec<&'static NewVersionField> =
+    let fields: Vec<&'static NewerApiVersionField> =
         ALL.iter().copied().filter(|added| added.message == schema.name).collect();
     if fields.is_empty() {
         return Ok(Bytes::copy_from_slice(body));

@@ -103,9 +103,9 @@ impl ClientMetrics {
         let mut fields = ProtobufReader(metric);
         while let Some((number, field)) = fields.next_field()? {
             match (number, field) {
-                (1, ProtobufFieldValue::Bytes(text)) => name = text,
+                (1, TelemetryProtobufFieldValue::Bytes(text)) => name = text,
                 // Gauges and sums both have their points in field 1. The last point is the newest.
-                (5 | 7, ProtobufFieldValue::Bytes(points)) => for_each_message(points, 1, &mut |point| {
+                (5 | 7, TelemetryProtobufFieldValue::Bytes(points)) => for_each_message(points, 1, &mut |point| {
                     value = data_point_value(point)?.or(value);
                     Ok(())
                 })?,
@@ -159,8 +159,8 @@ fn data_point_value(point: &[u8]) -> Result<Option<f64>, MetricsDecodeError> {
     let mut fields = ProtobufReader(point);
     while let Some((number, field)) = fields.next_field()? {
         match (number, field) {
-            (4, ProtobufFieldValue::Fixed64(bits)) => value = Some(f64::from_bits(bits)),
-            (6, ProtobufFieldValue::Fixed64(bits)) => value = Some(bits.cast_signed() as f64),
+            (4, TelemetryProtobufFieldValue::Fixed64(bits)) => value = Some(f64::from_bits(bits)),
+            (6, TelemetryProtobufFieldValue::Fixed64(bits)) => value = Some(bits.cast_signed() as f64),
             _ => {}
         }
     }
@@ -175,7 +175,7 @@ fn for_each_message(
 ) -> Result<(), MetricsDecodeError> {
     let mut fields = ProtobufReader(message);
     while let Some((number, field)) = fields.next_field()? {
-        if let ProtobufFieldValue::Bytes(inner) = field
+        if let TelemetryProtobufFieldValue::Bytes(inner) = field
             && number == field_number
         {
             visit(inner)?;
@@ -184,7 +184,7 @@ fn for_each_message(
     Ok(())
 }
 
-enum ProtobufFieldValue<'a> {
+enum TelemetryProtobufFieldValue<'a> {
     Bytes(&'a [u8]),
     Fixed64(u64),
     /// A type that is not read.
@@ -195,21 +195,21 @@ enum ProtobufFieldValue<'a> {
 struct ProtobufReader<'a>(&'a [u8]);
 
 impl<'a> ProtobufReader<'a> {
-    fn next_field(&mut self) -> Result<Option<(u64, ProtobufFieldValue<'a>)>, MetricsDecodeError> {
+    fn next_field(&mut self) -> Result<Option<(u64, TelemetryProtobufFieldValue<'a>)>, MetricsDecodeError> {
         if self.0.is_empty() {
             return Ok(None);
         }
         let tag = self.read_varint()?;
         let field = match tag & 7 {
-            0 => self.read_varint().map(|_| ProtobufFieldValue::Other)?,
-            1 => ProtobufFieldValue::Fixed64(u64::from_le_bytes(
+            0 => self.read_varint().map(|_| TelemetryProtobufFieldValue::Other)?,
+            1 => TelemetryProtobufFieldValue::Fixed64(u64::from_le_bytes(
                 *self.read_bytes(8)?.first_chunk().expect("eight bytes"),
             )),
             2 => {
                 let length = usize::try_from(self.read_varint()?).unwrap_or(usize::MAX);
-                ProtobufFieldValue::Bytes(self.read_bytes(length)?)
+                TelemetryProtobufFieldValue::Bytes(self.read_bytes(length)?)
             }
-            5 => self.read_bytes(4).map(|_| ProtobufFieldValue::Other)?,
+            5 => self.read_bytes(4).map(|_| TelemetryProtobufFieldValue::Other)?,
             other => return Err(MetricsDecodeError(format!("a field of wire type {other}"))),
         };
         Ok(Some((tag >> 3, field)))

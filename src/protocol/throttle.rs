@@ -51,12 +51,12 @@ mod tests {
     use crate::api::ApiKey;
     use crate::codec::{RequestHeader, decode_response, encode_response};
     use crate::error::ErrorCode;
-    use crate::fetch::FetchReply;
+    use crate::fetch::ClientFetchResponse;
     use kafka_protocol::messages as m;
 
     #[test]
     fn versions_without_the_field_leave_it_out() {
-        let fetch = FetchReply::from_error(ErrorCode::None);
+        let fetch = ClientFetchResponse::from_error(ErrorCode::None);
         let responses: [Response; 4] = [
             m::ProduceResponse::default().into(),
             m::HeartbeatResponse::default().into(),

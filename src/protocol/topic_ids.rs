@@ -9,7 +9,7 @@
 use crate::api::ApiKey;
 use crate::ids::TopicId;
 use crate::schema::{FieldType, Schema};
-use crate::walk::{self, WireFieldVisitor};
+use crate::walk::{self, KafkaMessageFieldVisitor};
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::TopicName;
 use kafka_protocol::protocol::StrBytes;
@@ -57,7 +57,7 @@ impl FieldByteRanges {
     }
 }
 
-impl WireFieldVisitor for FieldByteRanges {
+impl KafkaMessageFieldVisitor for FieldByteRanges {
     fn enter_container(&mut self, _: &'static str, _: Option<usize>, _: FieldType, _: usize) {}
     fn exit_container(&mut self, _: usize) {}
     fn visit_value(

@@ -5,7 +5,7 @@
 //! (KIP-511).
 
 use crate::api::ApiKey;
-use crate::codec::{self, DecodeError, EncodedFrame, RequestHeader, Response};
+use crate::codec::{self, EncodedFrame, RequestDecodeError, RequestHeader, Response};
 use crate::error::ErrorCode;
 use kafka_protocol::messages::ApiVersionsResponse;
 use kafka_protocol::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey, SupportedFeatureKey};
@@ -74,8 +74,10 @@ fn api_version_ranges() -> Vec<ApiVersion> {
 /// The response to an unsupported request; `None` if the connection is closed without one, as in Kafka. Only
 /// ApiVersions with too high a version gets a response: version 0 with UNSUPPORTED_VERSION and the table, so that the
 /// client can retry with a supported version.
-pub fn unsupported_version_response(error: &DecodeError) -> Option<EncodedFrame> {
-    let DecodeError::UnsupportedVersion { api: ApiKey::ApiVersions, correlation_id, .. } = *error else { return None };
+pub fn unsupported_version_response(error: &RequestDecodeError) -> Option<EncodedFrame> {
+    let RequestDecodeError::UnsupportedVersion { api: ApiKey::ApiVersions, correlation_id, .. } = *error else {
+        return None;
+    };
     let header =
         RequestHeader { api: ApiKey::ApiVersions, version: 0, correlation_id, client_id: None, client_host: None };
     let response = ApiVersionsResponse::default()
@@ -125,12 +127,12 @@ mod tests {
 
     #[test]
     fn an_unsupported_version_gets_a_response_of_version_zero() {
-        let unsupported = |api| DecodeError::UnsupportedVersion { api, version: 5, correlation_id: 77 };
+        let unsupported = |api| RequestDecodeError::UnsupportedVersion { api, version: 5, correlation_id: 77 };
         let frame = unsupported_version_response(&unsupported(ApiKey::ApiVersions)).expect("an answer").to_bytes();
         // Length, correlation id, then version 0: error, count, six bytes an API.
         assert_eq!(&frame[4..10], &[0, 0, 0, 77, 0, 35]);
         assert_eq!(frame.len(), 4 + 4 + 2 + 4 + 6 * ApiKey::ALL.len());
         assert_eq!(unsupported_version_response(&unsupported(ApiKey::Produce)), None);
-        assert_eq!(unsupported_version_response(&DecodeError::UnknownApi(99)), None);
+        assert_eq!(unsupported_version_response(&RequestDecodeError::UnknownApi(99)), None);
     }
 }

@@ -4,7 +4,7 @@
 //! After this check every length and count is backed by bytes, no required field is null, tagged fields have their
 //! claimed length, and the number of elements is bounded, so decoding allocates a bounded multiple of the frame.
 //!
-//! [`validate`] allocates nothing. With a [`WireFieldVisitor`], the same code returns the position of each field (`field_tree.rs`). Values
+//! [`validate`] allocates nothing. With a [`KafkaMessageFieldVisitor`], the same code returns the position of each field (`field_tree.rs`). Values
 //! and record batches are not checked.
 
 use crate::schema::{Field, FieldType, Schema};
@@ -76,7 +76,7 @@ pub enum WireDecodeError {
 const MAX_STRING_BYTES: usize = 32_767;
 
 /// Receives the fields during a walk. Positions are byte offsets in the walked bytes.
-pub trait WireFieldVisitor {
+pub trait KafkaMessageFieldVisitor {
     /// A structure or an array starts, or one structure in an array (`index`).
     fn enter_container(&mut self, field: &'static str, index: Option<usize>, kind: FieldType, at: usize);
     /// The structure or array that was opened last ends.
@@ -92,7 +92,7 @@ pub trait WireFieldVisitor {
     );
 }
 
-impl WireFieldVisitor for () {
+impl KafkaMessageFieldVisitor for () {
     fn enter_container(&mut self, _: &'static str, _: Option<usize>, _: FieldType, _: usize) {}
     fn exit_container(&mut self, _: usize) {}
     fn visit_value(
@@ -124,10 +124,11 @@ pub fn walk(
     schema: &Schema,
     version: i16,
     elements: usize,
-    visit: &mut impl WireFieldVisitor,
+    visit: &mut impl KafkaMessageFieldVisitor,
 ) -> Result<(), WireDecodeError> {
     let is_flexible = version >= schema.flexible_from;
-    let mut walker = MessageWalker { bytes, at, version, is_flexible, elements_left: elements, elements, visit };
+    let mut walker =
+        KafkaMessageFieldWalker { bytes, at, version, is_flexible, elements_left: elements, elements, visit };
     walker.walk_struct(schema.name, schema.fields)?;
     match walker.remaining() {
         0 => Ok(()),
@@ -135,7 +136,7 @@ pub fn walk(
     }
 }
 
-struct MessageWalker<'a, V> {
+struct KafkaMessageFieldWalker<'a, V> {
     bytes: &'a [u8],
     at: usize,
     version: i16,
@@ -145,7 +146,7 @@ struct MessageWalker<'a, V> {
     visit: &'a mut V,
 }
 
-impl<V: WireFieldVisitor> MessageWalker<'_, V> {
+impl<V: KafkaMessageFieldVisitor> KafkaMessageFieldWalker<'_, V> {
     fn remaining(&self) -> usize {
         self.bytes.len() - self.at
     }

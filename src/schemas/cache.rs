@@ -9,7 +9,7 @@
 use super::{Json, ParsedSchema, RawSchema, SchemaReference, wire};
 use bytes::Bytes;
 use kafkarium_client::consumer::ConsumerRecord;
-use kafkarium_net::config::{ConnectionConfig, SchemaRegistryConfig};
+use kafkarium_net::config::{ConnectionConfig, SchemaRegistryClientConfig};
 use kafkarium_net::http;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -26,7 +26,7 @@ type CachedSchema = Result<Arc<ParsedSchema>, (String, Instant)>;
 /// Fetches schemas from a schema registry, caches them by id, and decodes records with them.
 #[derive(Debug)]
 pub struct SchemaCache {
-    config: Arc<SchemaRegistryConfig>,
+    config: Arc<SchemaRegistryClientConfig>,
     agent: ureq::Agent,
     entries: Mutex<BTreeMap<i32, CachedSchema>>,
 }
@@ -45,7 +45,7 @@ impl SchemaCache {
     ///
     /// # Errors
     /// If it requires TLS, and the system has no trusted authorities.
-    pub fn new(config: Arc<SchemaRegistryConfig>) -> Result<Arc<SchemaCache>, String> {
+    pub fn new(config: Arc<SchemaRegistryClientConfig>) -> Result<Arc<SchemaCache>, String> {
         let agent = http::build_agent(&config.url, config.trusted_cas.as_deref(), REQUEST_TIMEOUT)?;
         Ok(Arc::new(SchemaCache { config, agent, entries: Mutex::default() }))
     }

@@ -241,7 +241,11 @@ impl ParsedSchema {
     }
 
     /// Why records of another schema cannot be read with this one. Empty: they can.
-    pub fn incompatibilities(&self, writer: &ParsedSchema, context: CompatibilityOptions<'_>) -> Vec<Incompatibility> {
+    pub fn incompatibilities(
+        &self,
+        writer: &ParsedSchema,
+        context: SchemaCompatibilityOptions<'_>,
+    ) -> Vec<SchemaIncompatibility> {
         match (self, writer) {
             (ParsedSchema::Avro(reader), ParsedSchema::Avro(writer)) => reader.incompatibilities(writer, context),
             (ParsedSchema::Json(reader), ParsedSchema::Json(writer)) => reader.incompatibilities(writer, context),
@@ -250,7 +254,7 @@ impl ParsedSchema {
             }
             _ => {
                 let reason = format!("{} and {} are of different types", context.reader, context.writer);
-                vec![Incompatibility { kind: "SCHEMA_TYPE_CHANGED", path: "/".to_owned(), reason }]
+                vec![SchemaIncompatibility { kind: "SCHEMA_TYPE_CHANGED", path: "/".to_owned(), reason }]
             }
         }
     }
@@ -289,7 +293,7 @@ impl fmt::Display for SchemaMismatchError {
 /// The options of a compatibility check, and the names of the two schemas in its messages: `the new schema`, `version
 /// 2`.
 #[derive(Debug, Clone, Copy)]
-pub struct CompatibilityOptions<'a> {
+pub struct SchemaCompatibilityOptions<'a> {
     pub reader: &'a str,
     /// The schema of the writer.
     pub writer: &'a str,
@@ -299,7 +303,7 @@ pub struct CompatibilityOptions<'a> {
 
 /// Why a schema cannot read records of another one.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Incompatibility {
+pub struct SchemaIncompatibility {
     /// Its type, with the name that tools know.
     pub kind: &'static str,
     /// The place in the reader's schema.
@@ -308,7 +312,7 @@ pub struct Incompatibility {
     pub reason: String,
 }
 
-impl fmt::Display for Incompatibility {
+impl fmt::Display for SchemaIncompatibility {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} at {}: {}", self.kind, self.path, self.reason)
     }
@@ -365,11 +369,19 @@ impl CompatibilityLevel {
         )
     }
 
-    /// The incompatibilities of a new schema with an older one, whose name is `name`. `is_lenient` as in [`CompatibilityOptions`].
-    pub fn check(self, new: &ParsedSchema, old: &ParsedSchema, name: &str, is_lenient: bool) -> Vec<Incompatibility> {
+    /// The incompatibilities of a new schema with an older one, whose name is `name`. `is_lenient` as in [`SchemaCompatibilityOptions`].
+    pub fn check(
+        self,
+        new: &ParsedSchema,
+        old: &ParsedSchema,
+        name: &str,
+        is_lenient: bool,
+    ) -> Vec<SchemaIncompatibility> {
         const NEW: &str = "the new schema";
-        let backward = || new.incompatibilities(old, CompatibilityOptions { reader: NEW, writer: name, is_lenient });
-        let forward = || old.incompatibilities(new, CompatibilityOptions { reader: name, writer: NEW, is_lenient });
+        let backward =
+            || new.incompatibilities(old, SchemaCompatibilityOptions { reader: NEW, writer: name, is_lenient });
+        let forward =
+            || old.incompatibilities(new, SchemaCompatibilityOptions { reader: name, writer: NEW, is_lenient });
         match self {
             CompatibilityLevel::None => Vec::new(),
             CompatibilityLevel::Backward | CompatibilityLevel::BackwardTransitive => backward(),

@@ -10,7 +10,7 @@
 
 use super::statement::{quote_identifier, sqlite_message};
 use kafkarium_command::decimal::Decimal;
-use kafkarium_text::{ByteRecord, CsvRowReader, MixedSeparatorPolicy, column_name, decode_utf8};
+use kafkarium_text::{ByteRecord, CsvRowReader, MixedCsvSeparatorPolicy, column_name, decode_utf8};
 use rusqlite::types::Value;
 use rusqlite::{Connection, params_from_iter};
 use std::borrow::Cow;
@@ -37,7 +37,7 @@ struct CsvColumnStats {
 
 /// How the cells of a column are converted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum CsvColumnType {
+enum CsvCellConversion {
     /// Each cell is converted separately.
     PerCell,
     /// As numbers whose decimal sign is a comma
@@ -68,15 +68,15 @@ impl CsvColumnStats {
         self.loses_digits |= number.is_some_and(|number| parse_lossless_number(&number).is_none());
     }
 
-    fn column_type(self, separator: u8) -> CsvColumnType {
+    fn column_type(self, separator: u8) -> CsvCellConversion {
         let is_comma =
             !self.has_points && self.has_commas && (separator == b';' || separator == b'\t' && self.has_decimal_comma);
         match (self.loses_digits, is_comma) {
-            _ if self.is_empty => CsvColumnType::PerCell,
-            (true, true) => CsvColumnType::Digits { is_comma },
-            (true, false) if self.has_points => CsvColumnType::Digits { is_comma },
-            (false, true) => CsvColumnType::DecimalComma,
-            _ => CsvColumnType::PerCell,
+            _ if self.is_empty => CsvCellConversion::PerCell,
+            (true, true) => CsvCellConversion::Digits { is_comma },
+            (true, false) if self.has_points => CsvCellConversion::Digits { is_comma },
+            (false, true) => CsvCellConversion::DecimalComma,
+            _ => CsvCellConversion::PerCell,
         }
     }
 }
@@ -103,9 +103,9 @@ fn parse_lossless_number(cell: &str) -> Option<Value> {
     integer.or_else(real)
 }
 
-fn cell_value(cell: &str, column_type: CsvColumnType) -> Value {
+fn cell_value(cell: &str, column_type: CsvCellConversion) -> Value {
     let number = match column_type {
-        CsvColumnType::DecimalComma | CsvColumnType::Digits { is_comma: true } => {
+        CsvCellConversion::DecimalComma | CsvCellConversion::Digits { is_comma: true } => {
             to_decimal_point(cell).map(Cow::Owned)
         }
         _ => None,
@@ -113,7 +113,7 @@ fn cell_value(cell: &str, column_type: CsvColumnType) -> Value {
     let number = number.unwrap_or(Cow::Borrowed(cell));
     match column_type {
         _ if cell.is_empty() => Value::Null,
-        CsvColumnType::Digits { .. } => Value::Text(number.into_owned()),
+        CsvCellConversion::Digits { .. } => Value::Text(number.into_owned()),
         _ => parse_lossless_number(&number).unwrap_or_else(|| Value::Text(number.into_owned())),
     }
 }
@@ -127,7 +127,7 @@ pub(super) fn load_csv(db: &Connection, name: &str, path: &Path) -> Result<(), S
         CsvRowReader::open(
             File::open(path).map_err(|error| error.to_string())?,
             None,
-            MixedSeparatorPolicy::UseMostFrequent,
+            MixedCsvSeparatorPolicy::UseMostFrequent,
         )
     };
     let mut rows = open()?;
@@ -154,7 +154,7 @@ pub(super) fn load_csv(db: &Connection, name: &str, path: &Path) -> Result<(), S
     // Spreadsheets end lines with separators behind which there is nothing.
     let is_there = |(title, column): (&String, &CsvColumnStats)| !title.is_empty() || !column.is_empty;
     let are_there: Vec<bool> = titles.iter().zip(&stats).map(is_there).collect();
-    let column_types: Vec<CsvColumnType> = stats.into_iter().map(|column| column.column_type(separator)).collect();
+    let column_types: Vec<CsvCellConversion> = stats.into_iter().map(|column| column.column_type(separator)).collect();
     let declared = titles.iter().zip(&column_types).enumerate().filter(|(position, _)| are_there[*position]).map(
         |(position, (title, column_types))| {
             let name = if title.is_empty() {
@@ -162,7 +162,7 @@ pub(super) fn load_csv(db: &Connection, name: &str, path: &Path) -> Result<(), S
             } else {
                 quote_identifier(title)
             };
-            if matches!(column_types, CsvColumnType::Digits { .. }) {
+            if matches!(column_types, CsvCellConversion::Digits { .. }) {
                 format!("{name} text collate digits")
             } else {
                 name
@@ -189,7 +189,7 @@ pub(super) fn load_csv(db: &Connection, name: &str, path: &Path) -> Result<(), S
 }
 
 /// A cell's column.
-struct CsvCellColumn<'a> {
+struct SqlCsvColumn<'a> {
     column: usize,
     /// The cell, if it is the name of a column.
     title: Option<&'a str>,
@@ -198,7 +198,7 @@ struct CsvCellColumn<'a> {
 /// Passes on each cell of each row: as many as there are names.
 fn for_each_cell(
     rows: &mut CsvRowReader<File>,
-    mut visit: impl FnMut(CsvCellColumn<'_>, &str) -> Result<(), String>,
+    mut visit: impl FnMut(SqlCsvColumn<'_>, &str) -> Result<(), String>,
 ) -> Result<(), String> {
     let (mut row, mut width) = (ByteRecord::new(), 0);
     while let Some(line) = rows.read_row(&mut row)? {
@@ -212,7 +212,7 @@ fn for_each_cell(
             // Spreadsheets leave empty cells at the end of a row out, and add some.
             let cell = decode_utf8(row.get(column).unwrap_or_default()).map_err(with_position)?;
             if column < width {
-                visit(CsvCellColumn { column, title: is_header.then_some(cell) }, cell).map_err(with_position)?;
+                visit(SqlCsvColumn { column, title: is_header.then_some(cell) }, cell).map_err(with_position)?;
             } else if !cell.is_empty() {
                 return Err(with_position(format!("`{cell}` has no column name in the header")));
             }

@@ -1,7 +1,7 @@
 //! Decodes the bytes of records to text for SQL, also with schemas.
 
 use super::lock;
-use super::monitor::QueryMonitor;
+use super::monitor::SqlQueryProgressHandle;
 use bytes::Bytes;
 use kafkarium_protocol::records::Record;
 use kafkarium_schemas::cache::SchemaCache;
@@ -21,7 +21,7 @@ pub enum KeyOrValue {
 
 /// A record's key or value as an SQL value.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum DecodedCell<'a> {
+pub enum DecodedSqlValue<'a> {
     /// There is none: a tombstone, or a record without a key.
     Null,
     /// Text, which may be JSON.
@@ -30,12 +30,12 @@ pub enum DecodedCell<'a> {
     Blob(&'a [u8]),
 }
 
-impl ToSql for DecodedCell<'_> {
+impl ToSql for DecodedSqlValue<'_> {
     fn to_sql(&self, to: Assign<'_>) -> rusqlite::Result<()> {
         let value = match self {
-            DecodedCell::Null => ValueRef::Null,
-            DecodedCell::Text(text) => ValueRef::Text(text.as_bytes()),
-            DecodedCell::Blob(bytes) => ValueRef::Blob(bytes),
+            DecodedSqlValue::Null => ValueRef::Null,
+            DecodedSqlValue::Text(text) => ValueRef::Text(text.as_bytes()),
+            DecodedSqlValue::Blob(bytes) => ValueRef::Blob(bytes),
         };
         value.to_sql(to)
     }
@@ -46,29 +46,30 @@ impl ToSql for DecodedCell<'_> {
 /// Data that names a schema becomes JSON. Of everything else UTF-8 is text and the rest bytes, also of data that does not fit its schema: it stays
 /// the same if it is written to another topic.
 #[derive(Debug, Default)]
-pub struct CellDecoder {
+pub struct SqlValueDecoder {
     schemas: Option<Arc<SchemaCache>>,
     schema_errors: Mutex<Option<(u64, String)>>,
 }
 
-impl CellDecoder {
+impl SqlValueDecoder {
     /// A decoder that uses a schema registry if there is one.
-    pub fn new(schemas: Option<Arc<SchemaCache>>) -> CellDecoder {
-        CellDecoder { schemas, schema_errors: Mutex::default() }
+    pub fn new(schemas: Option<Arc<SchemaCache>>) -> SqlValueDecoder {
+        SqlValueDecoder { schemas, schema_errors: Mutex::default() }
     }
 
     /// Decodes the key or the value of a record of a topic.
-    pub(super) fn decode<'a>(&self, part: KeyOrValue, bytes: Option<&'a [u8]>) -> DecodedCell<'a> {
-        let Some(bytes) = bytes else { return DecodedCell::Null };
+    pub(super) fn decode<'a>(&self, part: KeyOrValue, bytes: Option<&'a [u8]>) -> DecodedSqlValue<'a> {
+        let Some(bytes) = bytes else { return DecodedSqlValue::Null };
         match self.schemas.as_ref().and_then(|schemas| schemas.decode(bytes)) {
-            Some(Ok(text)) => return DecodedCell::Text(Cow::Owned(text)),
+            Some(Ok(text)) => return DecodedSqlValue::Text(Cow::Owned(text)),
             // A key may be a number that begins like that.
             Some(Err(reason)) if part == KeyOrValue::Value => {
                 lock(&self.schema_errors).get_or_insert((0, reason)).0 += 1
             }
             _ => {}
         }
-        std::str::from_utf8(bytes).map_or(DecodedCell::Blob(bytes), |text| DecodedCell::Text(Cow::Borrowed(text)))
+        std::str::from_utf8(bytes)
+            .map_or(DecodedSqlValue::Blob(bytes), |text| DecodedSqlValue::Text(Cow::Borrowed(text)))
     }
 
     /// How many values name a schema that cannot decode them, and the first error.
@@ -79,7 +80,7 @@ impl CellDecoder {
 
 /// A record as a row, with the columns that a query needs.
 #[derive(Debug)]
-pub(super) struct RecordRow {
+pub(super) struct SqlRecordRow {
     pub partition: i32,
     pub offset: i64,
     pub timestamp: i64,
@@ -90,11 +91,11 @@ pub(super) struct RecordRow {
     pub is_json_checked: std::cell::Cell<bool>,
 }
 
-impl RecordRow {
-    pub fn from_record(partition: i32, record: Record, needs_headers: bool) -> RecordRow {
+impl SqlRecordRow {
+    pub fn from_record(partition: i32, record: Record, needs_headers: bool) -> SqlRecordRow {
         let headers = if needs_headers { headers_to_json(&record.headers) } else { None };
         let Record { offset, timestamp, key, value, .. } = record;
-        RecordRow { partition, offset, timestamp, key, value, headers, is_json_checked: std::cell::Cell::new(false) }
+        SqlRecordRow { partition, offset, timestamp, key, value, headers, is_json_checked: std::cell::Cell::new(false) }
     }
 }
 
@@ -112,11 +113,11 @@ pub(super) fn headers_to_json(headers: &[(String, Option<Bytes>)]) -> Option<Str
 }
 
 /// Counts a value for the monitor, as JSON or as one that `->` and `->>` cannot read.
-pub(super) fn count_value_format(cell: &DecodedCell<'_>, monitor: &QueryMonitor) {
+pub(super) fn count_value_format(cell: &DecodedSqlValue<'_>, monitor: &SqlQueryProgressHandle) {
     let (is_json, bytes) = match cell {
-        DecodedCell::Null => (true, &[][..]),
-        DecodedCell::Text(text) => (serde_json::from_str::<serde::de::IgnoredAny>(text).is_ok(), text.as_bytes()),
-        DecodedCell::Blob(bytes) => (false, *bytes),
+        DecodedSqlValue::Null => (true, &[][..]),
+        DecodedSqlValue::Text(text) => (serde_json::from_str::<serde::de::IgnoredAny>(text).is_ok(), text.as_bytes()),
+        DecodedSqlValue::Blob(bytes) => (false, *bytes),
     };
     if wire::split_header(bytes).is_some() {
         monitor.count_undecoded_value();
@@ -130,9 +131,9 @@ mod tests {
 
     #[test]
     fn bytes_that_are_text_are_text() {
-        let decoder = CellDecoder::default();
-        assert_eq!(decoder.decode(KeyOrValue::Value, Some(b"{\"a\":1}")), DecodedCell::Text("{\"a\":1}".into()));
-        assert_eq!(decoder.decode(KeyOrValue::Key, Some(b"\xff\x00")), DecodedCell::Blob(b"\xff\x00"));
+        let decoder = SqlValueDecoder::default();
+        assert_eq!(decoder.decode(KeyOrValue::Value, Some(b"{\"a\":1}")), DecodedSqlValue::Text("{\"a\":1}".into()));
+        assert_eq!(decoder.decode(KeyOrValue::Key, Some(b"\xff\x00")), DecodedSqlValue::Blob(b"\xff\x00"));
     }
 
     #[test]

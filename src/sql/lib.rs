@@ -31,11 +31,11 @@ mod table;
 mod topic_reader;
 mod writer;
 
-pub use monitor::{QueryMonitor, QueryProgress};
+pub use monitor::{QueryProgress, SqlQueryProgressHandle};
 pub use rusqlite::types::ValueRef;
 
 use catalog::TableCatalog;
-use decoding::CellDecoder;
+use decoding::SqlValueDecoder;
 use joins::MaterializedTopics;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::producer::ProducerRecord;
@@ -48,7 +48,7 @@ use rusqlite::config::DbConfig;
 use rusqlite::fallible_iterator::FallibleIterator;
 use rusqlite::vtab::Module;
 use rusqlite::{Batch, Connection, Statement};
-use spool::TopicSpool;
+use spool::SqlJoinTopicCache;
 use statement::sqlite_message;
 use std::collections::BTreeMap;
 use std::io;
@@ -91,7 +91,7 @@ enum InsertTarget {
 struct StatementState {
     /// Where the partitions of each topic begin and end for the query.
     offset_bounds: BTreeMap<String, PartitionOffsetRanges>,
-    spools: BTreeMap<String, Arc<Mutex<TopicSpool>>>,
+    spools: BTreeMap<String, Arc<Mutex<SqlJoinTopicCache>>>,
     /// Topics of which a query sees these records alone.
     overrides: BTreeMap<String, TopicRecordsOverride>,
     insert_target: InsertTarget,
@@ -104,8 +104,8 @@ struct StatementState {
 struct SqlContext {
     config: ConnectionConfig,
     runtime: Handle,
-    decoder: Arc<CellDecoder>,
-    monitor: Arc<QueryMonitor>,
+    decoder: Arc<SqlValueDecoder>,
+    monitor: Arc<SqlQueryProgressHandle>,
     reads_json: AtomicBool,
     now_ms: AtomicI64,
     state: Mutex<StatementState>,
@@ -162,11 +162,11 @@ impl SqlContext {
     }
 
     /// The full topic, stored to be read repeatedly.
-    fn spool_topic(&self, topic: &str) -> Result<Arc<Mutex<TopicSpool>>, String> {
+    fn spool_topic(&self, topic: &str) -> Result<Arc<Mutex<SqlJoinTopicCache>>, String> {
         if let Some(spool) = lock(&self.state).spools.get(topic) {
             return Ok(Arc::clone(spool));
         }
-        let spool = TopicSpool::from_reader(self.open_reader(topic, &TopicScanRange::default()), self)?;
+        let spool = SqlJoinTopicCache::from_reader(self.open_reader(topic, &TopicScanRange::default()), self)?;
         let spool = Arc::new(Mutex::new(spool));
         lock(&self.state).spools.insert(topic.to_owned(), Arc::clone(&spool));
         Ok(spool)
@@ -281,8 +281,8 @@ impl SqlSession {
     pub fn open(
         config: ConnectionConfig,
         file: Option<&Path>,
-        decoder: Arc<CellDecoder>,
-        monitor: Arc<QueryMonitor>,
+        decoder: Arc<SqlValueDecoder>,
+        monitor: Arc<SqlQueryProgressHandle>,
     ) -> Result<SqlSession, String> {
         let failed = |error: io::Error| error.to_string();
         let runtime =
@@ -330,7 +330,7 @@ impl SqlSession {
         self.system_tables.set_event_source(event_source);
     }
 
-    /// Runs statements one after another and shows their results. Its [`QueryMonitor`] can end it early, with a partial result.
+    /// Runs statements one after another and shows their results. Its [`SqlQueryProgressHandle`] can end it early, with a partial result.
     ///
     /// # Errors
     /// Why the first one that failed did.

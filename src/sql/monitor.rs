@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 /// The progress counters and the cancellation flag of a running query.
 #[derive(Debug, Default)]
-pub struct QueryMonitor {
+pub struct SqlQueryProgressHandle {
     /// Records handed to SQLite.
     records_read: AtomicU64,
     /// Offsets that are done, and all that are to be read.
@@ -40,10 +40,10 @@ impl QueryProgress {
     }
 }
 
-impl QueryMonitor {
+impl SqlQueryProgressHandle {
     /// A monitor whose query ends with a partial result once the flag is set.
-    pub fn new(is_cancelled: Arc<AtomicBool>) -> QueryMonitor {
-        QueryMonitor { is_cancelled, ..QueryMonitor::default() }
+    pub fn new(is_cancelled: Arc<AtomicBool>) -> SqlQueryProgressHandle {
+        SqlQueryProgressHandle { is_cancelled, ..SqlQueryProgressHandle::default() }
     }
 
     /// The current progress.

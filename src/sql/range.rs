@@ -16,19 +16,19 @@ const TIMESTAMP: i32 = 2;
 
 /// A half-open interval of integers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct IntRange {
+pub struct SqlIntegerRange {
     /// The first.
     pub from: i64,
     /// The first that is too large.
     pub to: i64,
 }
 
-impl IntRange {
-    const ALL: IntRange = IntRange { from: i64::MIN, to: i64::MAX };
-    const NONE: IntRange = IntRange { from: 0, to: 0 };
+impl SqlIntegerRange {
+    const ALL: SqlIntegerRange = SqlIntegerRange { from: i64::MIN, to: i64::MAX };
+    const NONE: SqlIntegerRange = SqlIntegerRange { from: 0, to: 0 };
 
-    fn intersect(&mut self, other: IntRange) {
-        *self = IntRange { from: self.from.max(other.from), to: self.to.min(other.to) };
+    fn intersect(&mut self, other: SqlIntegerRange) {
+        *self = SqlIntegerRange { from: self.from.max(other.from), to: self.to.min(other.to) };
     }
 
     /// Whether a number is among them.
@@ -40,17 +40,22 @@ impl IntRange {
 /// The partitions, offsets and time of a topic that a query reads.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TopicScanRange {
-    pub partitions: IntRange,
+    pub partitions: SqlIntegerRange,
     /// Only these of them.
     pub partition_set: Option<BTreeSet<i64>>,
-    pub offsets: IntRange,
+    pub offsets: SqlIntegerRange,
     /// Records from this time on, in milliseconds since 1970.
     pub since_ms: i64,
 }
 
 impl Default for TopicScanRange {
     fn default() -> TopicScanRange {
-        TopicScanRange { partitions: IntRange::ALL, partition_set: None, offsets: IntRange::ALL, since_ms: 0 }
+        TopicScanRange {
+            partitions: SqlIntegerRange::ALL,
+            partition_set: None,
+            offsets: SqlIntegerRange::ALL,
+            since_ms: 0,
+        }
     }
 }
 
@@ -74,22 +79,22 @@ pub(crate) fn encode_constraint(column: i32, operator: &IndexConstraintOp) -> Op
 }
 
 /// The integers that compare like this with a number.
-fn real_interval(operator: char, number: f64) -> IntRange {
+fn real_interval(operator: char, number: f64) -> SqlIntegerRange {
     // A cast from a float stops at the ends of what there is.
     let (floor, ceil) = (number.floor() as i64, number.ceil() as i64);
     comparison_interval(operator, floor, ceil)
 }
 
 /// The same for a number between `floor` and `ceil`, which are equal for an integer.
-fn comparison_interval(operator: char, floor: i64, ceil: i64) -> IntRange {
+fn comparison_interval(operator: char, floor: i64, ceil: i64) -> SqlIntegerRange {
     let after = floor.saturating_add(1);
     match operator {
-        '>' => IntRange { from: after, to: i64::MAX },
-        ']' => IntRange { from: ceil, to: i64::MAX },
-        '<' => IntRange { from: i64::MIN, to: ceil },
-        '[' => IntRange { from: i64::MIN, to: after },
-        _ if floor == ceil => IntRange { from: floor, to: after },
-        _ => IntRange::NONE,
+        '>' => SqlIntegerRange { from: after, to: i64::MAX },
+        ']' => SqlIntegerRange { from: ceil, to: i64::MAX },
+        '<' => SqlIntegerRange { from: i64::MIN, to: ceil },
+        '[' => SqlIntegerRange { from: i64::MIN, to: after },
+        _ if floor == ceil => SqlIntegerRange { from: floor, to: after },
+        _ => SqlIntegerRange::NONE,
     }
 }
 
@@ -105,7 +110,7 @@ impl TopicScanRange {
     ) -> Result<(), String> {
         let numbers = match value {
             // No value compares with null.
-            ValueRef::Null => IntRange::NONE,
+            ValueRef::Null => SqlIntegerRange::NONE,
             ValueRef::Integer(number) => comparison_interval(operator, number, number),
             ValueRef::Real(number) => real_interval(operator, number),
             ValueRef::Text(text) => {
@@ -126,7 +131,7 @@ impl TopicScanRange {
         match column {
             'p' => self.partitions.intersect(numbers),
             'o' => self.offsets.intersect(numbers),
-            _ if numbers == IntRange::NONE => self.offsets = IntRange::NONE,
+            _ if numbers == SqlIntegerRange::NONE => self.offsets = SqlIntegerRange::NONE,
             _ => self.since_ms = self.since_ms.max(numbers.from),
         }
         Ok(())
@@ -134,7 +139,7 @@ impl TopicScanRange {
 
     /// Narrows the range by an `IN` constraint.
     pub(crate) fn apply_in_constraint(&mut self, column: char, values: &[i64]) {
-        let ends = IntRange {
+        let ends = SqlIntegerRange {
             from: values.iter().copied().min().unwrap_or(0),
             to: values.iter().copied().max().map_or(0, |last| last.saturating_add(1)),
         };
@@ -175,7 +180,7 @@ mod tests {
     fn a_range_keeps_everything_that_matches_its_constraints() {
         let number = ValueRef::Integer;
         let range = constrained_range(&[(['o', '>'], number(5)), (['o', '['], number(9)), (['p', '='], number(2))]);
-        assert_eq!(range.offsets, IntRange { from: 6, to: 10 });
+        assert_eq!(range.offsets, SqlIntegerRange { from: 6, to: 10 });
         assert_eq!([1, 2, 3].map(|partition| range.has_partition(partition)), [false, true, false]);
         let range = constrained_range(&[
             (['t', ']'], number(100)),
@@ -183,8 +188,8 @@ mod tests {
             (['o', '>'], ValueRef::Real(2.5)),
         ]);
         assert_eq!((range.since_ms, range.offsets.from), (100, 3));
-        assert_eq!(constrained_range(&[(['o', '='], ValueRef::Real(2.5))]).offsets, IntRange::NONE);
-        assert_eq!(constrained_range(&[(['t', '>'], ValueRef::Null)]).offsets, IntRange::NONE);
+        assert_eq!(constrained_range(&[(['o', '='], ValueRef::Real(2.5))]).offsets, SqlIntegerRange::NONE);
+        assert_eq!(constrained_range(&[(['t', '>'], ValueRef::Null)]).offsets, SqlIntegerRange::NONE);
         assert_eq!(constrained_range(&[(['o', '<'], ValueRef::Text(b"7"))]).offsets.to, 7);
     }
 
@@ -194,7 +199,7 @@ mod tests {
         range.apply_in_constraint('p', &[3, 1]);
         range.apply_in_constraint('o', &[40, 7]);
         assert_eq!([0, 1, 2, 3].map(|partition| range.has_partition(partition)), [false, true, false, true]);
-        assert_eq!(range.offsets, IntRange { from: 7, to: 41 });
+        assert_eq!(range.offsets, SqlIntegerRange { from: 7, to: 41 });
     }
 
     #[test]

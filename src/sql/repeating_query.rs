@@ -4,11 +4,11 @@
 //! is not read all the time. An error is shown with the last result, and the query repeats.
 
 use super::cell::{format_cell, to_number};
-use super::decoding::CellDecoder;
+use super::decoding::SqlValueDecoder;
 use super::system_tables::EventRowsFn;
-use super::{QueryError, QueryMonitor, QueryProgress, RowSink, SqlSession, ValueRef, lock};
+use super::{QueryError, QueryProgress, RowSink, SqlQueryProgressHandle, SqlSession, ValueRef, lock};
 use kafkarium_observer::view::{SqlCell, SqlQueryState, SqlResult};
-use kafkarium_workload::Workload;
+use kafkarium_workload::WorkloadTasks;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -33,7 +33,7 @@ struct RepeatingQueryState {
 
 #[derive(Debug)]
 struct RepeatingQueryShared {
-    monitor: Arc<QueryMonitor>,
+    monitor: Arc<SqlQueryProgressHandle>,
     is_cancelled: Arc<AtomicBool>,
     results: Mutex<RepeatingQueryState>,
     wakeup: Condvar,
@@ -48,13 +48,14 @@ pub struct RepeatingQuery {
 impl RepeatingQuery {
     /// Runs the query, and again after `interval` or later. Known schemas decode the records, and `event_source` returns
     /// the events.
-    pub fn start(workload: &Workload, sql: &str, interval: Duration, event_source: EventRowsFn) -> RepeatingQuery {
+    pub fn start(workload: &WorkloadTasks, sql: &str, interval: Duration, event_source: EventRowsFn) -> RepeatingQuery {
         let (config, schemas) = (workload.connection_config(CLIENT_ID), workload.schemas());
         let is_cancelled = Arc::new(AtomicBool::new(false));
-        let monitor = Arc::new(QueryMonitor::new(Arc::clone(&is_cancelled)));
+        let monitor = Arc::new(SqlQueryProgressHandle::new(Arc::clone(&is_cancelled)));
         let shared =
             Arc::new(RepeatingQueryShared { monitor, is_cancelled, results: Mutex::default(), wakeup: Condvar::new() });
-        let (thread_shared, sql, decoding) = (Arc::clone(&shared), sql.to_owned(), Arc::new(CellDecoder::new(schemas)));
+        let (thread_shared, sql, decoding) =
+            (Arc::clone(&shared), sql.to_owned(), Arc::new(SqlValueDecoder::new(schemas)));
         let run = move || {
             let opened = SqlSession::open(config, None, decoding, Arc::clone(&thread_shared.monitor));
             match opened {

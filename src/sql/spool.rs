@@ -4,7 +4,7 @@
 //! Invariant: the memory is bounded, because SQLite uses a file, which is deleted at the end.
 
 use super::SqlContext;
-use super::decoding::{KeyOrValue, RecordRow};
+use super::decoding::{KeyOrValue, SqlRecordRow};
 use super::topic_reader::TopicScanReader;
 use bytes::Bytes;
 use rusqlite::types::Value;
@@ -15,14 +15,14 @@ const PAGE_ROWS: usize = 500;
 
 /// A topic's records in a temporary database, for joins that read them repeatedly.
 #[derive(Debug)]
-pub(super) struct TopicSpool {
+pub(super) struct SqlJoinTopicCache {
     db: Connection,
     has_index: bool,
 }
 
 /// The position of a reader.
 #[derive(Debug)]
-pub(super) struct SpoolCursor {
+pub(super) struct SqlTopicCacheCursor {
     /// Only records with this key.
     pub key: Option<Value>,
     /// The last row that was read.
@@ -33,12 +33,12 @@ fn temp_file_error(error: rusqlite::Error) -> String {
     format!("a temporary file: {error}")
 }
 
-impl TopicSpool {
+impl SqlJoinTopicCache {
     /// Stores all records of a reader.
     ///
     /// # Errors
     /// Why the topic cannot be read, or the file not written.
-    pub fn from_reader(mut reader: TopicScanReader, shared: &SqlContext) -> Result<TopicSpool, String> {
+    pub fn from_reader(mut reader: TopicScanReader, shared: &SqlContext) -> Result<SqlJoinTopicCache, String> {
         // Without a name it is a private temporary file.
         let db = Connection::open("").map_err(temp_file_error)?;
         let make = "pragma journal_mode = off; pragma synchronous = off;
@@ -56,18 +56,18 @@ impl TopicSpool {
             }
         }
         db.execute_batch("commit").map_err(temp_file_error)?;
-        Ok(TopicSpool { db, has_index: false })
+        Ok(SqlJoinTopicCache { db, has_index: false })
     }
 
     /// Returns the next rows after a cursor, and advances it.
     ///
     /// # Errors
     /// If the file cannot be read.
-    pub(crate) fn next_page(&mut self, position: &mut SpoolCursor) -> Result<Vec<RecordRow>, String> {
+    pub(crate) fn next_page(&mut self, position: &mut SqlTopicCacheCursor) -> Result<Vec<SqlRecordRow>, String> {
         self.read_page(position).map_err(temp_file_error)
     }
 
-    fn read_page(&mut self, position: &mut SpoolCursor) -> rusqlite::Result<Vec<RecordRow>> {
+    fn read_page(&mut self, position: &mut SqlTopicCacheCursor) -> rusqlite::Result<Vec<SqlRecordRow>> {
         if position.key.is_some() && !self.has_index {
             self.db.execute_batch("create index by_key on record (key)")?;
             self.has_index = true;
@@ -83,7 +83,15 @@ impl TopicSpool {
             let bytes = |column| Ok::<_, rusqlite::Error>(row.get::<_, Option<Vec<u8>>>(column)?.map(Bytes::from));
             let (partition, offset, timestamp) = (row.get(1)?, row.get(2)?, row.get(3)?);
             let (key, value, headers) = (bytes(4)?, bytes(5)?, row.get(6)?);
-            page.push(RecordRow { partition, offset, timestamp, key, value, headers, is_json_checked: false.into() });
+            page.push(SqlRecordRow {
+                partition,
+                offset,
+                timestamp,
+                key,
+                value,
+                headers,
+                is_json_checked: false.into(),
+            });
         }
         Ok(page)
     }

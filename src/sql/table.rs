@@ -4,9 +4,9 @@
 //! they are stored ([`spool`](super::spool)). Inserted rows are written as records ([`writer`](super::writer)).
 #![expect(unsafe_code, reason = "the traits of virtual tables are unsafe")]
 
-use super::decoding::{self, KeyOrValue, RecordRow};
+use super::decoding::{self, KeyOrValue, SqlRecordRow};
 use super::range::{self, TopicScanRange};
-use super::spool::{SpoolCursor, TopicSpool};
+use super::spool::{SqlJoinTopicCache, SqlTopicCacheCursor};
 use super::topic_reader::TopicScanReader;
 use super::{SqlContext, lock, writer};
 use kafkarium_protocol::records::Record;
@@ -157,7 +157,7 @@ impl UpdateVTab for TopicVirtualTable {
 enum TopicRowSource {
     Empty,
     Cluster(TopicScanReader),
-    Spooled(Arc<Mutex<TopicSpool>>, SpoolCursor),
+    Spooled(Arc<Mutex<SqlJoinTopicCache>>, SqlTopicCacheCursor),
 }
 
 /// A cursor over the records of a topic.
@@ -172,8 +172,8 @@ pub(super) struct TopicTableCursor {
     /// How many scans this cursor has started.
     scan_count: u32,
     /// Rows that were read and not returned yet, the last first.
-    rows: Vec<RecordRow>,
-    row: Option<RecordRow>,
+    rows: Vec<SqlRecordRow>,
+    row: Option<SqlRecordRow>,
 }
 
 impl TopicTableCursor {
@@ -212,9 +212,10 @@ impl TopicTableCursor {
         self.rows = match &mut self.source {
             TopicRowSource::Empty => Vec::new(),
             TopicRowSource::Cluster(feed) => match feed.next_records()? {
-                Some((partition, records)) => {
-                    records.into_iter().map(|record| RecordRow::from_record(partition, record, needs_headers)).collect()
-                }
+                Some((partition, records)) => records
+                    .into_iter()
+                    .map(|record| SqlRecordRow::from_record(partition, record, needs_headers))
+                    .collect(),
                 None => Vec::new(),
             },
             TopicRowSource::Spooled(spool, position) => lock(spool).next_page(position)?,
@@ -235,7 +236,7 @@ unsafe impl VTabCursor for TopicTableCursor {
         self.source = match self.shared.records_override(&self.topic) {
             Some(records) => {
                 let row = |(partition, record): &(i32, Record)| {
-                    RecordRow::from_record(*partition, record.clone(), self.needs_headers)
+                    SqlRecordRow::from_record(*partition, record.clone(), self.needs_headers)
                 };
                 self.rows = records.iter().rev().map(row).collect();
                 TopicRowSource::Empty
@@ -243,7 +244,7 @@ unsafe impl VTabCursor for TopicTableCursor {
             None if key == Some(Value::Null) => TopicRowSource::Empty,
             None if key.is_some() || self.scan_count > 1 => TopicRowSource::Spooled(
                 self.shared.spool_topic(&self.topic).map_err(module_error)?,
-                SpoolCursor { key, row: 0 },
+                SqlTopicCacheCursor { key, row: 0 },
             ),
             None => TopicRowSource::Cluster(self.shared.open_reader(&self.topic, &range)),
         };
@@ -285,7 +286,7 @@ unsafe impl VTabCursor for TopicTableCursor {
     }
 
     fn rowid(&self) -> Result<i64> {
-        let row_id = |row: &RecordRow| (i64::from(row.partition) << 44) ^ row.offset;
+        let row_id = |row: &SqlRecordRow| (i64::from(row.partition) << 44) ^ row.offset;
         Ok(self.row.as_ref().map_or(0, row_id))
     }
 }

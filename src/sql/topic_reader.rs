@@ -2,12 +2,12 @@
 //!
 //! Invariants: it ends at the offsets that were the end when the query started. The amount of buffered data is bounded.
 
-use super::monitor::QueryMonitor;
+use super::monitor::SqlQueryProgressHandle;
 use super::range::TopicScanRange;
 use kafkarium_client::ConsumerError;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, FetchedBatch, StartOffset};
 use kafkarium_client::metadata::TopicPartition;
-use kafkarium_net::TcpDriver;
+use kafkarium_net::TcpClientDriver;
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_protocol::records::{self, Record};
 use std::collections::BTreeMap;
@@ -48,7 +48,7 @@ pub struct TopicScanReader {
     batches: Vec<FetchedBatch>,
     ends: BTreeMap<TopicPartition, i64>,
     since_ms: i64,
-    monitor: Arc<QueryMonitor>,
+    monitor: Arc<SqlQueryProgressHandle>,
 }
 
 impl Drop for TopicScanReader {
@@ -75,7 +75,7 @@ impl TopicScanReader {
         config: ConnectionConfig,
         ends: &PartitionOffsetRanges,
         range: &TopicScanRange,
-        monitor: &Arc<QueryMonitor>,
+        monitor: &Arc<SqlQueryProgressHandle>,
     ) -> TopicScanReader {
         let scans = plan_scans(ends, range);
         monitor.add_total_offsets(scans.values().map(|scan| (scan.to - scan.from).unsigned_abs()).sum());
@@ -129,7 +129,7 @@ async fn stream_partitions(
     config: ConnectionConfig,
     mut scans: BTreeMap<TopicPartition, PartitionScan>,
     sender: mpsc::Sender<Result<Vec<FetchedBatch>, String>>,
-    monitor: Arc<QueryMonitor>,
+    monitor: Arc<SqlQueryProgressHandle>,
 ) {
     let options = ConsumerOptions {
         read_committed: true,
@@ -137,7 +137,7 @@ async fn stream_partitions(
         max_bytes: FETCH_MAX_BYTES,
         ..ConsumerOptions::default()
     };
-    let mut driver = TcpDriver::from_config(Consumer::new_unassigned(options), config);
+    let mut driver = TcpClientDriver::from_config(Consumer::new_unassigned(options), config);
     scans.iter().for_each(|(partition, scan)| driver.client.assign(partition.clone(), scan.start, -1));
     let mut last_received = (0, Instant::now());
     while !scans.is_empty() && !monitor.should_stop() {

@@ -6,13 +6,13 @@
 use bytes::Bytes;
 use kafkarium_client::metadata::{TopicPartition, partition_for_key};
 use kafkarium_client::producer::ProducerRecord;
-use kafkarium_client::transaction::{TransactionContent, TransactionOutcome, TransactionalProducer};
+use kafkarium_client::transaction::{TransactionOutcome, TransactionRecordsAndOffsets, TransactionalProducer};
 use kafkarium_net::config::ConnectionConfig;
-use kafkarium_net::{TcpDriver, wall_ms};
+use kafkarium_net::{TcpClientDriver, wall_ms};
 use kafkarium_text::{OrderedJsonFields, from_hex};
 use kafkarium_workload::any_consumer::new_member_id;
 use kafkarium_workload::transfer::{
-    TransferOutcome, detailed_outcome_after_abort, find_largest_record, new_transfer_producer,
+    CopyOrResendOutcome, detailed_outcome_after_abort, find_largest_record, new_transfer_producer,
 };
 use rusqlite::types::ValueRef;
 use serde_json::value::RawValue;
@@ -179,7 +179,7 @@ async fn run_writer(
     mut commands: mpsc::Receiver<InsertWriterMessage>,
 ) -> Result<u64, String> {
     let mut driver =
-        TcpDriver::from_config(new_transfer_producer(&format!("kafkarium-sql-{}", new_member_id())), config);
+        TcpClientDriver::from_config(new_transfer_producer(&format!("kafkarium-sql-{}", new_member_id())), config);
     let (mut buffer, mut written) = (InsertTransactionBuffer::default(), 0_u64);
     while let Some(command) = commands.recv().await {
         let (records, is_last) = match command {
@@ -202,13 +202,13 @@ async fn run_writer(
 
 /// Writes records in one transaction, with retries.
 async fn write_transaction(
-    driver: &mut TcpDriver<TransactionalProducer>,
+    driver: &mut TcpClientDriver<TransactionalProducer>,
     records: Vec<ProducerRecord>,
 ) -> Result<(), String> {
     let mut attempts = 0;
     loop {
         let started_at = Instant::now();
-        driver.client.begin(TransactionContent { records: records.clone(), offsets: None, commits: true });
+        driver.client.begin(TransactionRecordsAndOffsets { records: records.clone(), offsets: None, commits: true });
         let outcome = loop {
             driver.step(POLL_TIMEOUT).await;
             if let Some(outcome) = driver.client.take_outcome() {
@@ -226,8 +226,8 @@ async fn write_transaction(
                     started_at.elapsed(),
                     &find_largest_record(&records),
                 ) {
-                    TransferOutcome::Aborted(_) if attempts < ATTEMPTS_MAX => attempts += 1,
-                    TransferOutcome::Aborted(reason) | TransferOutcome::Failed(reason) => return Err(reason),
+                    CopyOrResendOutcome::Aborted(_) if attempts < ATTEMPTS_MAX => attempts += 1,
+                    CopyOrResendOutcome::Aborted(reason) | CopyOrResendOutcome::Failed(reason) => return Err(reason),
                     _ => return Err("another producer or an operator ended the transaction".to_owned()),
                 }
             }

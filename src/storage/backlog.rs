@@ -14,9 +14,9 @@
 //! Not here: the threads (`storage_thread.rs`), and reading segments back (`full_segment.rs`).
 
 use crate::faults::DiskStoreShared;
-use crate::full_segment::{JournalOpsLocation, PendingFlush, SealedJournalSegment, op_batch_size};
+use crate::full_segment::{JournalFlushBatch, JournalOpsLocation, SealedJournalSegment, op_batch_size};
 use crate::journal::{JournalEncoder, JournalSegment, JournalSegmentFile};
-use crate::load_meter::{BrokerLoadLevel, BrokerLoadMeter, LOAD_WINDOW};
+use crate::load_meter::{LOAD_WINDOW, StorageLoadLevel, StorageLoadMeter};
 use crate::{StoreOptions, WriteSeq, files, lock_unpoisoned};
 use kafkarium_engine::io::StorageOp;
 use kafkarium_protocol::ids::LogId;
@@ -41,7 +41,7 @@ const FLUSH_SEGMENTS: usize = 32;
 
 /// What has to be synced before a write counts as safe.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum SyncScope {
+pub enum FsyncPolicy {
     /// Nothing: the operating system has it.
     Nothing,
     /// All votes and metadata up to here.
@@ -54,7 +54,7 @@ pub enum SyncScope {
 #[derive(Debug)]
 pub enum FlushThreadTask {
     /// Write to the database.
-    Flush(PendingFlush),
+    Flush(JournalFlushBatch),
     /// Sync a full segment.
     Sync {
         /// The number of its first write.
@@ -92,7 +92,7 @@ pub struct Journal {
     is_draining: bool,
     /// When the last flush ended, and how long it took.
     last_flush: (Instant, Duration),
-    load_meter: BrokerLoadMeter,
+    load_meter: StorageLoadMeter,
     /// How many of the full segments, from the oldest on, are known to be synced.
     synced_count: usize,
     /// The last write before the store was opened.
@@ -131,7 +131,7 @@ impl Journal {
             full_segments,
             is_draining: false,
             last_flush: (now, Duration::ZERO),
-            load_meter: BrokerLoadMeter::new(now),
+            load_meter: StorageLoadMeter::new(now),
             opened_op: last_op,
             spare_files: Vec::new(),
             spare_max: SPARE_SEGMENTS,
@@ -149,7 +149,7 @@ impl Journal {
     pub fn append(
         &mut self,
         ops: Vec<StorageOp>,
-        sync: SyncScope,
+        sync: FsyncPolicy,
         options: &StoreOptions,
         shared: &DiskStoreShared,
     ) -> io::Result<()> {
@@ -205,11 +205,11 @@ impl Journal {
     ///
     /// # Errors
     /// The disk's error.
-    pub fn sync(&mut self, what: SyncScope, shared: &DiskStoreShared) -> io::Result<()> {
+    pub fn sync(&mut self, what: FsyncPolicy, shared: &DiskStoreShared) -> io::Result<()> {
         let sync = match what {
-            SyncScope::Nothing => return Ok(()),
-            SyncScope::Votes => JournalSegment::sync_votes,
-            SyncScope::Everything => JournalSegment::sync,
+            FsyncPolicy::Nothing => return Ok(()),
+            FsyncPolicy::Votes => JournalSegment::sync_votes,
+            FsyncPolicy::Everything => JournalSegment::sync,
         };
         // The write that requires the sync is here.
         self.current.sync()?;
@@ -263,7 +263,7 @@ impl Journal {
         let flush_requested = shared.flush_requested.load(Ordering::Acquire);
         // Half the interval, so that the task ends within it.
         let half = options.busy_interval / 2;
-        let is_old = load != BrokerLoadLevel::Idle && now >= since + half;
+        let is_old = load != StorageLoadLevel::Idle && now >= since + half;
         self.is_draining |= flush_requested || is_old || self.unflushed_bytes() >= options.backlog_bytes;
         if flush_requested || self.is_segment_sparse(0, shared) {
             return Some((now, FlushThreadTaskKind::Flush));
@@ -275,13 +275,13 @@ impl Journal {
         let rested = load.pause_after_flush(elapsed).and_then(|rest| ended.checked_add(rest));
         let flush = rested.filter(|_| self.is_draining).map(|at| (at, FlushThreadTaskKind::Flush));
         let sync = match load {
-            BrokerLoadLevel::Idle => {
+            StorageLoadLevel::Idle => {
                 let factor = if flush.is_none() && self.is_synced() { SYNCED_FLUSH_FACTOR } else { 1 };
                 return flush.or(Some((since + options.flush_interval * factor, FlushThreadTaskKind::Flush)));
             }
             // A flush usually comes first, and makes the sync unnecessary.
-            BrokerLoadLevel::Busy(_) => self.unsynced_since().map(|since| since + half + half / 2),
-            BrokerLoadLevel::Peak => self.unsynced_since().map(|since| since + half),
+            StorageLoadLevel::Busy(_) => self.unsynced_since().map(|since| since + half + half / 2),
+            StorageLoadLevel::Peak => self.unsynced_since().map(|since| since + half),
         };
         let tasks = sync
             .map(|at| (at, FlushThreadTaskKind::Sync))
@@ -378,17 +378,17 @@ impl Journal {
         &mut self,
         options: &StoreOptions,
         shared: &DiskStoreShared,
-    ) -> io::Result<Option<PendingFlush>> {
+    ) -> io::Result<Option<JournalFlushBatch>> {
         let first_unsynced_start = || shared.start_offsets.mark_synced(shared.synced_op.load(Ordering::Acquire));
         if first_unsynced_start().is_some_and(|op| op <= self.last_op) && self.full_bytes > options.flush_bytes * 2 {
             // One sync costs less than flushing the deleted batches.
-            self.sync(SyncScope::Votes, shared)?;
+            self.sync(FsyncPolicy::Votes, shared)?;
             first_unsynced_start();
         }
         if self.full_segments.is_empty() && self.first_write_at.is_some() {
             self.rotate(shared)?;
         }
-        let (mut flush, mut cost) = (PendingFlush::default(), 0);
+        let (mut flush, mut cost) = (JournalFlushBatch::default(), 0);
         while flush.segments.len() < FLUSH_SEGMENTS
             && let Some(mut next) = self.full_segments.pop_front()
         {
@@ -502,7 +502,7 @@ mod tests {
         for _ in 0..5 {
             let batch = BatchBuilder::new().with_keyless_record(1, &[7; 10_000]).build().expect("a batch");
             let ops = vec![StorageOp::Append { log: LogId(0), batch }];
-            journal.append(ops, SyncScope::Nothing, &limits, &shared).expect("written");
+            journal.append(ops, FsyncPolicy::Nothing, &limits, &shared).expect("written");
             let task = journal.take_due_task(&limits, &shared, Instant::now()).expect("no error");
             if let Some(FlushThreadTask::Sync { first_op, file, evicts }) = task {
                 file.sync(evicts).expect("synced");

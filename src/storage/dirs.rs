@@ -8,7 +8,7 @@
 
 use crate::disk::DiskStore;
 use crate::memory::unknown_log_error;
-use crate::{CrashKind, StoreError, StoreEvent, StoreEventCallback, StoreOptions, lock_unpoisoned};
+use crate::{CrashKind, StorageThreadEvent, StoreError, StoreEventCallback, StoreOptions, lock_unpoisoned};
 use bytes::Bytes;
 use kafkarium_engine::data_loss::StoreDataLoss;
 use kafkarium_engine::io::{LogReadError, LogReader, LogStore, StorageOp, StoreLogSummary, dir_of_meta_key};
@@ -155,16 +155,16 @@ impl MultiDirStore {
     fn build_event_callback(&self, dir: LogDirNumber, notify: &StoreEventCallback) -> StoreEventCallback {
         let (progress, notify) = (Arc::clone(&self.progress), Arc::clone(notify));
         Arc::new(move |event| match event {
-            StoreEvent::Persisted { seq } => {
+            StorageThreadEvent::Persisted { seq } => {
                 // Reported under the lock, so that the numbers arrive in order.
                 let mut progress = lock_unpoisoned(&progress);
                 if let Some(seq) = progress.mark_persisted(dir.index(), seq) {
-                    notify(StoreEvent::Persisted { seq });
+                    notify(StorageThreadEvent::Persisted { seq });
                 }
             }
-            StoreEvent::HasCapacity => notify(StoreEvent::HasCapacity),
-            StoreEvent::Failed { reason } => {
-                notify(StoreEvent::Failed { reason: format!("log directory {}: {reason}", dir.0) })
+            StorageThreadEvent::HasCapacity => notify(StorageThreadEvent::HasCapacity),
+            StorageThreadEvent::Failed { reason } => {
+                notify(StorageThreadEvent::Failed { reason: format!("log directory {}: {reason}", dir.0) })
             }
         })
     }
@@ -273,7 +273,7 @@ mod tests {
     use std::sync::mpsc::{Receiver, channel};
     use std::time::Duration;
 
-    fn open(directory: &Path) -> (MultiDirStore, Receiver<StoreEvent>) {
+    fn open(directory: &Path) -> (MultiDirStore, Receiver<StorageThreadEvent>) {
         let (sender, events) = channel();
         let sender = Mutex::new(sender);
         let notify: StoreEventCallback = Arc::new(move |event| drop(lock_unpoisoned(&sender).send(event)));
@@ -281,9 +281,9 @@ mod tests {
         (MultiDirStore::open(directory, &options, &notify).expect("opens"), events)
     }
 
-    fn await_seq(events: &Receiver<StoreEvent>, expected: u64) {
+    fn await_seq(events: &Receiver<StorageThreadEvent>, expected: u64) {
         while events.recv_timeout(Duration::from_secs(30)).expect("persisted")
-            != (StoreEvent::Persisted { seq: expected })
+            != (StorageThreadEvent::Persisted { seq: expected })
         {}
     }
 

@@ -6,7 +6,7 @@
 //!
 //! Not here: the threads (`storage_thread.rs`).
 
-use crate::backlog::{Journal, SyncScope};
+use crate::backlog::{FsyncPolicy, Journal};
 use crate::faults::DiskStoreShared;
 use crate::full_segment::op_batch_size;
 use crate::memory::unknown_log_error;
@@ -14,7 +14,7 @@ use crate::overlay::LogReadSource;
 use crate::recovery::{self, RecoveredStore};
 use crate::redb::{DatabaseError, LogDatabase};
 use crate::storage_thread::{FlushThread, JournalJob, JournalThread};
-use crate::tail::{CachedLog, EvictedBatch, StoreCache, collect_up_to, visit_headers};
+use crate::tail::{CachedLog, JournalOnlyBatch, LogStoreCache, collect_up_to, visit_headers};
 use crate::{
     CrashKind, DiskFaultControl, Durability, StoreError, StoreEventCallback, StoreOptions, WriteSeq, batch_size,
     lock_unpoisoned, panic_message,
@@ -43,7 +43,7 @@ const FOLLOWER_RESERVE_BYTES: u64 = 288 * 1024 * 1024;
 pub struct DiskStore {
     directory: PathBuf,
     options: StoreOptions,
-    cache: StoreCache,
+    cache: LogStoreCache,
     last_op: WriteSeq,
     /// Bytes of batches written since the store was opened.
     written_bytes: u64,
@@ -129,7 +129,7 @@ impl DiskStore {
     }
 
     /// Gives the journal everything written since the last call. True if it is safe already; otherwise
-    /// `StoreEvent::Persisted { seq }` follows.
+    /// `StorageThreadEvent::Persisted { seq }` follows.
     pub fn persist(&mut self, seq: u64, sync: bool) -> bool {
         let ops = std::mem::take(&mut self.unpersisted);
         let flushed = self.shared.flushed_op.load(Ordering::Acquire);
@@ -162,7 +162,7 @@ impl DiskStore {
             return Err(ops);
         }
         let begins = journal.is_empty_or_synced();
-        let written = journal.append(ops, SyncScope::Nothing, &self.options, &self.shared);
+        let written = journal.append(ops, FsyncPolicy::Nothing, &self.options, &self.shared);
         let is_due = journal.unflushed_bytes() >= self.options.backlog_bytes;
         drop(journal);
         match written {
@@ -185,7 +185,7 @@ impl DiskStore {
     /// The disk's error.
     pub fn sync_at_start(&mut self) -> Result<(), StoreError> {
         let ops = std::mem::take(&mut self.unpersisted);
-        let written = lock_unpoisoned(&self.journal).append(ops, SyncScope::Votes, &self.options, &self.shared);
+        let written = lock_unpoisoned(&self.journal).append(ops, FsyncPolicy::Votes, &self.options, &self.shared);
         drop(self.jobs.send(JournalJob::Wake));
         written.map_err(|error| StoreError::Io { path: self.directory.clone(), error })
     }
@@ -458,12 +458,12 @@ impl LogStore for DiskStore {
     }
 }
 
-fn evicted_batch_offsets(spilled: &EvictedBatch) -> Range<i64> {
+fn evicted_batch_offsets(spilled: &JournalOnlyBatch) -> Range<i64> {
     spilled.base_offset..spilled.next_offset
 }
 
 /// The batch at a place in the journal, if it is the expected one.
-fn parse_evicted_batch(spilled: &EvictedBatch, bytes: &Bytes) -> Result<Batch, DatabaseError> {
+fn parse_evicted_batch(spilled: &JournalOnlyBatch, bytes: &Bytes) -> Result<Batch, DatabaseError> {
     let batch = Batch::parse(bytes, 0).ok().filter(|batch| {
         batch.header.base_offset == spilled.base_offset && batch.size() == bytes.len() && batch.crc_is_valid()
     });
@@ -485,13 +485,13 @@ fn to_log_read_error(log: LogId, error: &DatabaseError) -> LogReadError {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::StoreEvent;
+    use crate::StorageThreadEvent;
     use kafkarium_protocol::ids::{PartitionId, TopicId};
     use kafkarium_protocol::records::BatchBuilder;
     use std::sync::mpsc::channel;
     use std::time::Duration;
 
-    fn open(directory: &Path) -> (DiskStore, std::sync::mpsc::Receiver<StoreEvent>) {
+    fn open(directory: &Path) -> (DiskStore, std::sync::mpsc::Receiver<StorageThreadEvent>) {
         let (sender, events) = channel();
         let options = StoreOptions {
             hot_bytes: 0,
@@ -532,7 +532,7 @@ mod tests {
         let (mut store, events) = open(directory.path());
         for (seq, sync) in [(1, false), (2, true)] {
             if !store.persist(seq, sync) {
-                assert_eq!(events.recv_timeout(Duration::from_secs(30)), Ok(StoreEvent::Persisted { seq }));
+                assert_eq!(events.recv_timeout(Duration::from_secs(30)), Ok(StorageThreadEvent::Persisted { seq }));
             }
             assert!(
                 lock_unpoisoned(&store.journal).is_empty(),

@@ -7,12 +7,12 @@
 //! Not here: the broker's reaction to a failed store.
 
 use crate::files::DataFile;
-use crate::flush::StoredLogInfo;
+use crate::flush::LogDatabaseEntry;
 use crate::journal::{JournalIndex, JournalSegment, JournalSegmentHeader, ParsedJournalSegment};
 use crate::recovery::{DATABASE_FILE, segment_paths};
 use crate::redb::LogDatabase;
-use crate::start_offsets::LogStartTracker;
-use crate::{StoreError, StoreEvent, StoreEventCallback, StoreOptions, WriteSeq, dirs, lock_unpoisoned};
+use crate::start_offsets::UnflushedLogStartOffsets;
+use crate::{StorageThreadEvent, StoreError, StoreEventCallback, StoreOptions, WriteSeq, dirs, lock_unpoisoned};
 use kafkarium_protocol::ids::{PartitionId, TopicId};
 use std::io;
 use std::path::Path;
@@ -50,7 +50,7 @@ pub struct DiskStoreShared {
     /// Where the journal has the waiting writes.
     pub locations: JournalIndex,
     /// New log start offsets.
-    pub start_offsets: LogStartTracker,
+    pub start_offsets: UnflushedLogStartOffsets,
     /// Segments that are being flushed.
     pub flushing: Mutex<Vec<JournalSegment>>,
     killed: AtomicBool,
@@ -83,7 +83,7 @@ impl DiskStoreShared {
             return;
         }
         *lock_unpoisoned(&self.failed) = Some(reason.to_owned());
-        notify(StoreEvent::Failed { reason: reason.to_owned() });
+        notify(StorageThreadEvent::Failed { reason: reason.to_owned() });
     }
 
     /// Simulates the end of the process: nothing more is written.
@@ -135,7 +135,7 @@ impl DiskStoreShared {
     /// Notifies a broker that waits for capacity.
     pub fn notify_capacity(&self, notify: &StoreEventCallback) {
         if self.awaits_capacity.swap(false, Ordering::SeqCst) {
-            notify(StoreEvent::HasCapacity);
+            notify(StorageThreadEvent::HasCapacity);
         }
     }
 
@@ -221,7 +221,7 @@ fn corrupt_flushed_in_dir(
     let failed = |error| StoreError::Database { path: path.clone(), error };
     let tables = LogDatabase::open(&path, StoreOptions::default().cache_bytes).map_err(failed)?;
     let rows = tables.load_metadata().map_err(failed)?.rows;
-    let is_target = |row: &StoredLogInfo| match partition {
+    let is_target = |row: &LogDatabaseEntry| match partition {
         Some(partition) => row.partition == partition,
         None => row.partition.topic != TopicId::METADATA,
     };

@@ -21,16 +21,16 @@ static OBSERVERS: RwLock<Vec<(PathBuf, FileChangeObserver)>> = RwLock::new(Vec::
 
 /// Ends the observation of a folder when it is dropped.
 #[derive(Debug)]
-pub struct FileObserverGuard(PathBuf);
+pub struct DirectoryWatchGuard(PathBuf);
 
 /// Calls `observer` after each change below a folder. No other change begins there until it returns.
-pub fn observe_changes(folder: &Path, observer: impl FnMut() + Send + 'static) -> FileObserverGuard {
+pub fn observe_changes(folder: &Path, observer: impl FnMut() + Send + 'static) -> DirectoryWatchGuard {
     let observer: FileChangeObserver = Arc::new(Mutex::new(observer));
     OBSERVERS.write().unwrap_or_else(PoisonError::into_inner).push((folder.to_owned(), observer));
-    FileObserverGuard(folder.to_owned())
+    DirectoryWatchGuard(folder.to_owned())
 }
 
-impl Drop for FileObserverGuard {
+impl Drop for DirectoryWatchGuard {
     fn drop(&mut self) {
         OBSERVERS.write().unwrap_or_else(PoisonError::into_inner).retain(|(folder, _)| *folder != self.0);
     }

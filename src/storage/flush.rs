@@ -7,7 +7,7 @@
 //! Not here: the database (`redb/mod.rs`) and the thread (`storage_thread.rs`).
 
 use crate::WriteSeq;
-use crate::tail::{LogOffsetBounds, TruncationScope, meta_prefix};
+use crate::tail::{LogOffsetBounds, LogTruncationExtent, meta_prefix};
 use bytes::{Buf, BufMut, Bytes};
 use kafkarium_engine::io::StorageOp;
 use kafkarium_protocol::batch::Batch;
@@ -18,7 +18,7 @@ use std::ops::Range;
 
 /// What the database knows of a log.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct StoredLogInfo {
+pub struct LogDatabaseEntry {
     pub partition: PartitionId,
     /// The topic's name.
     pub topic: String,
@@ -28,7 +28,7 @@ pub struct StoredLogInfo {
     pub end_position: u64,
 }
 
-impl StoredLogInfo {
+impl LogDatabaseEntry {
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut to = Vec::with_capacity(64 + self.topic.len());
         to.put_slice(self.partition.topic.0.as_bytes());
@@ -40,13 +40,13 @@ impl StoredLogInfo {
         to
     }
 
-    pub(crate) fn decode(mut from: &[u8]) -> Option<StoredLogInfo> {
+    pub(crate) fn decode(mut from: &[u8]) -> Option<LogDatabaseEntry> {
         let topic = TopicId(uuid::Uuid::from_slice(from.get(..16)?).ok()?);
         from.advance(16);
         let partition = PartitionId::new(topic, from.try_get_i32_le().ok()?);
         let bounds = LogOffsetBounds { start: from.try_get_i64_le().ok()?, end: from.try_get_i64_le().ok()? };
         let end_position = from.try_get_u64_le().ok()?;
-        Some(StoredLogInfo { partition, topic: String::from_utf8(from.to_vec()).ok()?, bounds, end_position })
+        Some(LogDatabaseEntry { partition, topic: String::from_utf8(from.to_vec()).ok()?, bounds, end_position })
     }
 }
 
@@ -58,7 +58,7 @@ pub struct FlushChanges {
     /// Named values that are deleted with them, by prefix, before `meta` is applied.
     pub deleted_prefixes: Vec<String>,
     /// Logs that are new or changed.
-    pub logs: BTreeMap<LogId, LogFlushChange>,
+    pub logs: BTreeMap<LogId, UnflushedLogChanges>,
     /// Named values that were set, or removed.
     pub meta: BTreeMap<String, Option<Bytes>>,
     /// The number of the last write in here.
@@ -67,7 +67,7 @@ pub struct FlushChanges {
 
 /// What happens to a log, in the order of the fields.
 #[derive(Debug)]
-pub struct LogFlushChange {
+pub struct UnflushedLogChanges {
     /// It is new.
     pub created: Option<(PartitionId, String)>,
     /// All its batches in the database are deleted.
@@ -95,7 +95,7 @@ pub struct CompactedRange {
 
 impl FlushChanges {
     /// Combines writes up to number `last_op` for a database that has `rows`.
-    pub fn from_ops(ops: Vec<StorageOp>, last_op: WriteSeq, rows: &BTreeMap<LogId, StoredLogInfo>) -> FlushChanges {
+    pub fn from_ops(ops: Vec<StorageOp>, last_op: WriteSeq, rows: &BTreeMap<LogId, LogDatabaseEntry>) -> FlushChanges {
         let mut changes = FlushChanges { last_op, ..FlushChanges::default() };
         for op in ops {
             changes.add(op, rows);
@@ -103,11 +103,13 @@ impl FlushChanges {
         changes
     }
 
-    fn add(&mut self, op: StorageOp, rows: &BTreeMap<LogId, StoredLogInfo>) {
+    fn add(&mut self, op: StorageOp, rows: &BTreeMap<LogId, LogDatabaseEntry>) {
         match op {
             StorageOp::CreateLog { log, partition, topic } => {
-                self.logs
-                    .insert(log, LogFlushChange::new(Some((partition, topic)), LogOffsetBounds { start: 0, end: 0 }));
+                self.logs.insert(
+                    log,
+                    UnflushedLogChanges::new(Some((partition, topic)), LogOffsetBounds { start: 0, end: 0 }),
+                );
             }
             StorageOp::DeleteLog { log } => {
                 self.logs.remove(&log);
@@ -155,21 +157,21 @@ impl FlushChanges {
     fn get_or_insert_change(
         &mut self,
         log: LogId,
-        rows: &BTreeMap<LogId, StoredLogInfo>,
-    ) -> Option<&mut LogFlushChange> {
+        rows: &BTreeMap<LogId, LogDatabaseEntry>,
+    ) -> Option<&mut UnflushedLogChanges> {
         match self.logs.entry(log) {
             Entry::Occupied(entry) => Some(entry.into_mut()),
             Entry::Vacant(_) if self.deleted.contains(&log) => None,
-            Entry::Vacant(entry) => Some(entry.insert(LogFlushChange::new(None, rows.get(&log)?.bounds))),
+            Entry::Vacant(entry) => Some(entry.insert(UnflushedLogChanges::new(None, rows.get(&log)?.bounds))),
         }
     }
 }
 
-impl LogFlushChange {
+impl UnflushedLogChanges {
     /// No changes yet, for a log with these bounds.
-    pub fn new(created: Option<(PartitionId, String)>, bounds: LogOffsetBounds) -> LogFlushChange {
+    pub fn new(created: Option<(PartitionId, String)>, bounds: LogOffsetBounds) -> UnflushedLogChanges {
         let (rewrites, appends) = (Vec::new(), Vec::new());
-        LogFlushChange { created, cleared: false, truncate_to: None, rewrites, appends, trimmed: false, bounds }
+        UnflushedLogChanges { created, cleared: false, truncate_to: None, rewrites, appends, trimmed: false, bounds }
     }
 
     /// Replaces batches here if they were appended since the last flush, and others in the database.
@@ -193,9 +195,9 @@ impl LogFlushChange {
 
     fn truncate(&mut self, end_offset: i64) {
         match self.bounds.truncate(end_offset) {
-            TruncationScope::Nothing => {}
-            TruncationScope::All(_) => self.clear(),
-            TruncationScope::To(end) => {
+            LogTruncationExtent::Nothing => {}
+            LogTruncationExtent::All(_) => self.clear(),
+            LogTruncationExtent::To(end) => {
                 let retained = self.appends.partition_point(|batch| batch.header.last_offset() < end);
                 self.appends.truncate(retained);
                 if self.appends.is_empty() {

@@ -5,7 +5,7 @@
 //! Not here: when they are flushed (`backlog.rs`).
 
 use crate::journal::{JournalSegment, ParsedJournalSegment};
-use crate::start_offsets::{JournalBytesByLog, LogStartTracker, SyncedLogStarts};
+use crate::start_offsets::{JournalBytesByLog, SyncedLogStarts, UnflushedLogStartOffsets};
 use crate::{WriteSeq, batch_size};
 use kafkarium_engine::io::StorageOp;
 use std::io;
@@ -85,7 +85,7 @@ impl SealedJournalSegment {
     }
 
     /// What its flush costs, in bytes, if most of its batches are deleted.
-    pub fn sparse_flush_cost(&mut self, starts: &LogStartTracker) -> Option<u64> {
+    pub fn sparse_flush_cost(&mut self, starts: &UnflushedLogStartOffsets) -> Option<u64> {
         let deleted = starts.deleted_bytes(&mut self.summary);
         let writes = self.segment.next_op() - self.segment.first_op();
         let cost = self.bytes - deleted + writes * HEAD_BYTES;
@@ -95,7 +95,7 @@ impl SealedJournalSegment {
 
 /// Segments that one transaction of the database takes.
 #[derive(Debug, Default)]
-pub struct PendingFlush {
+pub struct JournalFlushBatch {
     /// Oldest first.
     pub segments: Vec<JournalSegment>,
     /// The writes of each.
@@ -106,7 +106,7 @@ pub struct PendingFlush {
     pub bytes: u64,
 }
 
-impl PendingFlush {
+impl JournalFlushBatch {
     /// Adds the next segment. `is_sparse`: see [`SealedJournalSegment::sparse_flush_cost`].
     pub fn add_segment(&mut self, next: SealedJournalSegment, is_sparse: bool) {
         self.writes.push(match next.writes {

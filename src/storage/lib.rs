@@ -137,7 +137,7 @@ impl Default for StoreOptions {
 
 /// What a store's threads report to the broker's host.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum StoreEvent {
+pub enum StorageThreadEvent {
     /// Everything up to the persist with this number is as safe as promised.
     Persisted {
         /// The number.
@@ -153,7 +153,7 @@ pub enum StoreEvent {
 }
 
 /// Receives a store's events. Called from its threads; must not block.
-pub type StoreEventCallback = Arc<dyn Fn(StoreEvent) + Send + Sync>;
+pub type StoreEventCallback = Arc<dyn Fn(StorageThreadEvent) + Send + Sync>;
 
 /// Why a store cannot be opened or closed.
 #[derive(Debug, thiserror::Error)]
@@ -196,10 +196,10 @@ enum StoreBackend {
     Disk(Box<DiskStore>),
     /// Several log directories.
     Dirs(MultiDirStore),
-    Memory(Box<MemoryBackend>),
+    Memory(Box<MemoryStorageBackend>),
 }
 
-struct MemoryBackend {
+struct MemoryStorageBackend {
     store: MemoryStore,
     notify: StoreEventCallback,
     sync_interval: Duration,
@@ -232,7 +232,7 @@ impl BrokerStore {
     pub fn in_memory(store: MemoryStore, options: &StoreOptions, notify: StoreEventCallback) -> BrokerStore {
         let control =
             StoreFaultControl { memory_bytes: Arc::new(AtomicU64::new(store.size_bytes())), disks: Vec::new() };
-        let memory = MemoryBackend {
+        let memory = MemoryStorageBackend {
             store,
             notify,
             sync_interval: options.flush_interval,
@@ -242,7 +242,7 @@ impl BrokerStore {
         BrokerStore { inner: StoreBackend::Memory(Box::new(memory)), control }
     }
 
-    /// Makes everything written since the last call safe. True if it is already; otherwise [`StoreEvent::Persisted`]
+    /// Makes everything written since the last call safe. True if it is already; otherwise [`StorageThreadEvent::Persisted`]
     /// with `seq` follows.
     pub fn persist(&mut self, seq: u64, sync: bool) -> bool {
         match &mut self.inner {
@@ -300,7 +300,7 @@ impl BrokerStore {
         }
     }
 
-    /// Whether clients may write; if not, [`StoreEvent::HasCapacity`] follows. They wait earlier than followers
+    /// Whether clients may write; if not, [`StorageThreadEvent::HasCapacity`] follows. They wait earlier than followers
     /// ([`LogReader::has_write_capacity`]), so that a slow disk delays producers before followers leave the ISR.
     pub fn has_client_capacity(&self) -> bool {
         match &self.inner {
@@ -333,7 +333,7 @@ impl BrokerStore {
     }
 }
 
-impl MemoryBackend {
+impl MemoryStorageBackend {
     fn persist(&mut self, sync: bool) {
         self.sync_if_due();
         if sync {
@@ -343,7 +343,7 @@ impl MemoryBackend {
             self.unsynced_since.get_or_insert_with(Instant::now);
         }
         if self.store.has_write_capacity() && self.awaits_capacity.swap(false, Ordering::Relaxed) {
-            (self.notify)(StoreEvent::HasCapacity);
+            (self.notify)(StorageThreadEvent::HasCapacity);
         }
     }
 

@@ -13,7 +13,7 @@ const IDLE_PAUSE_FACTOR: u32 = 2;
 
 /// How busy clients keep a broker.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub enum BrokerLoadLevel {
+pub enum StorageLoadLevel {
     /// Little or nothing.
     Idle,
     /// A fraction of the peak load, from 0 to 1.
@@ -22,47 +22,47 @@ pub enum BrokerLoadLevel {
     Peak,
 }
 
-impl BrokerLoadLevel {
+impl StorageLoadLevel {
     /// The pause after a flush that took so long: flushes get the part of the time that clients leave. `None`: they
     /// leave nothing.
     pub fn pause_after_flush(self, flush: Duration) -> Option<Duration> {
         match self {
-            BrokerLoadLevel::Idle => Some(flush * IDLE_PAUSE_FACTOR),
-            BrokerLoadLevel::Busy(part) => Duration::try_from_secs_f64(flush.as_secs_f64() * part / (1.0 - part)).ok(),
-            BrokerLoadLevel::Peak => None,
+            StorageLoadLevel::Idle => Some(flush * IDLE_PAUSE_FACTOR),
+            StorageLoadLevel::Busy(part) => Duration::try_from_secs_f64(flush.as_secs_f64() * part / (1.0 - part)).ok(),
+            StorageLoadLevel::Peak => None,
         }
     }
 }
 
 /// Counts the bytes that a broker writes and reads.
 #[derive(Debug)]
-pub struct BrokerLoadMeter {
+pub struct StorageLoadMeter {
     window_start: Instant,
     bytes: u64,
     /// The bytes in the [`LOAD_WINDOW`] before `since`.
     previous_bytes: u64,
 }
 
-impl BrokerLoadMeter {
-    pub fn new(now: Instant) -> BrokerLoadMeter {
-        BrokerLoadMeter { window_start: now, bytes: 0, previous_bytes: 0 }
+impl StorageLoadMeter {
+    pub fn new(now: Instant) -> StorageLoadMeter {
+        StorageLoadMeter { window_start: now, bytes: 0, previous_bytes: 0 }
     }
 
     pub fn record(&mut self, now: Instant, bytes: u64) {
         let passed = now - self.window_start;
         if passed >= LOAD_WINDOW {
             let previous_bytes = if passed < LOAD_WINDOW * 2 { self.bytes } else { 0 };
-            *self = BrokerLoadMeter { window_start: now, bytes: 0, previous_bytes };
+            *self = StorageLoadMeter { window_start: now, bytes: 0, previous_bytes };
         }
         self.bytes += bytes;
     }
 
-    /// The load at the last [`BrokerLoadMeter::record`].
-    pub fn level(&self, peak_load_bytes: u64) -> BrokerLoadLevel {
+    /// The load at the last [`StorageLoadMeter::record`].
+    pub fn level(&self, peak_load_bytes: u64) -> StorageLoadLevel {
         match self.bytes.max(self.previous_bytes) {
-            bytes if bytes > peak_load_bytes => BrokerLoadLevel::Peak,
-            bytes if bytes > BUSY_BYTES => BrokerLoadLevel::Busy(bytes as f64 / peak_load_bytes as f64),
-            _ => BrokerLoadLevel::Idle,
+            bytes if bytes > peak_load_bytes => StorageLoadLevel::Peak,
+            bytes if bytes > BUSY_BYTES => StorageLoadLevel::Busy(bytes as f64 / peak_load_bytes as f64),
+            _ => StorageLoadLevel::Idle,
         }
     }
 }
@@ -77,7 +77,7 @@ mod tests {
     fn flushes_get_the_time_that_clients_leave() {
         let (now, flush) = (Instant::now(), Duration::from_millis(30));
         let rest_ms = |mib: u64| {
-            let mut meter = BrokerLoadMeter::new(now);
+            let mut meter = StorageLoadMeter::new(now);
             meter.record(now, mib * MIB);
             meter.level(20 * MIB).pause_after_flush(flush).map(|rest| rest.as_millis())
         };
@@ -87,11 +87,11 @@ mod tests {
     #[test]
     fn a_load_counts_for_two_periods() {
         let now = Instant::now();
-        let mut meter = BrokerLoadMeter::new(now);
+        let mut meter = StorageLoadMeter::new(now);
         meter.record(now, 30 * MIB);
         meter.record(now + LOAD_WINDOW, 0);
-        assert_eq!(meter.level(20 * MIB), BrokerLoadLevel::Peak);
+        assert_eq!(meter.level(20 * MIB), StorageLoadLevel::Peak);
         meter.record(now + LOAD_WINDOW * 2, 0);
-        assert_eq!(meter.level(20 * MIB), BrokerLoadLevel::Idle);
+        assert_eq!(meter.level(20 * MIB), StorageLoadLevel::Idle);
     }
 }

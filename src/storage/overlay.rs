@@ -12,12 +12,12 @@ use std::ops::Range;
 
 /// The compacted ranges of one log that are not flushed yet, by first offset.
 #[derive(Debug, Clone, Default)]
-pub struct CompactionOverlay {
-    runs: BTreeMap<i64, OverlayRange>,
+pub struct UnflushedCompactedRanges {
+    runs: BTreeMap<i64, UnflushedCompactedRange>,
 }
 
 #[derive(Debug, Clone)]
-struct OverlayRange {
+struct UnflushedCompactedRange {
     end: i64,
     op: WriteSeq,
     batches: Vec<Batch>,
@@ -32,7 +32,7 @@ pub enum LogReadSource<'a> {
     Overlay(&'a [Batch]),
 }
 
-impl CompactionOverlay {
+impl UnflushedCompactedRanges {
     /// Whether there are no ranges.
     pub fn is_empty(&self) -> bool {
         self.runs.is_empty()
@@ -52,7 +52,7 @@ impl CompactionOverlay {
             let after = run.batches.partition_point(|batch| batch.header.base_offset < range.end);
             if run.end > range.end {
                 let batches = run.batches.split_off(after);
-                self.runs.insert(range.end, OverlayRange { end: run.end, op: run.op, batches });
+                self.runs.insert(range.end, UnflushedCompactedRange { end: run.end, op: run.op, batches });
             }
             if first < range.start {
                 run.batches.truncate(before);
@@ -60,7 +60,7 @@ impl CompactionOverlay {
                 self.runs.insert(first, run);
             }
         }
-        self.runs.insert(range.start, OverlayRange { end: range.end, op, batches });
+        self.runs.insert(range.start, UnflushedCompactedRange { end: range.end, op, batches });
     }
 
     /// Truncates the log. Returns how many bytes that removed.
@@ -116,7 +116,7 @@ mod tests {
         BatchBuilder::new().with_base_offset(offset).with_keyless_record(1, b"v").build().expect("a batch")
     }
 
-    fn describe(overlay: &CompactionOverlay, within: Range<i64>) -> Vec<String> {
+    fn describe(overlay: &UnflushedCompactedRanges, within: Range<i64>) -> Vec<String> {
         let format = |piece: &LogReadSource<'_>| match piece {
             LogReadSource::Cold(range) => format!("{}..{}", range.start, range.end),
             LogReadSource::Overlay(run) => {
@@ -128,7 +128,7 @@ mod tests {
 
     #[test]
     fn a_later_range_replaces_what_it_covers() {
-        let mut overlay = CompactionOverlay::default();
+        let mut overlay = UnflushedCompactedRanges::default();
         overlay.replace_range(10..20, vec![batch(10), batch(14), batch(18)], 1);
         assert_eq!(describe(&overlay, 0..30), ["0..10", "[10, 14, 18]", "20..30"]);
         overlay.replace_range(12..16, vec![], 2);
@@ -143,7 +143,7 @@ mod tests {
 
     #[test]
     fn truncation_removes_later_batches() {
-        let mut overlay = CompactionOverlay::default();
+        let mut overlay = UnflushedCompactedRanges::default();
         overlay.replace_range(0..10, vec![batch(0), batch(8)], 1);
         overlay.replace_range(20..30, vec![batch(20)], 2);
         assert_eq!(overlay.truncate(5), 2 * batch_size(&batch(0)));

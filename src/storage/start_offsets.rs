@@ -16,7 +16,7 @@ use std::sync::Mutex;
 
 /// Log start offsets that the database does not have yet. The broker's thread records them for the store's threads.
 #[derive(Debug, Default)]
-pub struct LogStartTracker(Mutex<LogStartState>);
+pub struct UnflushedLogStartOffsets(Mutex<LogStartState>);
 
 #[derive(Debug, Default)]
 struct LogStartState {
@@ -31,7 +31,7 @@ struct LogStartState {
 #[derive(Debug, Default, Clone)]
 pub struct SyncedLogStarts(HashMap<LogId, (WriteSeq, i64)>);
 
-impl LogStartTracker {
+impl UnflushedLogStartOffsets {
     /// Notes a write; `cached` is its log after it.
     pub fn record(&self, op: &StorageOp, number: WriteSeq, cached: Option<&CachedLog>) {
         match op {
@@ -103,7 +103,7 @@ impl SyncedLogStarts {
 pub struct JournalBytesByLog {
     /// Each log with the highest end offset of its batches, and their bytes.
     logs: Vec<(LogId, i64, u64)>,
-    /// The last result of [`LogStartTracker::deleted_bytes`], and the version of the starts then.
+    /// The last result of [`UnflushedLogStartOffsets::deleted_bytes`], and the version of the starts then.
     deleted_bytes: u64,
     version: u64,
 }

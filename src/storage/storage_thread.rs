@@ -7,13 +7,13 @@
 //!
 //! Not here: when a flush is due (`backlog.rs`), recovery (`recovery.rs`), reads (`disk.rs`).
 
-use crate::backlog::{FlushThreadTask, Journal, SyncScope};
+use crate::backlog::{FlushThreadTask, FsyncPolicy, Journal};
 use crate::faults::DiskStoreShared;
-use crate::flush::{FlushChanges, StoredLogInfo};
-use crate::full_segment::{JournalOpsLocation, PendingFlush, op_batch_size};
+use crate::flush::{FlushChanges, LogDatabaseEntry};
+use crate::full_segment::{JournalFlushBatch, JournalOpsLocation, op_batch_size};
 use crate::journal::JournalSegment;
 use crate::redb::LogDatabase;
-use crate::{Durability, StoreEvent, StoreEventCallback, StoreOptions, WriteSeq, files, lock_unpoisoned};
+use crate::{Durability, StorageThreadEvent, StoreEventCallback, StoreOptions, WriteSeq, files, lock_unpoisoned};
 use kafkarium_engine::io::StorageOp;
 use kafkarium_protocol::ids::LogId;
 use std::collections::BTreeMap;
@@ -106,11 +106,11 @@ impl JournalThread {
         lock_unpoisoned(&self.journal)
     }
 
-    fn sync_scope(&self, is_requested: bool) -> SyncScope {
+    fn sync_scope(&self, is_requested: bool) -> FsyncPolicy {
         match self.options.durability {
-            Durability::Sync => SyncScope::Everything,
-            _ if is_requested => SyncScope::Votes,
-            _ => SyncScope::Nothing,
+            Durability::Sync => FsyncPolicy::Everything,
+            _ if is_requested => FsyncPolicy::Votes,
+            _ => FsyncPolicy::Nothing,
         }
     }
 
@@ -140,10 +140,10 @@ impl JournalThread {
             match written {
                 Ok(()) => {
                     self.shared.pending_groups.fetch_sub(groups, Ordering::AcqRel);
-                    if sync != SyncScope::Nothing {
+                    if sync != FsyncPolicy::Nothing {
                         self.shared.notify_capacity(&self.notify);
                     }
-                    (self.notify)(StoreEvent::Persisted { seq });
+                    (self.notify)(StorageThreadEvent::Persisted { seq });
                 }
                 Err(error) => self.fail(&format!("journal: {error}")),
             }
@@ -221,7 +221,7 @@ impl JournalThread {
                 return journal.remove_unused_files();
             }
             if journal.unflushed_bytes() > self.options.flush_bytes / STOP_FLUSH_DIVISOR {
-                if let Err(error) = journal.sync(SyncScope::Everything, &self.shared) {
+                if let Err(error) = journal.sync(FsyncPolicy::Everything, &self.shared) {
                     self.fail(&format!("journal: {error}"));
                 }
                 return journal.remove_unused_files();
@@ -243,7 +243,7 @@ pub struct FlushThread {
     pub jobs: Sender<JournalJob>,
     pub database: Arc<LogDatabase>,
     /// What the database holds.
-    pub rows: BTreeMap<LogId, StoredLogInfo>,
+    pub rows: BTreeMap<LogId, LogDatabaseEntry>,
     pub shared: Arc<DiskStoreShared>,
     /// Receives the store's events.
     pub notify: StoreEventCallback,
@@ -273,7 +273,7 @@ impl FlushThread {
         }
     }
 
-    fn run_flush(&mut self, flush: PendingFlush) -> JournalJob {
+    fn run_flush(&mut self, flush: JournalFlushBatch) -> JournalJob {
         let result = self.commit_writes(flush.writes, flush.last_op);
         let segments = std::mem::take(&mut *lock_unpoisoned(&self.shared.flushing));
         match result {

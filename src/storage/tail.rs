@@ -11,7 +11,7 @@
 //!
 //! Not here: files, threads, and whether a write is safe.
 
-use crate::overlay::CompactionOverlay;
+use crate::overlay::UnflushedCompactedRanges;
 use crate::{WriteSeq, batch_size};
 use bytes::Bytes;
 use kafkarium_engine::io::{StorageOp, StoreLogSummary};
@@ -36,7 +36,7 @@ pub struct LogOffsetBounds {
 
 /// What a truncation removes from a log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum TruncationScope {
+pub enum LogTruncationExtent {
     /// The log already ends there or before.
     Nothing,
     /// Batches at and above the offset are removed.
@@ -56,16 +56,16 @@ impl LogOffsetBounds {
     }
 
     /// Moves the end back.
-    pub fn truncate(&mut self, end_offset: i64) -> TruncationScope {
+    pub fn truncate(&mut self, end_offset: i64) -> LogTruncationExtent {
         if end_offset >= self.end {
-            return TruncationScope::Nothing;
+            return LogTruncationExtent::Nothing;
         }
         self.end = end_offset;
         if end_offset <= self.start {
             self.start = end_offset;
-            return TruncationScope::All(end_offset);
+            return LogTruncationExtent::All(end_offset);
         }
-        TruncationScope::To(end_offset)
+        LogTruncationExtent::To(end_offset)
     }
 
     /// Moves the start forward. Returns whether it moved.
@@ -84,7 +84,7 @@ impl LogOffsetBounds {
 
 /// A batch in memory and the number of the write that brought it.
 #[derive(Debug, Clone)]
-pub struct CachedBatch {
+pub struct LogTailBatch {
     pub batch: Batch,
     /// Its write.
     pub op: WriteSeq,
@@ -96,7 +96,7 @@ pub struct CachedBatch {
 
 /// A batch that only the journal holds: written, gone from memory, and not flushed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct EvictedBatch {
+pub struct JournalOnlyBatch {
     /// Its first offset.
     pub base_offset: i64,
     /// The offset after its last record.
@@ -121,13 +121,13 @@ pub struct CachedLog {
     /// The database holds the batches that end at or below this offset; whatever it has beyond is out of date.
     pub cold_end: i64,
     /// The batches that only the journal holds, in order.
-    evicted: VecDeque<EvictedBatch>,
+    evicted: VecDeque<JournalOnlyBatch>,
     /// Nothing below this offset is in memory.
     pub hot_start: i64,
     /// The batches in memory, in order.
-    pub hot: VecDeque<CachedBatch>,
+    pub hot: VecDeque<LogTailBatch>,
     /// Compacted batches that are neither in memory nor flushed.
-    pub overlay: CompactionOverlay,
+    pub overlay: UnflushedCompactedRanges,
 }
 
 impl CachedLog {
@@ -141,7 +141,7 @@ impl CachedLog {
             evicted: VecDeque::new(),
             hot_start: bounds.end,
             hot: VecDeque::new(),
-            overlay: CompactionOverlay::default(),
+            overlay: UnflushedCompactedRanges::default(),
         }
     }
 
@@ -156,7 +156,7 @@ impl CachedLog {
     }
 
     /// The hot batches that begin within an offset range.
-    pub fn cached_in(&self, range: &Range<i64>) -> impl Iterator<Item = &CachedBatch> {
+    pub fn cached_in(&self, range: &Range<i64>) -> impl Iterator<Item = &LogTailBatch> {
         self.hot.range(self.cached_indexes(range))
     }
 
@@ -166,7 +166,7 @@ impl CachedLog {
     }
 
     /// Replaces the hot batches within a range.
-    fn replace_cached(&mut self, range: &Range<i64>, batches: Vec<CachedBatch>) {
+    fn replace_cached(&mut self, range: &Range<i64>, batches: Vec<LogTailBatch>) {
         let indexes = self.cached_indexes(range);
         let after = self.hot.split_off(indexes.end);
         self.hot.truncate(indexes.start);
@@ -180,7 +180,7 @@ impl CachedLog {
     }
 
     /// The batches that only the journal holds and that end within an offset range.
-    pub fn evicted_in(&self, range: &Range<i64>) -> impl Iterator<Item = &EvictedBatch> {
+    pub fn evicted_in(&self, range: &Range<i64>) -> impl Iterator<Item = &JournalOnlyBatch> {
         let from = self.evicted.partition_point(|spilled| spilled.next_offset <= range.start);
         let to = self.evicted.partition_point(|spilled| spilled.next_offset <= range.end);
         self.evicted.range(from.min(to)..to)
@@ -203,14 +203,14 @@ impl CachedLog {
 
     /// The first hot batch leaves the memory.
     fn evict_first(&mut self, flushed: WriteSeq) {
-        let Some(CachedBatch { batch, op, rewritten, .. }) = self.hot.pop_front() else { return };
+        let Some(LogTailBatch { batch, op, rewritten, .. }) = self.hot.pop_front() else { return };
         self.hot_start = batch.header.next_offset();
         let until = op.max(rewritten);
         if until <= flushed && self.evicted.is_empty() {
             self.cold_end = self.hot_start;
             return;
         }
-        self.evicted.push_back(EvictedBatch {
+        self.evicted.push_back(JournalOnlyBatch {
             base_offset: batch.header.base_offset,
             next_offset: self.hot_start,
             size: u32::try_from(batch.size()).expect("a batch below 4 GiB"),
@@ -234,7 +234,7 @@ impl CachedLog {
 
 /// The part of a broker's store that is in memory: all logs with their newest batches, and all named values.
 #[derive(Debug, Clone, Default)]
-pub struct StoreCache {
+pub struct LogStoreCache {
     logs: BTreeMap<LogId, CachedLog>,
     meta: BTreeMap<String, Bytes>,
     /// Hot batches in the order of their writes, for eviction; entries of batches that were removed otherwise are
@@ -249,9 +249,9 @@ pub struct StoreCache {
     evicted_count: usize,
 }
 
-impl StoreCache {
-    pub fn new_evicting(logs: BTreeMap<LogId, CachedLog>, meta: BTreeMap<String, Bytes>) -> StoreCache {
-        StoreCache { logs, meta, eviction_order: Some(VecDeque::new()), ..StoreCache::default() }
+impl LogStoreCache {
+    pub fn new_evicting(logs: BTreeMap<LogId, CachedLog>, meta: BTreeMap<String, Bytes>) -> LogStoreCache {
+        LogStoreCache { logs, meta, eviction_order: Some(VecDeque::new()), ..LogStoreCache::default() }
     }
 
     /// Bytes of batches in memory.
@@ -340,7 +340,7 @@ impl StoreCache {
     fn append(&mut self, log: LogId, batch: &Batch, number: WriteSeq) {
         let Some(found) = self.logs.get_mut(&log) else { return };
         found.bounds.append(&batch.header);
-        found.hot.push_back(CachedBatch { batch: batch.clone(), op: number, rewritten: 0, is_compacted: false });
+        found.hot.push_back(LogTailBatch { batch: batch.clone(), op: number, rewritten: 0, is_compacted: false });
         self.hot_bytes += batch_size(batch);
         if let Some(order) = &mut self.eviction_order {
             order.push_back((number, log));
@@ -350,12 +350,12 @@ impl StoreCache {
     fn truncate(&mut self, log: LogId, end_offset: i64) {
         let Some(found) = self.logs.get_mut(&log) else { return };
         match found.bounds.truncate(end_offset) {
-            TruncationScope::Nothing => {}
-            TruncationScope::All(_) => {
+            LogTruncationExtent::Nothing => {}
+            LogTruncationExtent::All(_) => {
                 self.evicted_count -= found.evicted.len();
                 self.hot_bytes -= clear_log(found);
             }
-            TruncationScope::To(end) => {
+            LogTruncationExtent::To(end) => {
                 let retained = found.hot.partition_point(|hot| hot.batch.header.last_offset() < end);
                 self.hot_bytes -= found.hot.drain(retained..).map(|hot| batch_size(&hot.batch)).sum::<u64>();
                 let retained = found.evicted.partition_point(|spilled| spilled.next_offset <= end);
@@ -387,7 +387,7 @@ impl StoreCache {
         let cold = batches.iter().take_while(is_cold).cloned().collect::<Vec<_>>();
         if let Some(op) = op {
             let hot = batches[cold.len()..].iter();
-            let made = |batch: &Batch| CachedBatch { batch: batch.clone(), op, rewritten: number, is_compacted: true };
+            let made = |batch: &Batch| LogTailBatch { batch: batch.clone(), op, rewritten: number, is_compacted: true };
             let hot = hot.map(made).collect();
             found.replace_cached(range, hot);
         }
@@ -403,7 +403,7 @@ impl StoreCache {
     }
 
     /// Undoes a rewriting of hot batches.
-    pub fn restore_cached(&mut self, log: LogId, range: Range<i64>, batches: Vec<CachedBatch>) {
+    pub fn restore_cached(&mut self, log: LogId, range: Range<i64>, batches: Vec<LogTailBatch>) {
         let Some(found) = self.logs.get_mut(&log) else { return };
         let before = found.size_bytes();
         found.replace_cached(&range, batches);
@@ -416,7 +416,7 @@ impl StoreCache {
             return;
         }
         self.flushed = flushed;
-        let StoreCache { unflushed, logs, hot_bytes, evicted_count, .. } = self;
+        let LogStoreCache { unflushed, logs, hot_bytes, evicted_count, .. } = self;
         unflushed.retain(|log| {
             let Some(found) = logs.get_mut(log) else { return false };
             *hot_bytes -= found.overlay.drop_flushed(flushed);
@@ -455,7 +455,7 @@ impl StoreCache {
         }
     }
 
-    /// Removes a log with its batches. [`StoreCache::put_log`] can restore it.
+    /// Removes a log with its batches. [`LogStoreCache::put_log`] can restore it.
     pub fn take_log(&mut self, log: LogId) -> Option<CachedLog> {
         let taken = self.logs.remove(&log)?;
         self.hot_bytes -= taken.size_bytes();
@@ -517,7 +517,7 @@ fn clear_log(log: &mut CachedLog) -> u64 {
     let bytes = log.size_bytes();
     log.hot.clear();
     log.evicted.clear();
-    log.overlay = CompactionOverlay::default();
+    log.overlay = UnflushedCompactedRanges::default();
     log.cold_end = log.bounds.end;
     log.hot_start = log.bounds.end;
     bytes

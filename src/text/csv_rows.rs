@@ -15,7 +15,7 @@ const HEADER_BYTES_MAX: u64 = 1 << 20;
 
 /// What to do if a header contains both semicolons and commas.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum MixedSeparatorPolicy {
+pub enum MixedCsvSeparatorPolicy {
     /// Return an error: the user has to choose.
     Reject,
     /// Use the more frequent one.
@@ -38,7 +38,7 @@ impl<R: Read> CsvRowReader<R> {
     ///
     /// # Errors
     /// If it cannot be read, or its separator is unknown.
-    pub fn open(input: R, separator: Option<u8>, mixed: MixedSeparatorPolicy) -> Result<CsvRowReader<R>, String> {
+    pub fn open(input: R, separator: Option<u8>, mixed: MixedCsvSeparatorPolicy) -> Result<CsvRowReader<R>, String> {
         let mut input = BufReader::with_capacity(1 << 16, BomDecodingReader::new(input));
         let (mut first, mut skipped) = (read_line(&mut input)?, 0);
         while !first.is_empty() && first.trim_ascii().is_empty() {
@@ -87,7 +87,7 @@ fn read_line(input: &mut impl BufRead) -> Result<Vec<u8>, String> {
 }
 
 /// The separator of a header.
-fn detect_separator(line: &[u8], mixed: MixedSeparatorPolicy) -> Result<u8, String> {
+fn detect_separator(line: &[u8], mixed: MixedCsvSeparatorPolicy) -> Result<u8, String> {
     let mut is_quoted = false;
     let mut counts = [0_usize; SEPARATORS.len()];
     for byte in line.iter().take_while(|byte| **byte != b'\r') {
@@ -102,13 +102,13 @@ fn detect_separator(line: &[u8], mixed: MixedSeparatorPolicy) -> Result<u8, Stri
         _ if tabs > 0 => Ok(b'\t'),
         _ if semicolons == 0 => Ok(b','),
         _ if commas == 0 => Ok(b';'),
-        MixedSeparatorPolicy::UseMostFrequent if semicolons != commas => {
+        MixedCsvSeparatorPolicy::UseMostFrequent if semicolons != commas => {
             Ok(if semicolons > commas { b';' } else { b',' })
         }
-        MixedSeparatorPolicy::UseMostFrequent => {
+        MixedCsvSeparatorPolicy::UseMostFrequent => {
             Err("; and , stand in the header: a line `sep=;` before it names the separator".to_owned())
         }
-        MixedSeparatorPolicy::Reject => {
+        MixedCsvSeparatorPolicy::Reject => {
             Err("both ; and , are in the header: name the separator with --separator".to_owned())
         }
     }

@@ -7,7 +7,7 @@ use std::io::{self, Read};
 
 /// The encoding of a text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum TextEncoding {
+pub enum UnicodeEncoding {
     /// UTF-8, or bytes of any kind.
     Plain,
     /// UTF-8 with a byte-order mark.
@@ -19,10 +19,10 @@ pub enum TextEncoding {
 }
 
 /// Every byte-order mark.
-const BYTE_ORDER_MARKS: [(&[u8], TextEncoding); 3] = [
-    (&[0xEF, 0xBB, 0xBF], TextEncoding::Utf8Bom),
-    (&[0xFF, 0xFE], TextEncoding::Utf16Little),
-    (&[0xFE, 0xFF], TextEncoding::Utf16Big),
+const BYTE_ORDER_MARKS: [(&[u8], UnicodeEncoding); 3] = [
+    (&[0xEF, 0xBB, 0xBF], UnicodeEncoding::Utf8Bom),
+    (&[0xFF, 0xFE], UnicodeEncoding::Utf16Little),
+    (&[0xFE, 0xFF], UnicodeEncoding::Utf16Big),
 ];
 
 /// How much UTF-16 is read at once, in bytes.
@@ -32,7 +32,7 @@ const CHUNK: usize = 1 << 14;
 pub struct BomDecodingReader<R> {
     input: R,
     /// `None` until the first bytes are read.
-    encoding: Option<TextEncoding>,
+    encoding: Option<UnicodeEncoding>,
     /// Decoded bytes; those from `consumed` on are not returned yet.
     ready: Vec<u8>,
     consumed: usize,
@@ -47,12 +47,12 @@ impl<R: Read> BomDecodingReader<R> {
     }
 
     /// Its encoding, known after the first read.
-    pub fn encoding(&self) -> TextEncoding {
-        self.encoding.unwrap_or(TextEncoding::Plain)
+    pub fn encoding(&self) -> UnicodeEncoding {
+        self.encoding.unwrap_or(UnicodeEncoding::Plain)
     }
 
     /// Reads byte by byte while a mark is possible: one typed line has to be enough.
-    fn detect_encoding(&mut self) -> io::Result<TextEncoding> {
+    fn detect_encoding(&mut self) -> io::Result<UnicodeEncoding> {
         let mut prefix = Vec::new();
         loop {
             if let Some((_, encoding)) = BYTE_ORDER_MARKS.iter().find(|(mark, _)| *mark == prefix) {
@@ -62,7 +62,7 @@ impl<R: Read> BomDecodingReader<R> {
             let may_come = BYTE_ORDER_MARKS.iter().any(|(mark, _)| mark.starts_with(&prefix));
             if !may_come || read_some(&mut self.input, &mut byte)? == 0 {
                 self.ready = prefix;
-                return Ok(TextEncoding::Plain);
+                return Ok(UnicodeEncoding::Plain);
             }
             prefix.extend(byte);
         }
@@ -116,9 +116,9 @@ impl<R: Read> Read for BomDecodingReader<R> {
         };
         if self.consumed == self.ready.len() {
             match encoding {
-                TextEncoding::Plain | TextEncoding::Utf8Bom => return self.input.read(into),
-                TextEncoding::Utf16Little => self.decode_utf16_chunk(u16::from_le_bytes)?,
-                TextEncoding::Utf16Big => self.decode_utf16_chunk(u16::from_be_bytes)?,
+                UnicodeEncoding::Plain | UnicodeEncoding::Utf8Bom => return self.input.read(into),
+                UnicodeEncoding::Utf16Little => self.decode_utf16_chunk(u16::from_le_bytes)?,
+                UnicodeEncoding::Utf16Big => self.decode_utf16_chunk(u16::from_be_bytes)?,
             }
         }
         let count = into.len().min(self.ready.len() - self.consumed);

@@ -11,23 +11,23 @@ use std::sync::LazyLock;
 
 /// A standard stream that escapes control characters if it is a terminal. Each write has to end with a whole character.
 #[derive(Debug)]
-pub struct EscapingWriter<W> {
+pub struct TerminalSanitizingWriter<W> {
     stream: W,
     is_terminal: bool,
 }
 
 /// Standard output.
-pub fn stdout() -> EscapingWriter<Stdout> {
+pub fn stdout() -> TerminalSanitizingWriter<Stdout> {
     static IS_TERMINAL: LazyLock<bool> = LazyLock::new(|| io::stdout().is_terminal());
-    EscapingWriter { stream: io::stdout(), is_terminal: *IS_TERMINAL }
+    TerminalSanitizingWriter { stream: io::stdout(), is_terminal: *IS_TERMINAL }
 }
 
 /// Standard error.
-pub fn stderr() -> EscapingWriter<Stderr> {
-    EscapingWriter { stream: io::stderr(), is_terminal: io::stderr().is_terminal() }
+pub fn stderr() -> TerminalSanitizingWriter<Stderr> {
+    TerminalSanitizingWriter { stream: io::stderr(), is_terminal: io::stderr().is_terminal() }
 }
 
-impl<W: Write> Write for EscapingWriter<W> {
+impl<W: Write> Write for TerminalSanitizingWriter<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         if !self.is_terminal {
             return self.stream.write(bytes);
@@ -89,7 +89,7 @@ mod tests {
     use super::*;
 
     fn written(is_terminal: bool, bytes: &[u8]) -> Vec<u8> {
-        let mut out = EscapingWriter { stream: Vec::new(), is_terminal };
+        let mut out = TerminalSanitizingWriter { stream: Vec::new(), is_terminal };
         out.write_all(bytes).expect("a vector takes everything");
         out.stream
     }

@@ -16,6 +16,6 @@ mod json;
 pub mod saved_queries;
 
 pub use csv::ByteRecord;
-pub use csv_rows::{CsvRowReader, MixedSeparatorPolicy, column_name};
-pub use encoding::{BomDecodingReader, TextEncoding, decode_utf8};
+pub use csv_rows::{CsvRowReader, MixedCsvSeparatorPolicy, column_name};
+pub use encoding::{BomDecodingReader, UnicodeEncoding, decode_utf8};
 pub use json::{OrderedJsonFields, from_hex};

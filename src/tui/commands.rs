@@ -5,12 +5,12 @@
 
 use super::theme::ThemeName;
 use kafkarium_command::{
-    ClientLibrary, Command, CommandDoc, CompletionCandidate, ConsoleCommand, LineCompletion, OnOff, PartitionSortOrder,
+    ClientLibrary, Command, CommandDoc, CompletionCandidate, ConsoleCommand, LineCompletion, OnOff, PartitionSortArg,
     parse_line, parse_words, split_words,
 };
 use kafkarium_lessons::{lesson, lessons};
 use kafkarium_observer::lesson_model::Lesson;
-use kafkarium_observer::view::{PartitionName, PartitionSort};
+use kafkarium_observer::view::{PartitionName, PartitionRowOrder};
 use std::path::{Path, PathBuf};
 
 /// One of the console's own commands.
@@ -36,7 +36,7 @@ pub enum ConsoleOnlyCommand {
     /// `filter orders`.
     Filter(String),
     /// `sort rate`.
-    Sort(PartitionSort),
+    Sort(PartitionRowOrder),
     /// `legend off`.
     Legend(bool),
     /// `motion off`.
@@ -100,10 +100,10 @@ fn from_clap(command: ConsoleCommand) -> Result<ConsoleOnlyCommand, String> {
         ConsoleCommand::Save { name, force } => parse_save(&name, force)?,
         ConsoleCommand::Filter { text } => ConsoleOnlyCommand::Filter(text.unwrap_or_default()),
         ConsoleCommand::Sort { order } => ConsoleOnlyCommand::Sort(match order {
-            PartitionSortOrder::Worst => PartitionSort::WorstFirst,
-            PartitionSortOrder::Name => PartitionSort::Name,
-            PartitionSortOrder::Behind => PartitionSort::RecordsBehind,
-            PartitionSortOrder::Rate => PartitionSort::Rate,
+            PartitionSortArg::Worst => PartitionRowOrder::WorstFirst,
+            PartitionSortArg::Name => PartitionRowOrder::Name,
+            PartitionSortArg::Behind => PartitionRowOrder::RecordsBehind,
+            PartitionSortArg::Rate => PartitionRowOrder::Rate,
         }),
         ConsoleCommand::Xray { partition, offset } => ConsoleOnlyCommand::PartitionDetail {
             partition: partition.map(|partition| PartitionName::new(&partition.topic, partition.partition)),

@@ -12,7 +12,7 @@
 //! Invariants: there is no other input, and the same input gives the same cells. The reduction to 16 colours and to
 //! ASCII comes last, on the finished buffer.
 
-use super::headline::sentence::{HeadlineSeverity, TextEmphasis};
+use super::headline::sentence::{HeadlineSeverity, HeadlineTextTone};
 use super::headline::{self};
 use super::layout::{ScreenLayout, WidthBreakpoint};
 use super::model::{ClusterPane, Model, PressedKeyLabel};
@@ -21,11 +21,11 @@ use super::overlays::{self, Dialog, toast};
 use super::pen::{Pen, StyledText, styled, styled_width};
 use super::screen::Screen;
 use super::screens::{FilterPrompt, error_pages, learn, records};
-use super::theme::{BackgroundRole, ColorRole, Theme};
+use super::theme::{ColorRole, Theme, ThemeBackground};
 use super::widgets::hints::KeyHintRow;
 use super::widgets::timeline;
 use super::{attached, glyphs, header};
-use kafkarium_observer::view::{ClockMode, ClusterView};
+use kafkarium_observer::view::{ClusterView, ViewTimeMode};
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 
@@ -33,7 +33,7 @@ use ratatui::layout::Rect;
 pub fn draw(model: &Model, view: &ClusterView, theme: &Theme, area: Rect, buffer: &mut Buffer) {
     let area = area.intersection(buffer.area);
     let mut pen = Pen { buffer, theme };
-    pen.clear(area, BackgroundRole::Canvas);
+    pen.clear(area, ThemeBackground::Canvas);
     match model.layout_for(area, view) {
         None => error_pages::draw_too_small(&mut pen, area, view.host.can.pause),
         Some(frame) => draw_screen(&mut pen, model, view, frame),
@@ -72,11 +72,11 @@ fn draw_screen(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Scre
     } else {
         (model.screen_spec().draw)(pen, model, view, frame);
         // A screen may have drawn below its body.
-        pen.clear(frame.timeline, BackgroundRole::Canvas);
+        pen.clear(frame.timeline, ThemeBackground::Canvas);
         let is_focused = model.screen == Screen::Cluster && model.cluster.pane == ClusterPane::Timeline;
         timeline::draw(pen, &frame, view, model.cluster.event, is_focused);
     }
-    if matches!(view.clock, ClockMode::Rewound { .. }) {
+    if matches!(view.clock, ViewTimeMode::Rewound { .. }) {
         draw_past_marker(pen, frame);
     }
     draw_hints(pen, model, view, frame);
@@ -177,10 +177,10 @@ fn draw_headline(pen: &mut Pen<'_>, view: &ClusterView, frame: ScreenLayout) {
         .iter()
         .map(|(tone, text)| {
             let style = match tone {
-                TextEmphasis::Plain | TextEmphasis::Keys => theme.fg(ColorRole::Text),
-                TextEmphasis::Strong => theme.bold(ColorRole::Text),
-                TextEmphasis::Bad => theme.bold(ColorRole::Dead),
-                TextEmphasis::Waiting => theme.fg(ColorRole::Lag),
+                HeadlineTextTone::Plain | HeadlineTextTone::Keys => theme.fg(ColorRole::Text),
+                HeadlineTextTone::Strong => theme.bold(ColorRole::Text),
+                HeadlineTextTone::Bad => theme.bold(ColorRole::Dead),
+                HeadlineTextTone::Waiting => theme.fg(ColorRole::Lag),
             };
             styled(text.as_str(), style)
         })
@@ -240,7 +240,7 @@ fn draw_ledger(pen: &mut Pen<'_>, view: &ClusterView, frame: ScreenLayout, y: u1
 }
 
 fn draw_hints(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
-    pen.clear(Rect { y: frame.hints, height: 1, ..frame.area }, BackgroundRole::Raised);
+    pen.clear(Rect { y: frame.hints, height: 1, ..frame.area }, ThemeBackground::Raised);
     if let Some(shown) = model.pressed_key.filter(|_| model.pending_confirm.is_none()) {
         return draw_pressed_key(pen, shown, frame);
     }

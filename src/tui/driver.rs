@@ -13,7 +13,7 @@ use crate::theme::Theme;
 use crate::update::update;
 use crate::{commands, screenshot};
 use kafkarium_observer::view::{
-    ClockMode, ConsoleBackend, LessonAction, SqlQueryState, TailId, ViewRequest, ViewUpdateKind,
+    ConsoleBackend, LessonAction, SqlQueryState, TailId, ViewRequest, ViewTimeMode, ViewUpdateKind,
 };
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
@@ -173,7 +173,7 @@ impl ConsoleModelDriver {
 
     /// Changes that do not come from the cluster: flashes and the clock. There are none while time is paused.
     fn pending_animation(&self, now: Duration) -> ViewUpdateKind {
-        let live = matches!(self.model.view.clock, ClockMode::Live { .. });
+        let live = matches!(self.model.view.clock, ViewTimeMode::Live { .. });
         let flashes = self.event_at.is_some_and(|at| now < at + FLASH_TIME) && !self.model.theme.reduced_motion;
         let clock = self.drawn_at.is_none_or(|at| now >= at + CLOCK_FRAME_TIME);
         if live && (flashes || clock) { ViewUpdateKind::Progress } else { ViewUpdateKind::Nothing }

@@ -12,9 +12,9 @@ use super::model::Model;
 use super::numbers::{format_cluster_time, format_count, pluralize};
 use super::pen::{Pen, StyledText, styled, styled_width, width};
 use super::screen::Screen;
-use super::theme::{BackgroundRole, ColorRole, Theme};
+use super::theme::{ColorRole, Theme, ThemeBackground};
 use super::{attached, glyphs};
-use kafkarium_observer::view::{ClockMode, ClusterView, LessonView, SimulationInfo};
+use kafkarium_observer::view::{ClusterView, LessonView, SimulationInfo, ViewTimeMode};
 use ratatui::layout::Rect;
 
 /// A tab: its screen, its first column, and its text.
@@ -29,21 +29,21 @@ fn clock_badge(view: &ClusterView) -> (String, ColorRole) {
     if view.host.world.is_some() && view.lesson.as_ref().is_some_and(LessonView::is_waiting) {
         return (format!(" {} WAITS FOR YOU ", glyphs::HALTED), ColorRole::Lag);
     }
-    if let (ClockMode::Live { .. }, Some(attached)) = (view.clock, &view.host.attached) {
+    if let (ViewTimeMode::Live { .. }, Some(attached)) = (view.clock, &view.host.attached) {
         // The data of an attached cluster is as old as its last response.
         return (format!(" {} {} ", glyphs::ALIVE, attached::format_response_age(attached)), ColorRole::Sync);
     }
     match view.clock {
-        ClockMode::Live { speed_permille: 1_000 } => (format!(" {} LIVE ", glyphs::ALIVE), ColorRole::Sync),
-        ClockMode::Live { speed_permille } => {
+        ViewTimeMode::Live { speed_permille: 1_000 } => (format!(" {} LIVE ", glyphs::ALIVE), ColorRole::Sync),
+        ViewTimeMode::Live { speed_permille } => {
             let speed = f64::from(speed_permille) / 1_000.0;
             (format!(" {} LIVE ×{speed} ", glyphs::ALIVE), ColorRole::Sync)
         }
-        ClockMode::Paused { stale_ms: None } => (format!(" {} PAUSED ", glyphs::HALTED), ColorRole::Lag),
-        ClockMode::Paused { stale_ms: Some(stale) } => {
+        ViewTimeMode::Paused { stale_ms: None } => (format!(" {} PAUSED ", glyphs::HALTED), ColorRole::Lag),
+        ViewTimeMode::Paused { stale_ms: Some(stale) } => {
             (format!(" {} STALE {} s ", glyphs::HALTED, stale / 1_000), ColorRole::Lag)
         }
-        ClockMode::Rewound { behind_ms } => {
+        ViewTimeMode::Rewound { behind_ms } => {
             let behind = format!("{}.{} s", behind_ms / 1_000, behind_ms % 1_000 / 100);
             (format!(" {} REWOUND T−{behind} ", glyphs::REWOUND), ColorRole::Lead)
         }
@@ -117,7 +117,7 @@ pub fn tab_key_at(model: &Model, view: &ClusterView, frame: ScreenLayout, (x, y)
 pub fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let theme = pen.theme;
     let (x, y, end) = (frame.area.x, frame.header, frame.area.right());
-    pen.set_background(Rect { y, height: 1, ..frame.area }, BackgroundRole::Raised);
+    pen.set_background(Rect { y, height: 1, ..frame.area }, ThemeBackground::Raised);
     if frame.width == WidthBreakpoint::Narrow {
         pen.draw_text(x + 1, y, 4, "kfk", theme.bold(ColorRole::Text));
     } else {

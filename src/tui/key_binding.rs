@@ -6,7 +6,7 @@
 
 use super::model::Model;
 use super::msg::Cmd;
-use kafkarium_observer::view::{ClockMode, ClusterView, HostInfo};
+use kafkarium_observer::view::{ClusterHostView, ClusterView, ViewTimeMode};
 
 /// What a key does.
 pub type KeyAction = fn(&mut Model) -> Vec<Cmd>;
@@ -26,7 +26,7 @@ pub enum HelpSection {
 
 /// What a binding needs of the host to be offered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum RequiredCapability {
+pub enum KeyBindingRequirement {
     Nothing,
     /// A cluster, not only a recording.
     Cluster,
@@ -54,24 +54,24 @@ pub enum RequiredCapability {
     Sql,
 }
 
-impl RequiredCapability {
+impl KeyBindingRequirement {
     /// Whether the host can do it.
-    pub(crate) fn is_available(self, host: &HostInfo) -> bool {
+    pub(crate) fn is_available(self, host: &ClusterHostView) -> bool {
         let can = host.can;
         match self {
-            RequiredCapability::Nothing => true,
-            RequiredCapability::Cluster => !host.is_replay(),
-            RequiredCapability::Change => host.may_change_cluster(),
-            RequiredCapability::Pause => can.pause,
-            RequiredCapability::Slow => can.slow,
-            RequiredCapability::Step => can.step,
-            RequiredCapability::Rewind => can.rewind,
-            RequiredCapability::Past => can.rewind || can.recall,
-            RequiredCapability::Frames => can.step || can.recall,
-            RequiredCapability::Faults => can.faults,
-            RequiredCapability::Demo => can.demo,
-            RequiredCapability::Refresh => can.refresh,
-            RequiredCapability::Sql => can.sql,
+            KeyBindingRequirement::Nothing => true,
+            KeyBindingRequirement::Cluster => !host.is_replay(),
+            KeyBindingRequirement::Change => host.may_change_cluster(),
+            KeyBindingRequirement::Pause => can.pause,
+            KeyBindingRequirement::Slow => can.slow,
+            KeyBindingRequirement::Step => can.step,
+            KeyBindingRequirement::Rewind => can.rewind,
+            KeyBindingRequirement::Past => can.rewind || can.recall,
+            KeyBindingRequirement::Frames => can.step || can.recall,
+            KeyBindingRequirement::Faults => can.faults,
+            KeyBindingRequirement::Demo => can.demo,
+            KeyBindingRequirement::Refresh => can.refresh,
+            KeyBindingRequirement::Sql => can.sql,
         }
     }
 }
@@ -98,7 +98,7 @@ pub struct KeyBinding {
     pub action: Option<KeyAction>,
     /// Its section of the help.
     pub group: HelpSection,
-    pub requirement: RequiredCapability,
+    pub requirement: KeyBindingRequirement,
     /// Its entry in the hint row.
     pub hint: Option<KeyHint>,
     /// The commands of the language that it runs.
@@ -124,7 +124,7 @@ pub(crate) const fn help_only_binding(keys: &'static str, help: &'static str) ->
         help,
         action: None,
         group: HelpSection::Screen,
-        requirement: RequiredCapability::Nothing,
+        requirement: KeyBindingRequirement::Nothing,
         hint: None,
         commands: &[],
         is_present_only: false,
@@ -146,12 +146,12 @@ pub(crate) const fn hint_only_binding(
 /// Space in the hint row, with its effect on the clock.
 pub(crate) const fn pause_hint_binding(position: u8) -> KeyBinding {
     hint_only_binding("Space", position, |model| pause_key_hint(&model.view))
-        .with_requirement(RequiredCapability::Pause)
+        .with_requirement(KeyBindingRequirement::Pause)
 }
 
 impl KeyBinding {
     /// With what it needs of the host.
-    pub const fn with_requirement(self, requirement: RequiredCapability) -> KeyBinding {
+    pub const fn with_requirement(self, requirement: KeyBindingRequirement) -> KeyBinding {
         KeyBinding { requirement, ..self }
     }
 
@@ -205,7 +205,7 @@ pub struct ScreenKeymap(pub &'static [KeyBinding]);
 
 impl ScreenKeymap {
     /// The rows of the help: what each needs, its keys, and its text.
-    pub fn help_rows(self) -> impl Iterator<Item = (&'static RequiredCapability, &'static str, &'static str)> {
+    pub fn help_rows(self) -> impl Iterator<Item = (&'static KeyBindingRequirement, &'static str, &'static str)> {
         let is_listed = |row: &&KeyBinding| row.group != HelpSection::Unlisted && !row.help.is_empty();
         self.0.iter().filter(is_listed).map(|row| (&row.requirement, row.keys, row.help))
     }
@@ -223,5 +223,5 @@ impl ScreenKeymap {
 
 /// The effect of Space on the clock, in a word.
 pub fn pause_key_hint(view: &ClusterView) -> &'static str {
-    if matches!(view.clock, ClockMode::Live { .. }) { "pause" } else { "run" }
+    if matches!(view.clock, ViewTimeMode::Live { .. }) { "pause" } else { "run" }
 }

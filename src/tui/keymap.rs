@@ -7,7 +7,7 @@
 //!
 //! Not here: keys in text fields and dialogs (the last row of a dialog lists them).
 
-use super::key_binding::{HelpSection, KeyAction, KeyBinding, RequiredCapability, help_only_binding, key_binding};
+use super::key_binding::{HelpSection, KeyAction, KeyBinding, KeyBindingRequirement, help_only_binding, key_binding};
 use super::list::SelectionMove;
 use super::msg::Cmd;
 use super::screen::Screen;
@@ -22,7 +22,7 @@ const fn global_binding(keys: &'static str, help: &'static str, action: KeyActio
 const fn clock_binding(
     keys: &'static str,
     help: &'static str,
-    need: RequiredCapability,
+    need: KeyBindingRequirement,
     action: KeyAction,
 ) -> KeyBinding {
     key_binding(keys, help, action).with_requirement(need).in_help_section(HelpSection::Time)
@@ -39,7 +39,7 @@ const SHARED: &[KeyBinding] = &[
     global_binding("? F1", "this help", actions::open_help).with_commands(&["help"]),
     global_binding("w", "explain the headline or row", actions::open_explanation),
     help_only_binding("x", "all actions").in_help_section(HelpSection::Everywhere),
-    global_binding("r", "refresh", |_| vec![Cmd::Refresh]).with_requirement(RequiredCapability::Refresh),
+    global_binding("r", "refresh", |_| vec![Cmd::Refresh]).with_requirement(KeyBindingRequirement::Refresh),
     global_binding("y", "copy the bootstrap servers", actions::copy_bootstrap_servers).with_commands(&["copy"]),
     global_binding("Ctrl-S", "save a screenshot (SVG)", actions::take_screenshot).with_commands(&["screenshot"]),
     global_binding("P", "presenter mode", actions::toggle_presenter),
@@ -47,36 +47,38 @@ const SHARED: &[KeyBinding] = &[
     global_binding("Ctrl-C", "quit (twice: at once)", actions::quit).ignoring_min_size(),
     global_binding("Ctrl-Z", "suspend the console (fg)", |_| vec![Cmd::Suspend]),
     global_binding("H", "remove every fault", changes::heal_all)
-        .with_requirement(RequiredCapability::Faults)
+        .with_requirement(KeyBindingRequirement::Faults)
         .with_commands(&["heal"])
         .live_only(),
     global_binding("u", "undo the last fault", changes::undo_last_fault)
-        .with_requirement(RequiredCapability::Faults)
+        .with_requirement(KeyBindingRequirement::Faults)
         .with_commands(&["undo"])
         .live_only(),
     key_binding("Ctrl-L", "draw everything again", |_| vec![Cmd::Redraw]).in_help_section(HelpSection::Unlisted),
     key_binding("Ctrl-P", "every command", |model| actions::open_palette(model, ""))
         .in_help_section(HelpSection::Unlisted),
-    clock_binding("Space", "pause, run", RequiredCapability::Pause, time::toggle_pause)
+    clock_binding("Space", "pause, run", KeyBindingRequirement::Pause, time::toggle_pause)
         .with_commands(&["pause", "run"])
         .ignoring_min_size(),
-    clock_binding(".", "a step forward", RequiredCapability::Frames, time::step).with_commands(&["step"]),
-    clock_binding(",", "a step back", RequiredCapability::Frames, time::step_back),
-    clock_binding("[", "a second back", RequiredCapability::Past, time::seek_second_back).with_commands(&["rewind"]),
-    clock_binding("]", "a second forward", RequiredCapability::Past, time::seek_second_forward),
-    clock_binding("B", "start a new history here", RequiredCapability::Rewind, time::branch_history)
+    clock_binding(".", "a step forward", KeyBindingRequirement::Frames, time::step).with_commands(&["step"]),
+    clock_binding(",", "a step back", KeyBindingRequirement::Frames, time::step_back),
+    clock_binding("[", "a second back", KeyBindingRequirement::Past, time::seek_second_back).with_commands(&["rewind"]),
+    clock_binding("]", "a second forward", KeyBindingRequirement::Past, time::seek_second_forward),
+    clock_binding("B", "start a new history here", KeyBindingRequirement::Rewind, time::branch_history)
         .with_commands(&["branch"]),
-    clock_binding("{", "previous event", RequiredCapability::Nothing, |model| time::go_to_adjacent_event(model, false)),
-    clock_binding("}", "next event", RequiredCapability::Nothing, |model| time::go_to_adjacent_event(model, true)),
-    clock_binding("-", "slower", RequiredCapability::Slow, |model| time::change_speed(model, false)).live_only(),
-    clock_binding("=", "faster", RequiredCapability::Slow, |model| time::change_speed(model, true)).live_only(),
-    clock_binding("+", "faster", RequiredCapability::Slow, |model| time::change_speed(model, true))
+    clock_binding("{", "previous event", KeyBindingRequirement::Nothing, |model| {
+        time::go_to_adjacent_event(model, false)
+    }),
+    clock_binding("}", "next event", KeyBindingRequirement::Nothing, |model| time::go_to_adjacent_event(model, true)),
+    clock_binding("-", "slower", KeyBindingRequirement::Slow, |model| time::change_speed(model, false)).live_only(),
+    clock_binding("=", "faster", KeyBindingRequirement::Slow, |model| time::change_speed(model, true)).live_only(),
+    clock_binding("+", "faster", KeyBindingRequirement::Slow, |model| time::change_speed(model, true))
         .live_only()
         .in_help_section(HelpSection::Unlisted),
-    clock_binding("End", "return to the present", RequiredCapability::Nothing, time::go_to_present_or_end),
-    clock_binding("'", "go to the message or mark", RequiredCapability::Nothing, actions::go_to_toast_target),
-    clock_binding("m", "mark this time", RequiredCapability::Past, time::add_bookmark),
-    clock_binding("Z", "length of the timeline", RequiredCapability::Nothing, time::cycle_timeline_span),
+    clock_binding("End", "return to the present", KeyBindingRequirement::Nothing, time::go_to_present_or_end),
+    clock_binding("'", "go to the message or mark", KeyBindingRequirement::Nothing, time::go_to_toast_target),
+    clock_binding("m", "mark this time", KeyBindingRequirement::Past, time::add_bookmark),
+    clock_binding("Z", "length of the timeline", KeyBindingRequirement::Nothing, time::cycle_timeline_span),
 ];
 
 /// All keys that every screen shares; those that open a screen come first.
@@ -107,47 +109,47 @@ const MOVES: [(&str, SelectionMove); 8] = [
 
 /// Kills the selected broker.
 pub const KILL: KeyBinding = key_binding("K", "kill −9", changes::kill_broker)
-    .with_requirement(RequiredCapability::Faults)
+    .with_requirement(KeyBindingRequirement::Faults)
     .with_commands(&["kill"])
     .live_only();
 /// Restarts it, or starts it.
 pub(crate) const RESTART: KeyBinding = key_binding("R", "restart, or start", changes::restart_broker)
-    .with_requirement(RequiredCapability::Faults)
+    .with_requirement(KeyBindingRequirement::Faults)
     .with_commands(&["restart", "start"])
     .live_only();
 /// Suspends or resumes it.
 pub(crate) const SUSPEND: KeyBinding = key_binding("S", "suspend, resume", changes::toggle_suspend)
-    .with_requirement(RequiredCapability::Faults)
+    .with_requirement(KeyBindingRequirement::Faults)
     .with_commands(&["suspend", "resume"])
     .live_only();
 /// Cuts its power.
 pub(crate) const POWER_LOSS: KeyBinding = key_binding("O", "power loss", changes::cut_broker_power)
-    .with_requirement(RequiredCapability::Faults)
+    .with_requirement(KeyBindingRequirement::Faults)
     .with_commands(&["powerloss"])
     .live_only();
 /// Opens the menu of its links to cut.
 pub(crate) const CUT: KeyBinding = key_binding("X", "cut a link, both ways", changes::open_cut_menu)
-    .with_requirement(RequiredCapability::Faults)
+    .with_requirement(KeyBindingRequirement::Faults)
     .with_commands(&["link cut"])
     .live_only();
 /// Opens the form of a record.
 pub(crate) const PRODUCE: KeyBinding = key_binding("p", "produce", actions::open_produce_form)
-    .with_requirement(RequiredCapability::Change)
+    .with_requirement(KeyBindingRequirement::Change)
     .with_commands(&["produce"])
     .live_only();
 /// Opens the form of a consumer.
 pub(crate) const CONSUME: KeyBinding = key_binding("c", "consume", actions::open_consume_form)
-    .with_requirement(RequiredCapability::Cluster)
+    .with_requirement(KeyBindingRequirement::Cluster)
     .with_commands(&["consume"])
     .live_only();
 /// Opens the form of a topic.
 pub(crate) const NEW_TOPIC: KeyBinding = key_binding("n", "new topic", actions::open_new_topic_form)
-    .with_requirement(RequiredCapability::Change)
+    .with_requirement(KeyBindingRequirement::Change)
     .with_commands(&["topic create"])
     .live_only();
 /// Deletes the topic of the selected partition.
 pub(crate) const DELETE_TOPIC: KeyBinding = key_binding("D", "delete the topic", changes::delete_topic)
-    .with_requirement(RequiredCapability::Change)
+    .with_requirement(KeyBindingRequirement::Change)
     .with_commands(&["topic delete"])
     .live_only();
 
@@ -214,7 +216,7 @@ pub(crate) fn key_for_command(name: &str) -> Option<&'static str> {
 mod tests {
     use super::*;
     use crate::screens::records;
-    use kafkarium_observer::view::{AttachedClusterStatus, HostCapabilities, HostInfo};
+    use kafkarium_observer::view::{AttachedClusterStatus, ClusterHostView, HostCapabilities};
     use std::collections::BTreeSet;
 
     fn tables() -> impl Iterator<Item = &'static ScreenSpec> {
@@ -266,14 +268,17 @@ mod tests {
 
     #[test]
     fn a_recording_offers_no_cluster_key_and_a_read_only_cluster_no_key_that_changes_it() {
-        let recording =
-            HostInfo { can: HostCapabilities { recall: true, ..HostCapabilities::default() }, ..HostInfo::default() };
+        let recording = ClusterHostView {
+            can: HostCapabilities { recall: true, ..HostCapabilities::default() },
+            ..ClusterHostView::default()
+        };
         let rows = tables().flat_map(|spec| spec.keys.0).chain(KEYMAP).filter(|row| row.is_present_only);
         let offered: Vec<_> =
             rows.filter(|row| row.requirement.is_available(&recording)).map(|row| (row.keys, row.help)).collect();
         assert_eq!(offered, []);
         let can = HostCapabilities { pause: true, recall: true, ..HostCapabilities::default() };
-        let read_only = HostInfo { can, attached: Some(AttachedClusterStatus::default()), ..HostInfo::default() };
+        let read_only =
+            ClusterHostView { can, attached: Some(AttachedClusterStatus::default()), ..ClusterHostView::default() };
         assert_eq!(
             [PRODUCE, NEW_TOPIC, DELETE_TOPIC, CONSUME].map(|row| row.requirement.is_available(&read_only)),
             [false, false, false, true]

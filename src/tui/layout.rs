@@ -161,7 +161,7 @@ impl ScreenLayout {
 
 /// One broker's column of the matrix.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct BrokerColumn {
+pub struct PartitionMatrixBrokerColumn {
     /// The index of the broker in [`kafkarium_observer::view::ClusterView::brokers`].
     pub index: usize,
     pub broker: BrokerId,
@@ -183,7 +183,7 @@ pub struct ClusterScreenLayout {
     /// Row of the legend.
     pub legend: Option<u16>,
     /// The columns that fit.
-    pub columns: Vec<BrokerColumn>,
+    pub columns: Vec<PartitionMatrixBrokerColumn>,
     /// Brokers that do not fit.
     pub hidden: usize,
     /// How a cell of the matrix is laid out.
@@ -200,7 +200,7 @@ pub struct ClusterScreenLayout {
 
 /// What a layout depends on besides the size.
 #[derive(Debug, Clone, Copy)]
-pub struct ClusterLayoutInput<'a> {
+pub struct ClusterScreenLayoutInput<'a> {
     pub brokers: &'a [BrokerCard],
     /// The broker of the selected column.
     pub selected_broker: Option<BrokerId>,
@@ -227,7 +227,7 @@ fn breakpoint_for_names(width: WidthBreakpoint, brokers: usize) -> WidthBreakpoi
 }
 
 impl ClusterScreenLayout {
-    pub fn new(frame: ScreenLayout, input: ClusterLayoutInput<'_>) -> ClusterScreenLayout {
+    pub fn new(frame: ScreenLayout, input: ClusterScreenLayoutInput<'_>) -> ClusterScreenLayout {
         let compact = input.dense || frame.height == HeightBreakpoint::Short;
         let head_rows = match frame.height {
             _ if compact => 2,
@@ -251,7 +251,7 @@ impl ClusterScreenLayout {
         let columns = shown
             .iter()
             .zip(0..)
-            .map(|(&index, position)| BrokerColumn {
+            .map(|(&index, position)| PartitionMatrixBrokerColumn {
                 index,
                 broker: input.brokers[index].id,
                 x: frame.area.x + left + position * stride,
@@ -309,19 +309,19 @@ impl ClusterScreenLayout {
     }
 
     /// The area of a column's card.
-    pub fn card_area(&self, column: &BrokerColumn) -> Rect {
+    pub fn card_area(&self, column: &PartitionMatrixBrokerColumn) -> Rect {
         Rect { x: column.x, y: self.cards_area.y, width: self.shape.width, height: self.cards_area.height }
     }
 
     /// The column at a cell of the screen.
-    pub fn column_at(&self, x: u16) -> Option<&BrokerColumn> {
+    pub fn column_at(&self, x: u16) -> Option<&PartitionMatrixBrokerColumn> {
         self.columns.iter().find(|column| (column.x..column.x + self.column_stride()).contains(&x))
     }
 }
 
 /// The brokers that get a column when not all fit, in the order of their ids: the selected one, dead and slow ones, the
 /// selected row's replicas, then the others.
-fn visible_brokers(input: ClusterLayoutInput<'_>, fit: usize) -> Vec<usize> {
+fn visible_brokers(input: ClusterScreenLayoutInput<'_>, fit: usize) -> Vec<usize> {
     let brokers = input.brokers;
     let mut order: Vec<usize> = (0..brokers.len()).collect();
     if brokers.len() > fit {

@@ -63,7 +63,7 @@ pub fn scroll_offset_for(first: usize, index: usize, rows: usize) -> usize {
 
 /// The visible items of a list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct VisibleRange {
+pub struct VisibleListRange {
     pub first: usize,
     pub count: usize,
     /// How many items follow: the row below the last item shows it.
@@ -72,16 +72,16 @@ pub struct VisibleRange {
 
 /// The visible items of `total` in `rows` rows: `index` is among them, and the first is as close to `first` as
 /// possible. If more follow, the last row counts them.
-pub fn visible_range(first: usize, index: usize, rows: usize, total: usize) -> VisibleRange {
+pub fn visible_range(first: usize, index: usize, rows: usize, total: usize) -> VisibleListRange {
     let from = scroll_offset_for(first, index, rows);
     if from + rows >= total || rows < 2 {
-        return VisibleRange { first: from, count: total.saturating_sub(from).min(rows), below: 0 };
+        return VisibleListRange { first: from, count: total.saturating_sub(from).min(rows), below: 0 };
     }
     let (from, count) = (scroll_offset_for(first, index, rows - 1), rows - 1);
     match total - from - count {
         // A single item that follows gets the row that would count it.
-        0 | 1 => VisibleRange { first: total - rows, count: rows, below: 0 },
-        below => VisibleRange { first: from, count, below },
+        0 | 1 => VisibleListRange { first: total - rows, count: rows, below: 0 },
+        below => VisibleListRange { first: from, count, below },
     }
 }
 
@@ -340,7 +340,7 @@ mod tests {
         for (rows, total) in [(1, 9), (2, 9), (5, 9), (9, 9), (20, 9), (4, 0)] {
             for index in 0..total.max(1) {
                 for first in 0..total.max(1) {
-                    let VisibleRange { first, count, below } = visible_range(first, index, rows, total);
+                    let VisibleListRange { first, count, below } = visible_range(first, index, rows, total);
                     let case = format!("{rows} of {total}, {index}: {first} {count} {below}");
                     assert!(total == 0 || (first..first + count).contains(&index), "{case}");
                     assert!(count + usize::from(below > 0) <= rows, "{case}");
@@ -348,7 +348,7 @@ mod tests {
                 }
             }
         }
-        assert_eq!(visible_range(0, 0, 5, 29), VisibleRange { first: 0, count: 4, below: 25 });
+        assert_eq!(visible_range(0, 0, 5, 29), VisibleListRange { first: 0, count: 4, below: 25 });
     }
 
     #[test]

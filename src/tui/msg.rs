@@ -4,8 +4,8 @@ use crate::input::{KeyEvent, MouseEvent};
 use crate::screen::Screen;
 use kafkarium_command::{CommandDoc, LineCompletion, ProduceFormInput, Reply};
 use kafkarium_observer::view::{
-    ClusterView, CommandReply, DeletionPreview, LessonAction, NewScramCredential, PredictedEffect, SqlQueryState,
-    TailRequest, TailStart, TailUpdate, TopicSummary,
+    ClusterView, ConsoleCommandReply, DeleteCommandPreview, LessonAction, NewScramCredential, PredictedEffect,
+    SqlQueryState, TailStart, TailUpdate, TopicSummary, TopicTailRequest,
 };
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -26,7 +26,7 @@ pub enum Msg {
     /// A new view of the cluster.
     View(Arc<ClusterView>),
     /// The reply to a command.
-    Reply(CommandReply),
+    Reply(ConsoleCommandReply),
     /// The response to [`Cmd::RequestForecast`].
     Forecast(CommandEffectPreview),
     /// The response to [`Cmd::Complete`].
@@ -71,7 +71,7 @@ pub struct CommandEffectPreview {
     /// The line that undoes it.
     pub undo: Option<String>,
     /// The request that an attached cluster would get.
-    pub preview: Option<DeletionPreview>,
+    pub preview: Option<DeleteCommandPreview>,
 }
 
 /// Every request of the console to the loop. It is data, so that a test can check the effect of a key.
@@ -95,7 +95,7 @@ pub enum Cmd {
     /// Read a topic in a dialog.
     OpenTail(String, TailStart),
     /// Read records for the messages screen.
-    Read(TailRequest),
+    Read(TopicTailRequest),
     /// Run an SQL query continuously; `None`: stop it.
     RunSql(Option<String>),
     /// Send a query for a screen: a line of the command language that changes nothing.

@@ -58,7 +58,7 @@ impl ColorRole {
 
 /// A surface to draw on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum BackgroundRole {
+pub enum ThemeBackground {
     /// The background of everything.
     Canvas,
     /// Bars and dialogs.
@@ -317,18 +317,18 @@ impl Theme {
     }
 
     /// A surface. Sets the background only (the selection is reversed in the mono theme).
-    pub fn bg(&self, background: BackgroundRole) -> Style {
+    pub fn bg(&self, background: ThemeBackground) -> Style {
         match (self.palette(), background) {
-            (Some(_), BackgroundRole::Canvas) if self.keep_background => Style::new().bg(Color::Reset),
+            (Some(_), ThemeBackground::Canvas) if self.keep_background => Style::new().bg(Color::Reset),
             (Some(palette), background) => Style::new().bg(rgb(palette.backgrounds[background as usize])),
-            (None, BackgroundRole::Selection) => Style::new().add_modifier(Modifier::REVERSED),
+            (None, ThemeBackground::Selection) => Style::new().add_modifier(Modifier::REVERSED),
             (None, _) => Style::new(),
         }
     }
 
     /// Greys out everything behind a dialog.
     pub(crate) fn grey_out(&self, buffer: &mut Buffer, area: ratatui::layout::Rect) {
-        let background = self.bg(BackgroundRole::Canvas);
+        let background = self.bg(ThemeBackground::Canvas);
         let style = match self.palette() {
             Some(palette) => background.fg(rgb(palette.greyed_out)),
             None => Style::new().add_modifier(Modifier::DIM),
@@ -483,7 +483,7 @@ mod tests {
         let theme = Theme::new(ThemeName::Dark).with_depth(ColorDepth::Ansi16);
         assert_eq!(to_ansi16(&DARK_ANSI16, theme.fg(ColorRole::Dead).fg.unwrap()), Color::LightRed);
         assert_eq!(to_ansi16(&DARK_ANSI16, theme.fg(ColorRole::DeadLow).fg.unwrap()), Color::Red);
-        assert_eq!(to_ansi16(&DARK_ANSI16, theme.bg(BackgroundRole::Selection).bg.unwrap()), Color::Blue);
+        assert_eq!(to_ansi16(&DARK_ANSI16, theme.bg(ThemeBackground::Selection).bg.unwrap()), Color::Blue);
         assert_eq!(to_ansi16(&DARK_ANSI16, theme.badge(ColorRole::Sync).fg.unwrap()), Color::Black);
         assert_eq!(to_ansi16(&DARK_ANSI16, Color::Reset), Color::Reset);
     }
@@ -501,7 +501,7 @@ mod tests {
         let colors_of = |name| {
             let theme = Theme::new(name).with_depth(ColorDepth::Ansi16);
             let mut buffer = Buffer::empty(ratatui::layout::Rect::new(0, 0, 14, 1));
-            let style = |role| theme.bg(BackgroundRole::Canvas).patch(theme.fg(role));
+            let style = |role| theme.bg(ThemeBackground::Canvas).patch(theme.fg(role));
             for (x, role) in (0..).zip(ROLES) {
                 buffer.set_string(x, 0, "x", style(role));
             }

@@ -4,12 +4,12 @@
 //!
 //! Not here: the output, and when reading ends.
 
-use crate::share_member::ShareGroupReader;
+use crate::share_member::WorkloadShareConsumer;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, ConsumerRecord, OffsetResetStrategy};
 use kafkarium_client::group::GroupConsumer;
-use kafkarium_client::member::assignor::PartitionAssignor;
-use kafkarium_client::member::{GroupProtocolChoice, MemberOptions, MembershipEvent};
-use kafkarium_client::{Client, ConsumerError, PollOutput, RequestResult};
+use kafkarium_client::member::assignor::ClientSideAssignor;
+use kafkarium_client::member::{GroupMemberClientEvent, GroupMembershipOptions, GroupProtocolChoice};
+use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput, ConsumerError};
 use kafkarium_command::{AcknowledgeTypeArg, AutoOffsetReset, ConsumeOptions, GroupMemberOptions, GroupProtocol};
 use std::hash::{BuildHasher, Hasher, RandomState};
 
@@ -37,7 +37,7 @@ pub enum AnyConsumer {
     /// Reads the partitions that its group assigns.
     Group(Box<GroupConsumer>),
     /// Reads in a share group.
-    Share(Box<ShareGroupReader>),
+    Share(Box<WorkloadShareConsumer>),
 }
 
 impl AnyConsumer {
@@ -47,7 +47,7 @@ impl AnyConsumer {
         let GroupMemberOptions { group, reset, instance_id, session_timeout, protocol } = &command.membership;
         let Some(group) = group else { return AnyConsumer::Standalone(Box::new(Consumer::new(&topics, options))) };
         if *protocol == GroupProtocol::Share {
-            return AnyConsumer::Share(Box::new(ShareGroupReader::new(
+            return AnyConsumer::Share(Box::new(WorkloadShareConsumer::new(
                 command,
                 group,
                 member_id(),
@@ -59,9 +59,9 @@ impl AnyConsumer {
             AutoOffsetReset::Latest => OffsetResetStrategy::Latest,
             AutoOffsetReset::None => OffsetResetStrategy::Fail,
         };
-        let defaults = MemberOptions::new(group, &topics);
+        let defaults = GroupMembershipOptions::new(group, &topics);
         let assignors = match protocol {
-            GroupProtocol::Cooperative => vec![PartitionAssignor::CooperativeSticky],
+            GroupProtocol::Cooperative => vec![ClientSideAssignor::CooperativeSticky],
             _ => defaults.assignors.clone(),
         };
         let protocol = match protocol {
@@ -69,7 +69,7 @@ impl AnyConsumer {
             _ => GroupProtocolChoice::Consumer { member_id: member_id() },
         };
         let session_timeout_ms = u32::try_from(session_timeout.as_millis()).unwrap_or(u32::MAX);
-        let member = MemberOptions {
+        let member = GroupMembershipOptions {
             protocol,
             assignors,
             instance_id: instance_id.clone(),
@@ -128,7 +128,7 @@ impl AnyConsumer {
     }
 
     /// What happened in its group since the last time.
-    pub fn take_events(&mut self) -> Vec<MembershipEvent> {
+    pub fn take_events(&mut self) -> Vec<GroupMemberClientEvent> {
         match self {
             AnyConsumer::Standalone(_) | AnyConsumer::Share(_) => Vec::new(),
             AnyConsumer::Group(consumer) => consumer.take_events(),
@@ -219,7 +219,7 @@ impl AnyConsumer {
 }
 
 impl Client for AnyConsumer {
-    fn poll(&mut self, now_ms: u64) -> PollOutput {
+    fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
         match self {
             AnyConsumer::Standalone(consumer) => consumer.poll(now_ms),
             AnyConsumer::Group(consumer) => consumer.poll(now_ms),
@@ -227,7 +227,7 @@ impl Client for AnyConsumer {
         }
     }
 
-    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
+    fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult) {
         match self {
             AnyConsumer::Standalone(consumer) => consumer.on_result(now_ms, call, result),
             AnyConsumer::Group(consumer) => consumer.on_result(now_ms, call, result),

@@ -1,13 +1,14 @@
 //! Commands about clients: the demo workload, background producers and consumers, and records that are written and read
 //! once. The replies are the same on every host.
 //!
-//! Not here: the clients (`Workload` on sockets, `sim/run/timeline/execute/clients.rs` in a simulated cluster).
+//! Not here: the clients (`WorkloadTasks` on sockets, `sim/run/timeline/execute/clients.rs` in a simulated cluster).
 
 use super::DEMO;
 use kafkarium_admin::reassignment::ReassignmentStateMachine;
 use kafkarium_command::values::RecordRate;
 use kafkarium_command::{
-    AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeCommand, ConsumeOptions, ProduceCommand, ProduceOptions, Reply,
+    AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeCommand, ConsumeOptions, ProduceCommand, ProduceCommandArgs,
+    Reply,
 };
 use serde_json::json;
 
@@ -41,11 +42,11 @@ pub trait WorkloadClients {
     /// Starts the demo workload; false if it runs already.
     fn start_demo(&mut self) -> bool;
     /// Starts a steady load; false if one of its name runs.
-    fn start_load(&mut self, produce: &ProduceOptions) -> bool;
+    fn start_load(&mut self, produce: &ProduceCommandArgs) -> bool;
     /// Ends the load with a name, or all. Returns a description of each.
     fn stop_loads(&mut self, name: Option<&str>) -> Vec<String>;
     /// Writes records and waits until they are acknowledged or given up.
-    fn produce_once(&mut self, produce: &ProduceOptions) -> Reply;
+    fn produce_once(&mut self, produce: &ProduceCommandArgs) -> Reply;
     /// Starts a background consumer in a group; false if one of its name runs.
     fn start_consumer(&mut self, options: &BackgroundConsumerSpec) -> bool;
     /// Lets the consumer with a name, or all, leave their groups. Returns their names.

@@ -9,7 +9,7 @@ use crate::any_consumer::AnyConsumer;
 use crate::{ClockSpeed, RecordPacer};
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, StartOffset};
 use kafkarium_client::metadata::INTERACTIVE_MAX_AGE_MS;
-use kafkarium_client::{Client, ConsumerErrorKind, PollOutput, RequestResult};
+use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput, ConsumerErrorKind};
 use kafkarium_command::values::RecordRate;
 use kafkarium_command::{AcknowledgeTypeArg, BackgroundConsumerSpec};
 use kafkarium_engine::time::Instant;
@@ -70,11 +70,11 @@ impl LedgerConsumer {
 }
 
 impl Client for LedgerConsumer {
-    fn poll(&mut self, now_ms: u64) -> PollOutput {
+    fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
         self.consumer.poll(now_ms)
     }
 
-    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
+    fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult) {
         self.consumer.on_result(now_ms, call, result);
     }
 }
@@ -187,11 +187,11 @@ impl RateLimitedConsumer {
 }
 
 impl Client for RateLimitedConsumer {
-    fn poll(&mut self, now_ms: u64) -> PollOutput {
+    fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
         self.consumer.poll(now_ms)
     }
 
-    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
+    fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult) {
         self.consumer.on_result(now_ms, call, result);
     }
 }

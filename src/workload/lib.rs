@@ -1,6 +1,6 @@
 //! Clients that the program runs itself: the demo workload, loads, single reads and writes, and live tails.
 //!
-//! They are state machines, which the simulator drives too. Only `tasks` ([`Workload`]) and [`transfer`] use sockets.
+//! They are state machines, which the simulator drives too. Only `tasks` ([`WorkloadTasks`]) and [`transfer`] use sockets.
 //! The [`ledger`](kafkarium_observer::ledger) tracks the records of loads.
 //!
 //! Invariants: the number of records in flight is bounded, so a cluster that is down does not fill the memory. A load waits for its consumers, so
@@ -37,7 +37,7 @@ pub use pacer::{ClockSpeed, RecordPacer};
 pub use source::LoadRecordSource;
 
 #[cfg(not(target_family = "wasm"))]
-pub use tasks::Workload;
+pub use tasks::WorkloadTasks;
 
 use kafkarium_command::Acks;
 use std::time::Duration;

@@ -10,7 +10,7 @@ use crate::{ClockSpeed, LoadRecordSource, RecordPacer, acks_number};
 use bytes::Bytes;
 use kafkarium_client::metadata::INTERACTIVE_MAX_AGE_MS;
 use kafkarium_client::producer::{Producer, ProducerOptions};
-use kafkarium_client::{Client, PollOutput, RequestResult};
+use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput};
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::ledger::{Ledger, LedgerTag, TAG_HEADER, WorkloadId};
 use std::collections::BTreeMap;
@@ -201,11 +201,11 @@ impl LoadProducer {
 }
 
 impl Client for LoadProducer {
-    fn poll(&mut self, now_ms: u64) -> PollOutput {
+    fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
         self.producer.poll(now_ms)
     }
 
-    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
+    fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult) {
         self.producer.on_result(now_ms, call, result);
     }
 }

@@ -12,9 +12,9 @@ use bytes::Bytes;
 use kafkarium_client::consumer::{ConsumerRecord, StartOffset};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::producer::{DeliveryError, Producer, ProducerOptions, ProducerRecord};
-use kafkarium_client::{Client, PollOutput, RequestResult};
+use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput};
 use kafkarium_command::values::ConsumeStartPosition;
-use kafkarium_command::{Acks, ConsumeOptions, DisplayRecord, ProduceFormInput, ProduceOptions, Reply};
+use kafkarium_command::{Acks, ConsumeOptions, DisplayRecord, ProduceCommandArgs, ProduceFormInput, Reply};
 use kafkarium_engine::time::Instant;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -32,7 +32,7 @@ fn expand_template(text: &str, number: u64) -> Bytes {
 }
 
 /// Record `number` of a command.
-pub fn generate_record(produce: &ProduceOptions, number: u64, timestamp_ms: i64) -> ProducerRecord {
+pub fn generate_record(produce: &ProduceCommandArgs, number: u64, timestamp_ms: i64) -> ProducerRecord {
     let mut value = match &produce.value {
         Some(value) => Some(expand_template(value, number)),
         None => (!produce.tombstone).then(|| Bytes::from(format!("record {number}"))),
@@ -67,13 +67,13 @@ pub struct ProduceJob {
 #[derive(Debug, Clone)]
 enum RecordTemplate {
     /// Generated from a command's options.
-    Generated(Box<ProduceOptions>),
+    Generated(Box<ProduceCommandArgs>),
     /// The same record each time.
     Fixed(Box<ProducerRecord>),
 }
 
 impl ProduceJob {
-    pub fn from_command(produce: &ProduceOptions) -> ProduceJob {
+    pub fn from_command(produce: &ProduceCommandArgs) -> ProduceJob {
         let (acks, count) = (produce.acks, produce.load.count.unwrap_or(1));
         let transaction = produce.open_transaction.clone();
         ProduceJob { acks, count, transaction, template: RecordTemplate::Generated(Box::new(produce.clone())) }
@@ -103,7 +103,7 @@ impl ProduceJob {
 
 /// The producer of a batch.
 #[derive(Debug, Clone)]
-enum ProducerKind {
+enum OneShotProducerKind {
     /// A producer like any other.
     Plain(Box<Producer>),
     /// One that leaves its transaction open.
@@ -114,7 +114,7 @@ enum ProducerKind {
 #[derive(Debug, Clone)]
 pub struct OneShotProducer {
     job: ProduceJob,
-    producer: ProducerKind,
+    producer: OneShotProducerKind,
     sent: u64,
     summary: ProduceSummary,
 }
@@ -128,8 +128,8 @@ impl OneShotProducer {
             ..ProducerOptions::default()
         };
         let producer = match &job.transaction {
-            Some(name) => ProducerKind::Hanging(Box::new(OpenTxnProducer::new(name))),
-            None => ProducerKind::Plain(Box::new(Producer::new(options))),
+            Some(name) => OneShotProducerKind::Hanging(Box::new(OpenTxnProducer::new(name))),
+            None => OneShotProducerKind::Plain(Box::new(Producer::new(options))),
         };
         OneShotProducer { job, producer, sent: 0, summary: ProduceSummary::default() }
     }
@@ -137,13 +137,13 @@ impl OneShotProducer {
     /// Gives the producer as many records as may be in flight.
     pub fn queue_records(&mut self, now_ms: u64, wall_ms: i64) {
         match &mut self.producer {
-            ProducerKind::Plain(producer) => {
+            OneShotProducerKind::Plain(producer) => {
                 while self.sent < self.job.count && (producer.pending_count() as u64) < IN_FLIGHT_MAX {
                     self.sent += 1;
                     producer.send(now_ms, self.job.generate_record(self.sent, wall_ms));
                 }
             }
-            ProducerKind::Hanging(hanging) => {
+            OneShotProducerKind::Hanging(hanging) => {
                 if self.sent == 0 {
                     self.sent = self.job.count;
                     hanging.begin(now_ms, (1..=self.sent).map(|number| self.job.generate_record(number, wall_ms)));
@@ -159,8 +159,8 @@ impl OneShotProducer {
     /// Why the first one that failed did.
     pub fn collect_deliveries(&mut self) -> Result<(), DeliveryError> {
         let producer = match &mut self.producer {
-            ProducerKind::Plain(producer) => producer,
-            ProducerKind::Hanging(hanging) => {
+            OneShotProducerKind::Plain(producer) => producer,
+            OneShotProducerKind::Hanging(hanging) => {
                 if let Some(partitions) = hanging.written_counts()? {
                     self.summary = ProduceSummary { count: self.sent, partitions };
                 }
@@ -181,8 +181,8 @@ impl OneShotProducer {
     /// What was written, once all of it is.
     pub fn summary(&self) -> Option<&ProduceSummary> {
         let is_written = match &self.producer {
-            ProducerKind::Plain(producer) => producer.pending_count() == 0,
-            ProducerKind::Hanging(_) => self.summary.count == self.job.count,
+            OneShotProducerKind::Plain(producer) => producer.pending_count() == 0,
+            OneShotProducerKind::Hanging(_) => self.summary.count == self.job.count,
         };
         (self.sent == self.job.count && is_written).then_some(&self.summary)
     }
@@ -191,18 +191,18 @@ impl OneShotProducer {
 impl OneShotProducer {
     fn client(&mut self) -> &mut dyn Client {
         match &mut self.producer {
-            ProducerKind::Plain(producer) => &mut **producer,
-            ProducerKind::Hanging(hanging) => &mut hanging.producer,
+            OneShotProducerKind::Plain(producer) => &mut **producer,
+            OneShotProducerKind::Hanging(hanging) => &mut hanging.producer,
         }
     }
 }
 
 impl Client for OneShotProducer {
-    fn poll(&mut self, now_ms: u64) -> PollOutput {
+    fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
         self.client().poll(now_ms)
     }
 
-    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
+    fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult) {
         self.client().on_result(now_ms, call, result);
     }
 }
@@ -341,11 +341,11 @@ impl OneShotConsumer {
 }
 
 impl Client for OneShotConsumer {
-    fn poll(&mut self, now_ms: u64) -> PollOutput {
+    fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
         self.reader.poll(now_ms)
     }
 
-    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
+    fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult) {
         self.reader.on_result(now_ms, call, result);
     }
 }
@@ -420,7 +420,7 @@ mod tests {
     use kafkarium_protocol::consumer_protocol::encode_assignment;
     use kafkarium_protocol::records::Record;
 
-    fn produce(line: &str) -> ProduceOptions {
+    fn produce(line: &str) -> ProduceCommandArgs {
         match parse_line(line).expect("a line of the language") {
             Command::Produce(ProduceCommand::Records(produce)) => produce,
             other => panic!("{other:?}"),
@@ -492,7 +492,7 @@ mod tests {
             for call in std::mem::take(&mut pending) {
                 match coordinator_response(&call.request) {
                     Some(response) if now_ms >= responds_from_ms(&call.request) => {
-                        reader.on_result(now_ms, call.id, RequestResult::Response(Box::new(response)));
+                        reader.on_result(now_ms, call.id, ClientRequestResult::Response(Box::new(response)));
                     }
                     _ => pending.push(call),
                 }

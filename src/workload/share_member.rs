@@ -9,7 +9,7 @@ use kafkarium_client::consumer::ConsumerRecord;
 use kafkarium_client::share::{
     AcknowledgeType, AcquiredOffsetRange, ShareAckStatus, ShareConsumer, ShareConsumerOptions,
 };
-use kafkarium_client::{Client, ConsumerError, PollOutput, RequestResult};
+use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput, ConsumerError};
 use kafkarium_command::{AcknowledgeTypeArg, ConsumeOptions};
 
 /// About how many records it gets at once (`max.poll.records`).
@@ -19,7 +19,7 @@ const REQUEST_TIMEOUT_MS: u64 = 30_000;
 
 /// A member of a share group that processes records in order and acknowledges each.
 #[derive(Debug, Clone)]
-pub struct ShareGroupReader {
+pub struct WorkloadShareConsumer {
     consumer: ShareConsumer,
     ack_type: AcknowledgeType,
     /// The records that it has acquired and not acknowledged.
@@ -28,9 +28,9 @@ pub struct ShareGroupReader {
     has_unconfirmed: bool,
 }
 
-impl ShareGroupReader {
+impl WorkloadShareConsumer {
     /// The member that a command describes.
-    pub fn new(command: &ConsumeOptions, group: &str, member_id: String, max_wait_ms: u32) -> ShareGroupReader {
+    pub fn new(command: &ConsumeOptions, group: &str, member_id: String, max_wait_ms: u32) -> WorkloadShareConsumer {
         let options = ShareConsumerOptions {
             group: group.to_owned(),
             member_id,
@@ -41,7 +41,7 @@ impl ShareGroupReader {
             keeps_records: true,
         };
         let consumer = ShareConsumer::new(options, 0);
-        ShareGroupReader { consumer, ack_type: AcknowledgeType::Accept, taken: Vec::new(), has_unconfirmed: false }
+        WorkloadShareConsumer { consumer, ack_type: AcknowledgeType::Accept, taken: Vec::new(), has_unconfirmed: false }
     }
 
     /// How it acknowledges records from now on.
@@ -111,14 +111,14 @@ impl ShareGroupReader {
     }
 }
 
-impl Client for ShareGroupReader {
-    fn poll(&mut self, now_ms: u64) -> PollOutput {
+impl Client for WorkloadShareConsumer {
+    fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
         let has_records = !self.consumer.unacknowledged_ranges().is_empty();
         self.consumer.set_fetch_paused(has_records);
         self.consumer.poll(now_ms)
     }
 
-    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
+    fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult) {
         self.consumer.on_result(now_ms, call, result);
     }
 }

@@ -9,7 +9,7 @@ use kafkarium_command::{ConsoleCommandOutcome, Reply, parse_line};
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_observer::view::{
     BrokerState, ClusterView, ConsoleBackend, GroupPartitionView, GroupsViewRequest, PartitionDetailRequest,
-    PartitionName, ReplicaStatus, SettingSource, TimelineEventKind, TopicsViewRequest, ViewRequest,
+    PartitionName, ReplicaStatus, TimelineEventKind, TopicConfigSourceView, TopicsViewRequest, ViewRequest,
 };
 use std::io::Write;
 use std::process::{Child, Command, Stdio};
@@ -95,7 +95,9 @@ fn summarize(view: &ClusterView) -> Vec<String> {
         ));
     }
     let detail = view.topics.iter().flat_map(|topics| &topics.detail);
-    for setting in detail.flat_map(|detail| &detail.settings).filter(|setting| setting.set_by == SettingSource::Topic) {
+    for setting in
+        detail.flat_map(|detail| &detail.settings).filter(|setting| setting.set_by == TopicConfigSourceView::Topic)
+    {
         lines.push(format!("  {} = {:?}", setting.name, setting.value));
     }
     lines.extend(view.quorum.iter().map(|quorum| format!("quorum epoch {}", quorum.epoch)));

@@ -7,7 +7,7 @@ use kafkarium_cluster::attached::{AttachOptions, AttachedBackend, AttachedCluste
 use kafkarium_cluster::data_dir::DataDir;
 use kafkarium_cluster::live::{LiveBackend, LiveCluster};
 use kafkarium_cluster::options::{ClusterOptions, DataDirLocation, Durability};
-use kafkarium_cluster::sim::backend::SimBackend;
+use kafkarium_cluster::sim::backend::SimConsoleBackend;
 use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::{Reply, parse_line};
@@ -343,7 +343,7 @@ fn all_interfaces_report_the_same_state() {
     let config = ConnectionConfig::plaintext(&cluster.bootstrap_servers(), "test").expect("addresses");
     let options = AttachOptions { config, name: "lab".to_owned(), requests_per_s: 1_000, may_change: false };
     let outside = AttachedCluster::start_observing(options).expect("threads");
-    let world = SimBackend::open(InteractiveSim::new(SimRun::interactive(1, 4), 1)).expect("a thread");
+    let world = SimConsoleBackend::open(InteractiveSim::new(SimRun::interactive(1, 4), 1)).expect("a thread");
     let mut targets = [
         ClusterUnderTest::new(
             "live",

@@ -2,7 +2,7 @@
 
 use crate::support::{ServerProcess, env_number, eventually, kafkarium_command};
 use kafkarium_net::config::ConnectionConfig;
-use kafkarium_sql::{QueryMonitor, RowSink, SqlSession, ValueRef};
+use kafkarium_sql::{RowSink, SqlQueryProgressHandle, SqlSession, ValueRef};
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
 use serde_json::json;
@@ -37,7 +37,7 @@ impl RowSink for RowCollector {
 
 fn open_session(server: &ServerProcess) -> SqlSession {
     let access = ConnectionConfig::plaintext(&server.bootstrap(), "test").expect("an address");
-    SqlSession::open(access, None, Arc::default(), Arc::new(QueryMonitor::default())).expect("a session")
+    SqlSession::open(access, None, Arc::default(), Arc::new(SqlQueryProgressHandle::default())).expect("a session")
 }
 
 /// What a query gives, and why it does not.
@@ -294,7 +294,7 @@ fn a_join_reads_each_topic_once() {
     produce(&server, "orders", &orders);
     produce(&server, "payments", &payments);
     let access = ConnectionConfig::plaintext(&server.bootstrap(), "test").expect("an address");
-    let progress = Arc::new(QueryMonitor::default());
+    let progress = Arc::new(SqlQueryProgressHandle::default());
     let mut session = SqlSession::open(access, None, Arc::default(), Arc::clone(&progress)).expect("a session");
     let integer =
         |numbers: &[i64]| numbers.iter().map(|number| format!("Integer({number})")).collect::<Vec<_>>().join(", ");

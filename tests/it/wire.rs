@@ -8,7 +8,7 @@ use crate::support;
 use bytes::{BufMut, Bytes, BytesMut};
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::batch::Batch;
-use kafkarium_protocol::codec::{self, DecodeError, RequestHeader, Response};
+use kafkarium_protocol::codec::{self, RequestDecodeError, RequestHeader, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::records::{BatchBuilder, Compression};
 use kafkarium_protocol::schema::{self, Field, FieldType, Schema};
@@ -243,7 +243,7 @@ fn random_frame(api: ApiKey, version: i16, is_request: bool, entropy: &[u8]) -> 
 }
 
 /// Decodes a frame, encodes what it was, decodes that: both have to be the same.
-fn round_trip(api: ApiKey, version: i16, is_request: bool, frame: Bytes) -> Result<(), DecodeError> {
+fn round_trip(api: ApiKey, version: i16, is_request: bool, frame: Bytes) -> Result<(), RequestDecodeError> {
     let header = RequestHeader { api, version, correlation_id: 7, client_id: Some("me".to_owned()), client_host: None };
     if is_request {
         let (read_header, read) = codec::decode_request(frame)?;
@@ -398,7 +398,7 @@ fn a_claim_of_two_thousand_million_topics_is_refused() {
     let mut frame = frame_header(ApiKey::Metadata, 0, true);
     frame.put_i32(i32::MAX);
     let (result, peak) = peak_bytes(|| codec::decode_request(frame.freeze()));
-    assert!(matches!(result, Err(DecodeError::Malformed { what: "Metadata", .. })), "{result:?}");
+    assert!(matches!(result, Err(RequestDecodeError::Malformed { what: "Metadata", .. })), "{result:?}");
     assert!(peak < 4096, "{peak} bytes held");
 }
 
@@ -410,7 +410,7 @@ fn a_request_of_nothing_but_elements_is_refused() {
     frame.put_i32(count);
     frame.put_bytes(0, usize::try_from(count).expect("fits") * 2);
     let (result, peak) = peak_bytes(|| codec::decode_request(frame.freeze()));
-    assert!(matches!(result, Err(DecodeError::Malformed { what: "Metadata", .. })), "{result:?}");
+    assert!(matches!(result, Err(RequestDecodeError::Malformed { what: "Metadata", .. })), "{result:?}");
     assert!(peak < 4096, "{peak} bytes held");
 }
 

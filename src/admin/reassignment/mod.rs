@@ -19,7 +19,7 @@ pub use reassigner::{ReassignmentOutcome, ReassignmentProgress, ReassignmentRunn
 
 use super::{AdminError, Transport, fetch_metadata, format_counted_noun, from_wire_id, partitions, with_retries};
 use kafka_protocol::messages::metadata_response::MetadataResponsePartition;
-use kafkarium_command::placement::{ClusterPlacement, PartitionPlacement, ReassignmentGoal, ReassignmentPlan};
+use kafkarium_command::placement::{ClusterReplicaPlacement, PartitionPlacement, ReassignmentGoal, ReassignmentPlan};
 use kafkarium_command::values::join_ids;
 use kafkarium_command::{Command, PartitionArg, ReassignCommand, Reply};
 use kafkarium_protocol::ids::BrokerId;
@@ -109,7 +109,7 @@ fn append_warnings((reply, reassigner): StartedReassignment) -> StartedReassignm
 }
 
 /// The current replicas of the cluster, without sizes.
-fn fetch_placement(transport: &mut dyn Transport) -> Result<ClusterPlacement, AdminError> {
+fn fetch_placement(transport: &mut dyn Transport) -> Result<ClusterReplicaPlacement, AdminError> {
     let mut leaving: BTreeMap<PartitionArg, Vec<BrokerId>> = BTreeMap::new();
     for topic in partitions::list_reassignments(transport)? {
         for part in topic.partitions {
@@ -140,7 +140,7 @@ fn fetch_placement(transport: &mut dyn Transport) -> Result<ClusterPlacement, Ad
     partitions.sort_by(|a, b| a.partition.cmp(&b.partition));
     let brokers = found.brokers.into_iter();
     let brokers = brokers.map(|broker| (from_wire_id(broker.node_id), broker.rack.map(|rack| rack.to_string())));
-    Ok(ClusterPlacement { brokers: brokers.collect(), partitions })
+    Ok(ClusterReplicaPlacement { brokers: brokers.collect(), partitions })
 }
 
 /// The moves for a command, with the sizes of the partitions if requested.
@@ -148,7 +148,7 @@ fn plan_moves(
     goal: &ReassignmentGoal<'_>,
     with_sizes: bool,
     transport: &mut dyn Transport,
-) -> Result<(ClusterPlacement, Vec<kafkarium_command::placement::PartitionMove>), AdminError> {
+) -> Result<(ClusterReplicaPlacement, Vec<kafkarium_command::placement::PartitionMove>), AdminError> {
     let layout = fetch_placement(transport)?;
     let mut moves = layout.plan_moves(goal).map_err(AdminError::new)?;
     if with_sizes {
@@ -192,7 +192,7 @@ pub fn fetch_stale_throttles_note(transport: &mut dyn Transport) -> Option<Strin
 }
 
 /// Elects preferred leaders, so that shares of leaders are equal, also after earlier moves without a reassigner.
-fn elect_preferred_leaders(layout: &ClusterPlacement, topics: &[String], transport: &mut dyn Transport) {
+fn elect_preferred_leaders(layout: &ClusterReplicaPlacement, topics: &[String], transport: &mut dyn Transport) {
     let is_misplaced = |held: &&PartitionPlacement| {
         let preferred = held.replicas.first();
         held.leader.is_some()
@@ -262,7 +262,7 @@ struct DrainOptions<'a> {
 impl DrainOptions<'_> {
     fn start(
         &self,
-        layout: &ClusterPlacement,
+        layout: &ClusterReplicaPlacement,
         plan: ReassignmentPlan,
         transport: &mut dyn Transport,
     ) -> Result<StartedReassignment, AdminError> {
@@ -293,7 +293,7 @@ impl DrainOptions<'_> {
     }
 
     /// Elects the preferred leaders of their partitions, which are other brokers now.
-    fn move_leaders_away(&self, layout: &ClusterPlacement, transport: &mut dyn Transport) {
+    fn move_leaders_away(&self, layout: &ClusterReplicaPlacement, transport: &mut dyn Transport) {
         let led =
             layout.partitions.iter().filter(|held| held.leader.is_some_and(|leader| self.brokers.contains(&leader)));
         let led: Vec<PartitionArg> = led.map(|held| held.partition.clone()).collect();

@@ -10,7 +10,7 @@ use super::super::partitions::{self, RejectedMoves};
 use super::super::runner::{AdminOperation, AdminRunner};
 use super::super::{AdminError, Transport, topics};
 use super::throttle::{self, AppliedThrottles, ThrottledMove};
-use kafkarium_client::{Client, PollOutput, RequestResult};
+use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput};
 use kafkarium_command::PartitionArg;
 use kafkarium_command::placement::ReassignmentPlan;
 use kafkarium_protocol::ids::BrokerId;
@@ -414,17 +414,17 @@ impl ReassignmentRunner {
 }
 
 impl Client for ReassignmentRunner {
-    fn poll(&mut self, now_ms: u64) -> PollOutput {
+    fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
         self.collect_result(now_ms);
         if self.is_done() {
-            return PollOutput::default();
+            return ClientStateMachineOutput::default();
         }
         if self.runner.is_none() && now_ms >= self.next_poll_ms {
             self.runner =
                 Some(AdminRunner::new(self.reassigner.clone(), self.last_request_id, now_ms + POLL_TIMEOUT_MS));
         }
         let Some(runner) = &mut self.runner else {
-            let mut output = PollOutput::default();
+            let mut output = ClientStateMachineOutput::default();
             output.wake_at(self.next_poll_ms);
             return output;
         };
@@ -436,7 +436,7 @@ impl Client for ReassignmentRunner {
         output
     }
 
-    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
+    fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult) {
         if let Some(runner) = &mut self.runner {
             runner.on_result(now_ms, call, result);
         }

@@ -11,8 +11,8 @@ use super::plan::{CopyPlan, TopicCopyPlan};
 use crate::cli::connection::ConnectionArgs;
 use crate::cli::exit::{CliError, CliResult};
 use crate::cli::output;
-use kafkarium_admin::topic_copy::{self, ClusterInfo, OffsetSpec};
-use kafkarium_client::copying::PartitionCopyTask;
+use kafkarium_admin::topic_copy::{self, OffsetSpec, TopicCopyClusterInfo};
+use kafkarium_client::copying::PartitionCopySpec;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::{Command, Reply, TopicCommand};
 use std::collections::{BTreeMap, BTreeSet};
@@ -73,7 +73,7 @@ impl CopySourceChanges {
 /// # Errors
 /// If some are gone, unless that is allowed: then the copy continues after them.
 pub fn check_gaps(
-    partitions: &mut BTreeMap<TopicPartition, PartitionCopyTask>,
+    partitions: &mut BTreeMap<TopicPartition, PartitionCopySpec>,
     allows_gaps: bool,
     from: &ConnectionArgs,
 ) -> Result<bool, CliError> {
@@ -177,7 +177,11 @@ impl Drop for CopySourceWatcher {
 }
 
 /// Whether the source has selected topics or partitions that the plan lacks.
-fn has_new_partitions(known: &[TopicCopyPlan], source: &ClusterInfo, is_selected: &dyn Fn(&str) -> bool) -> bool {
+fn has_new_partitions(
+    known: &[TopicCopyPlan],
+    source: &TopicCopyClusterInfo,
+    is_selected: &dyn Fn(&str) -> bool,
+) -> bool {
     // In one cluster the copies are among the topics.
     let is_same_cluster = known.iter().any(|topic| source.topics.contains_key(&topic.to) && topic.to != topic.from);
     source.topics.iter().filter(|(_, topic)| !topic.is_internal).any(|(name, topic)| {

@@ -10,7 +10,7 @@ use super::plan::CopyPlan;
 use crate::cli::connection::ConnectionArgs;
 use crate::cli::exit::CliError;
 use kafkarium_admin::groups::offsets;
-use kafkarium_client::copying::PartitionCopyTask;
+use kafkarium_client::copying::PartitionCopySpec;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::Reply;
 use std::collections::BTreeMap;
@@ -65,7 +65,7 @@ pub fn fetch_group_offsets(
 /// The offsets in the copy for offsets of the source.
 pub fn translate_offsets<'a>(
     committed: &Offsets,
-    partition_copy: impl Fn(&TopicPartition) -> Option<&'a PartitionCopyTask>,
+    partition_copy: impl Fn(&TopicPartition) -> Option<&'a PartitionCopySpec>,
 ) -> Offsets {
     let mapped = |(from, offset): (&TopicPartition, &i64)| {
         let partition_copy = partition_copy(from)?;
@@ -102,7 +102,7 @@ impl GroupOffsetSync {
     }
 
     /// Called by the copy: returns the offsets for the groups that the sync thread has requested.
-    pub fn translate_pending<'a>(&self, partition_copy: impl Fn(&TopicPartition) -> Option<&'a PartitionCopyTask>) {
+    pub fn translate_pending<'a>(&self, partition_copy: impl Fn(&TopicPartition) -> Option<&'a PartitionCopySpec>) {
         let mut slot = self.lock_state();
         if let OffsetTranslationState::Requested(groups) = &*slot {
             let translated =
@@ -159,9 +159,9 @@ impl GroupOffsetSync {
 }
 
 /// Ends the updates when the copy ends, for any reason.
-pub struct OffsetSyncGuard<'a>(pub Option<&'a GroupOffsetSync>);
+pub struct OffsetSyncStopGuard<'a>(pub Option<&'a GroupOffsetSync>);
 
-impl Drop for OffsetSyncGuard<'_> {
+impl Drop for OffsetSyncStopGuard<'_> {
     fn drop(&mut self) {
         self.0.iter().for_each(|sync| sync.close());
     }

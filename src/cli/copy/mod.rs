@@ -20,16 +20,16 @@ use super::output::{self, OutputFormat};
 use super::signals::register_shutdown_flag;
 use changes::{CopySourceChanges, CopySourceWatcher};
 use clap::Args;
-use groups::{GroupOffsetSync, OffsetSyncGuard, OffsetsByGroup};
+use groups::{GroupOffsetSync, OffsetSyncStopGuard, OffsetsByGroup};
 use kafkarium_admin::groups::offsets;
 use kafkarium_admin::topic_copy;
-use kafkarium_client::copying::{CopyCheckpoint, PartitionCopyTask, TopicCopier};
+use kafkarium_client::copying::{CopyCheckpoint, PartitionCopySpec, TopicCopier};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::Reply;
 use kafkarium_command::record_filter::{self, RecordFilter};
 use kafkarium_command::values::ConsumeStartPosition;
 use kafkarium_net::wall_ms;
-use kafkarium_workload::transfer::TransferOutcome;
+use kafkarium_workload::transfer::CopyOrResendOutcome;
 use kafkarium_workload::transfer::copy::{self, TopicCopyOptions, TopicCopyProgress};
 use lock::{CopyLock, fetch_stored_progress};
 use patterns::{NamePattern, TopicRenameRule};
@@ -162,7 +162,7 @@ impl CopyArgs {
         store_start_offsets(&plan, &progress, &lock, &clusters.to)?;
         let (copies, end) = self.copy_with_offset_sync(&plan, &filter, &groups, &clusters, lock)?;
         self.print_summary(&plan, &copies)?;
-        if end == TransferOutcome::Interrupted && !self.follow {
+        if end == CopyOrResendOutcome::Interrupted && !self.follow {
             return Err(CliError::failed("interrupted before the end: run the same command again to resume"));
         }
         // While it followed they have gone on.
@@ -216,7 +216,7 @@ impl CopyArgs {
         plan: &CopyPlan,
         groups: &OffsetsByGroup,
         clusters: &CopyClusters,
-    ) -> Result<BTreeMap<TopicPartition, PartitionCopyTask>, CliError> {
+    ) -> Result<BTreeMap<TopicPartition, PartitionCopySpec>, CliError> {
         let mut progress = plan.resolve_checkpoints(&fetch_stored_progress(plan, &clusters.to)?);
         let names: Vec<String> = plan.topics.iter().map(|topic| topic.to.clone()).collect();
         let settings = topic_copy::fetch_readable_configs(&names, &mut clusters.to.open_retrying_transport()?)
@@ -227,7 +227,7 @@ impl CopyArgs {
             pinned_offsets.sort();
             let bytes_max =
                 settings.get(&to.topic).map_or(topic.settings.max_message_bytes, |settings| settings.max_message_bytes);
-            let copy = PartitionCopyTask {
+            let copy = PartitionCopySpec {
                 to,
                 end: (!self.follow).then_some(plan.offset_ranges[from].1),
                 max_records: self.max.unwrap_or(u64::MAX),
@@ -252,7 +252,7 @@ impl CopyArgs {
         groups: &OffsetsByGroup,
         clusters: &CopyClusters,
         lock: CopyLock,
-    ) -> Result<(BTreeMap<TopicPartition, PartitionCopyTask>, TransferOutcome), CliError> {
+    ) -> Result<(BTreeMap<TopicPartition, PartitionCopySpec>, CopyOrResendOutcome), CliError> {
         let sync = (self.follow && !self.groups.is_empty()).then(GroupOffsetSync::default);
         std::thread::scope(|scope| {
             if let Some(sync) = &sync {
@@ -260,7 +260,7 @@ impl CopyArgs {
                     sync.run(|| groups::fetch_group_offsets(&self.groups, plan, &clusters.from, false), &clusters.to)
                 });
             }
-            let _ending = OffsetSyncGuard(sync.as_ref());
+            let _ending = OffsetSyncStopGuard(sync.as_ref());
             self.copy_with_retries((plan, filter, groups), clusters, lock, sync.as_ref())
         })
     }
@@ -272,7 +272,7 @@ impl CopyArgs {
         clusters: &CopyClusters,
         mut lock: CopyLock,
         sync: Option<&GroupOffsetSync>,
-    ) -> Result<(BTreeMap<TopicPartition, PartitionCopyTask>, TransferOutcome), CliError> {
+    ) -> Result<(BTreeMap<TopicPartition, PartitionCopySpec>, CopyOrResendOutcome), CliError> {
         let mut options = TopicCopyOptions {
             from: clusters.from.connection_config()?,
             to: clusters.to.connection_config()?,
@@ -285,7 +285,7 @@ impl CopyArgs {
         let runtime = new_runtime().map_err(CliError::internal)?;
         let starts: BTreeMap<TopicPartition, i64> =
             plan.partition_pairs().map(|(from, to, _)| (to, plan.offset_ranges[from].0)).collect();
-        let start = |copy: &PartitionCopyTask| starts.get(&copy.to).copied().unwrap_or(0);
+        let start = |copy: &PartitionCopySpec| starts.get(&copy.to).copied().unwrap_or(0);
         let (mut attempts, mut progress) = (0, CopyProgressPrinter::new());
         loop {
             options.transactional_id.clone_from(&lock.transactional_id);
@@ -298,27 +298,27 @@ impl CopyArgs {
             let end = runtime.block_on(copy::run(&options, &mut copier, &lock.topic_lock, &shutdown, &mut on_progress));
             output::clear_progress();
             match end {
-                TransferOutcome::Done | TransferOutcome::Interrupted => {
+                CopyOrResendOutcome::Done | CopyOrResendOutcome::Interrupted => {
                     let copies = copier.tasks().map(|(from, copy)| (from.clone(), copy.clone())).collect();
                     return Ok((copies, end));
                 }
-                TransferOutcome::Failed(reason) => {
+                CopyOrResendOutcome::Failed(reason) => {
                     return Err(resumable_error(&permissions::explain_missing_acl(plan, clusters, reason)));
                 }
-                TransferOutcome::Replaced if lock.topic_lock.is_held() => {
+                CopyOrResendOutcome::Replaced if lock.topic_lock.is_held() => {
                     return Err(resumable_error(&format!(
                         "another producer has the transactional id {}",
                         lock.transactional_id
                     )));
                 }
-                TransferOutcome::Aborted(reason) => {
+                CopyOrResendOutcome::Aborted(reason) => {
                     attempts = if offset_sum(&copier) == before { attempts + 1 } else { 1 };
                     if attempts > ATTEMPTS_MAX {
                         return Err(resumable_error(&format!("{reason}, {ATTEMPTS_MAX} times")));
                     }
                     std::thread::sleep(RETRY_BACKOFF);
                 }
-                TransferOutcome::Replaced => {}
+                CopyOrResendOutcome::Replaced => {}
             }
             // After a long suspension the lock has to be acquired again.
             lock = lock.renew(plan, &clusters.to)?;
@@ -326,7 +326,7 @@ impl CopyArgs {
     }
 
     /// Prints what was copied.
-    fn print_summary(&self, plan: &CopyPlan, copies: &BTreeMap<TopicPartition, PartitionCopyTask>) -> CliResult {
+    fn print_summary(&self, plan: &CopyPlan, copies: &BTreeMap<TopicPartition, PartitionCopySpec>) -> CliResult {
         if self.changes.needs_restart() {
             return Ok(());
         }
@@ -346,7 +346,7 @@ impl CopyArgs {
     fn commit_group_offsets(
         &self,
         groups: &OffsetsByGroup,
-        copies: &BTreeMap<TopicPartition, PartitionCopyTask>,
+        copies: &BTreeMap<TopicPartition, PartitionCopySpec>,
         to: &ConnectionArgs,
     ) -> CliResult {
         if self.changes.needs_restart() {

@@ -7,7 +7,7 @@ use super::patterns::NamePattern;
 use crate::cli::connection::ConnectionArgs;
 use crate::cli::exit::CliError;
 use crate::cli::output;
-use kafkarium_admin::topic_copy::{self, ClusterInfo, OffsetSpec, TopicConfigs};
+use kafkarium_admin::topic_copy::{self, OffsetSpec, TopicConfigs, TopicCopyClusterInfo};
 use kafkarium_client::copying::CopyCheckpoint;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::values::{ConsumeStartPosition, format_counted_noun};
@@ -188,7 +188,7 @@ impl CopyPlan {
 }
 
 /// The selected topics, in order.
-fn select_topics(copy: &CopyArgs, source: &ClusterInfo) -> Result<Vec<String>, CliError> {
+fn select_topics(copy: &CopyArgs, source: &TopicCopyClusterInfo) -> Result<Vec<String>, CliError> {
     if let Some(name) =
         copy.topics.iter().filter_map(NamePattern::as_literal).find(|name| !source.topics.contains_key(*name))
     {

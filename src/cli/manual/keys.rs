@@ -4,7 +4,7 @@
 
 use super::reference::escape_cell;
 use crate::cli::grouped_help::wrapping_options;
-use kafkarium_tui::key_binding::{HelpSection, RequiredCapability, ScreenKeymap};
+use kafkarium_tui::key_binding::{HelpSection, KeyBindingRequirement, ScreenKeymap};
 use kafkarium_tui::keymap::KEYMAP;
 use kafkarium_tui::overlays::help::pages;
 use std::fmt::Write as _;
@@ -78,9 +78,9 @@ fn write_table(text: &mut String, keys: Vec<String>) {
 }
 
 /// A key with its effect, as two cells.
-fn key_cells(requirement: RequiredCapability, key_label: &str, help: &str) -> String {
+fn key_cells(requirement: KeyBindingRequirement, key_label: &str, help: &str) -> String {
     let where_it_works = match requirement {
-        RequiredCapability::Step | RequiredCapability::Rewind => " (simulated clusters)",
+        KeyBindingRequirement::Step | KeyBindingRequirement::Rewind => " (simulated clusters)",
         _ => "",
     };
     format!("{} | {}{where_it_works}", format_keys(key_label), escape_cell(help))

@@ -126,7 +126,7 @@ struct OptionDocRow {
 
 /// An option with the program's commands that have it.
 #[derive(Debug)]
-struct SharedOptionRow {
+struct OptionReferenceRow {
     option: OptionDocRow,
     commands: Vec<String>,
 }
@@ -150,18 +150,18 @@ fn all_options(command: &Command, docs: &[CommandDoc]) -> Vec<OptionDocRow> {
 }
 
 /// The options that several commands have, by the headings of their groups.
-fn shared_options(commands: &[&Command], docs: &[CommandDoc]) -> Vec<(String, Vec<SharedOptionRow>)> {
-    let mut all: Vec<SharedOptionRow> = Vec::new();
+fn shared_options(commands: &[&Command], docs: &[CommandDoc]) -> Vec<(String, Vec<OptionReferenceRow>)> {
+    let mut all: Vec<OptionReferenceRow> = Vec::new();
     for command in commands.iter().filter(|command| !HELP_ONLY_COMMANDS.contains(&command.get_name())) {
         for option in all_options(command, docs) {
             let name = command.get_name().to_owned();
             match all.iter_mut().find(|row| row.option == option) {
                 Some(row) => row.commands.push(name),
-                None => all.push(SharedOptionRow { option, commands: vec![name] }),
+                None => all.push(OptionReferenceRow { option, commands: vec![name] }),
             }
         }
     }
-    let mut shared: Vec<(String, Vec<SharedOptionRow>)> = Vec::new();
+    let mut shared: Vec<(String, Vec<OptionReferenceRow>)> = Vec::new();
     for row in all.into_iter().filter(|row| row.commands.len() > 1 && !row.option.heading.is_empty()) {
         match shared.iter_mut().find(|(heading, _)| *heading == row.option.heading) {
             Some((_, rows)) => rows.push(row),
@@ -172,10 +172,10 @@ fn shared_options(commands: &[&Command], docs: &[CommandDoc]) -> Vec<(String, Ve
 }
 
 /// One of the program's commands as rows: what it does, with its shared options, then its own options and subcommands.
-fn program_command_rows(command: &Command, shared: &[(String, Vec<SharedOptionRow>)]) -> Vec<String> {
+fn program_command_rows(command: &Command, shared: &[(String, Vec<OptionReferenceRow>)]) -> Vec<String> {
     let name = command.get_name();
     let is_shared = |row: &OptionDocRow| shared.iter().any(|(_, rows)| rows.iter().any(|shared| shared.option == *row));
-    let has = |rows: &[SharedOptionRow]| rows.iter().any(|row| row.commands.iter().any(|command| command == name));
+    let has = |rows: &[OptionReferenceRow]| rows.iter().any(|row| row.commands.iter().any(|command| command == name));
     let groups: Vec<&str> = shared.iter().filter(|(_, rows)| has(rows)).map(|(title, _)| title.as_str()).collect();
     let summary = escape_cell(&about_text(command));
     let page = PAGES.iter().find(|(command, _)| *command == name);

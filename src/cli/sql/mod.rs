@@ -24,9 +24,9 @@ use kafkarium_cluster::control_socket::ControlSocketClient;
 use kafkarium_cluster::data_dir;
 use kafkarium_command::AutoOffsetReset;
 use kafkarium_command::values::format_counted_noun;
-use kafkarium_sql::decoding::CellDecoder;
+use kafkarium_sql::decoding::SqlValueDecoder;
 use kafkarium_sql::follow::StreamQueryProgress;
-use kafkarium_sql::{QueryError, QueryMonitor, RowSink, SqlSession};
+use kafkarium_sql::{QueryError, RowSink, SqlQueryProgressHandle, SqlSession};
 use kafkarium_text::saved_queries;
 use print::{CsvRowPrinter, JsonRowPrinter, TableRowPrinter};
 use progress::QueryProgressPrinter;
@@ -99,9 +99,9 @@ impl SqlArgs {
     /// Runs the statements.
     pub fn run(&self) -> CliResult {
         let sql = self.read_statements()?;
-        let monitor = Arc::new(QueryMonitor::new(register_shutdown_flag().map_err(CliError::internal)?));
+        let monitor = Arc::new(SqlQueryProgressHandle::new(register_shutdown_flag().map_err(CliError::internal)?));
         let config = self.cluster.connection_config()?;
-        let decoder = Arc::new(CellDecoder::new(self.schemas.build_schema_cache(&self.cluster)?));
+        let decoder = Arc::new(SqlValueDecoder::new(self.schemas.build_schema_cache(&self.cluster)?));
         let opened = SqlSession::open(config, self.db.as_deref(), Arc::clone(&decoder), Arc::clone(&monitor));
         let mut session = opened.map_err(CliError::failed)?;
         session.set_event_source(Arc::new(fetch_events));
@@ -204,7 +204,7 @@ fn fetch_events(cluster_id: Option<&str>) -> Result<Vec<Value>, String> {
 }
 
 /// Prints notes about a result.
-fn print_query_warnings(monitor: &QueryMonitor) {
+fn print_query_warnings(monitor: &SqlQueryProgressHandle) {
     if let (values, not_json @ 1..) = monitor.checked_and_non_json_counts() {
         let (is, them) = if not_json == 1 { ("is", "it") } else { ("are", "them") };
         let some = format_counted_noun(usize::try_from(not_json).unwrap_or(usize::MAX), "value");

@@ -9,7 +9,7 @@ use crate::cli::output;
 use kafkarium_command::values::format_counted_noun;
 use kafkarium_sql::cell::format_cell;
 use kafkarium_sql::{RowSink, ValueRef};
-use kafkarium_text::escape::{self, EscapingWriter};
+use kafkarium_text::escape::{self, TerminalSanitizingWriter};
 use std::io::{self, BufWriter, Stdout, Write};
 use unicode_width::UnicodeWidthStr;
 
@@ -19,7 +19,7 @@ const MEASURED_ROWS: usize = 1_000;
 /// Buffered standard output without the progress line.
 pub(super) struct SqlStdout<'a> {
     ticker: &'a QueryProgressPrinter,
-    stdout: BufWriter<EscapingWriter<Stdout>>,
+    stdout: BufWriter<TerminalSanitizingWriter<Stdout>>,
 }
 
 impl<'a> SqlStdout<'a> {

@@ -2,7 +2,7 @@
 
 use crate::cli::output;
 use crate::cli::progress::{format_eta, format_rate, reporting_interval};
-use kafkarium_sql::{QueryMonitor, QueryProgress};
+use kafkarium_sql::{QueryProgress, SqlQueryProgressHandle};
 use std::io::{self, IsTerminal};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, mpsc};
@@ -33,7 +33,7 @@ impl QueryProgressPrinter {
     ///
     /// # Errors
     /// If there is no thread for it.
-    pub fn start(monitor: Arc<QueryMonitor>) -> io::Result<QueryProgressPrinter> {
+    pub fn start(monitor: Arc<SqlQueryProgressHandle>) -> io::Result<QueryProgressPrinter> {
         let (stop, ended) = mpsc::channel();
         let is_suppressed = Arc::new(AtomicBool::new(false));
         let (suppressed, started_at) = (Arc::clone(&is_suppressed), Instant::now());

@@ -12,10 +12,10 @@ mod fetch_size;
 mod preferred_replica;
 pub mod validation;
 
-use crate::metadata::{MetadataCache, TopicPartition, to_topic_name};
+use crate::metadata::{ClientMetadataCache, TopicPartition, to_topic_name};
 use crate::producer::is_retriable;
 use crate::throttle::ThrottleDeadlines;
-use crate::{Client, ConsumerError, InFlightRequests, PollOutput, RequestResult, RequestTarget};
+use crate::{Client, ClientRequestResult, ClientStateMachineOutput, ConsumerError, InFlightRequests, RequestTarget};
 use fetch_size::AdaptiveFetchSize;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
@@ -24,7 +24,7 @@ use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::fetch::{FetchReply, FetchReplyPartition};
+use kafkarium_protocol::fetch::{ClientFetchResponse, FetchReplyPartition};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::records::{self, Record};
 use preferred_replica::PreferredReadReplica;
@@ -132,7 +132,7 @@ enum ConsumerRequestKind {
 
 /// The position in an assigned partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct PartitionFetchState {
+struct ConsumerPartitionFetchState {
     /// The next offset; `None` while it is being looked up.
     next: Option<i64>,
     /// The last known high watermark.
@@ -157,10 +157,10 @@ struct PartitionFetchState {
     empty_responses: u32,
 }
 
-impl PartitionFetchState {
-    fn new(start: StartOffset, assignment: u64) -> PartitionFetchState {
+impl ConsumerPartitionFetchState {
+    fn new(start: StartOffset, assignment: u64) -> ConsumerPartitionFetchState {
         let next = if let StartOffset::Offset(offset) = start { Some(offset) } else { None };
-        PartitionFetchState {
+        ConsumerPartitionFetchState {
             next,
             high_watermark: -1,
             stable_at_ms: None,
@@ -188,11 +188,11 @@ impl PartitionFetchState {
 pub struct Consumer {
     options: ConsumerOptions,
     topics: Vec<String>,
-    metadata: MetadataCache,
+    metadata: ClientMetadataCache,
     /// The partitions are assigned one by one, not by topic.
     is_manually_assigned: bool,
     assignment_count: u64,
-    positions: BTreeMap<TopicPartition, PartitionFetchState>,
+    positions: BTreeMap<TopicPartition, ConsumerPartitionFetchState>,
     calls: InFlightRequests<ConsumerRequestKind>,
     fetching_from: BTreeSet<BrokerId>,
     throttled: ThrottleDeadlines,
@@ -224,7 +224,7 @@ impl Consumer {
             sizer: AdaptiveFetchSize::new(options.max_bytes),
             options,
             topics: topics.to_vec(),
-            metadata: MetadataCache::default(),
+            metadata: ClientMetadataCache::default(),
             is_manually_assigned: false,
             assignment_count: 0,
             positions: BTreeMap::new(),
@@ -258,8 +258,9 @@ impl Consumer {
         }
         self.needs_metadata |= self.metadata.leader(&partition).is_none();
         self.assignment_count += 1;
-        let fresh = PartitionFetchState::new(start, self.assignment_count);
-        self.positions.insert(partition, PartitionFetchState { leader_epoch, newest_epoch: leader_epoch, ..fresh });
+        let fresh = ConsumerPartitionFetchState::new(start, self.assignment_count);
+        self.positions
+            .insert(partition, ConsumerPartitionFetchState { leader_epoch, newest_epoch: leader_epoch, ..fresh });
     }
 
     /// Revokes a partition. Drops its records that were fetched but not taken.
@@ -302,7 +303,8 @@ impl Consumer {
 
     /// Whether every partition was read up to its last known high watermark.
     pub fn is_at_end(&self) -> bool {
-        let at_end = |position: &PartitionFetchState| position.next.is_some_and(|next| next >= position.high_watermark);
+        let at_end =
+            |position: &ConsumerPartitionFetchState| position.next.is_some_and(|next| next >= position.high_watermark);
         !self.positions.is_empty()
             && self.positions.values().all(|position| at_end(position) && position.high_watermark >= 0)
     }
@@ -320,7 +322,7 @@ impl Consumer {
 
     fn send_request(
         &mut self,
-        output: &mut PollOutput,
+        output: &mut ClientStateMachineOutput,
         to: RequestTarget,
         request: Request,
         pending: ConsumerRequestKind,
@@ -373,14 +375,14 @@ impl Consumer {
                 if is_selected && !self.is_manually_assigned {
                     // A new partition of a known topic is read from its start, because all its records are new.
                     let start = if is_known { StartOffset::Earliest } else { self.options.start };
-                    self.positions.entry(partition).or_insert(PartitionFetchState::new(start, 0));
+                    self.positions.entry(partition).or_insert(ConsumerPartitionFetchState::new(start, 0));
                 }
             }
         }
     }
 
     /// Requests the start offsets from the leaders.
-    fn request_offsets(&mut self, now_ms: u64, output: &mut PollOutput) {
+    fn request_offsets(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
         let mut by_leader: BTreeMap<BrokerId, Vec<(TopicPartition, i64, i32)>> = BTreeMap::new();
         for (partition, position) in &mut self.positions {
             if position.next.is_some() || position.is_in_flight {
@@ -470,7 +472,7 @@ impl Consumer {
         }
     }
 
-    fn send_fetches(&mut self, now_ms: u64, output: &mut PollOutput) {
+    fn send_fetches(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
         let mut by_leader: BTreeMap<BrokerId, Vec<FetchTopic>> = BTreeMap::new();
         let mut requested: BTreeMap<BrokerId, BTreeMap<TopicPartition, i64>> = BTreeMap::new();
         let (first, max_bytes) = (self.sizer.rotation_start(), i32::try_from(self.sizer.limit()).unwrap_or(i32::MAX));
@@ -528,7 +530,7 @@ impl Consumer {
         }
     }
 
-    fn adapt_fetch_size(&mut self, latency_ms: u64, reply: &FetchReply) {
+    fn adapt_fetch_size(&mut self, latency_ms: u64, reply: &ClientFetchResponse) {
         let parts = reply.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |part| (topic, part)));
         let size = |part: &FetchReplyPartition| part.records.iter().map(Batch::size).sum::<usize>();
         let (mut bytes, mut served) = (0, None);
@@ -544,7 +546,7 @@ impl Consumer {
         now_ms: u64,
         from: BrokerId,
         requested: &BTreeMap<TopicPartition, i64>,
-        reply: FetchReply,
+        reply: ClientFetchResponse,
     ) {
         // The records of a throttled response are returned later.
         let is_empty = reply.throttle_time_ms == 0
@@ -690,8 +692,11 @@ impl Consumer {
 }
 
 impl Client for Consumer {
-    fn poll(&mut self, now_ms: u64) -> PollOutput {
-        let mut output = PollOutput { addresses: std::mem::take(&mut self.addresses), ..PollOutput::default() };
+    fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
+        let mut output = ClientStateMachineOutput {
+            addresses: std::mem::take(&mut self.addresses),
+            ..ClientStateMachineOutput::default()
+        };
         self.request_offsets(now_ms, &mut output);
         self.validate_positions(now_ms, &mut output);
         self.send_fetches(now_ms, &mut output);
@@ -700,7 +705,7 @@ impl Client for Consumer {
         if self.needs_metadata && !is_in_flight {
             if now_ms >= self.not_before_ms {
                 self.needs_metadata = false;
-                let request = MetadataCache::build_request(Some(&self.topics), false);
+                let request = ClientMetadataCache::build_request(Some(&self.topics), false);
                 let to = if std::mem::take(&mut self.has_stale_metadata) {
                     self.next_metadata_target()
                 } else {
@@ -714,23 +719,27 @@ impl Client for Consumer {
         output
     }
 
-    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
+    fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult) {
         let Some(pending) = self.calls.pending.remove(&call) else { return };
         match (pending, result) {
-            (ConsumerRequestKind::Metadata, RequestResult::Response(response)) => self.on_metadata(now_ms, &response),
-            (ConsumerRequestKind::Metadata, RequestResult::Failed(_)) => {
+            (ConsumerRequestKind::Metadata, ClientRequestResult::Response(response)) => {
+                self.on_metadata(now_ms, &response)
+            }
+            (ConsumerRequestKind::Metadata, ClientRequestResult::Failed(_)) => {
                 self.needs_metadata = true;
                 self.not_before_ms = now_ms + RETRY_BACKOFF_MS;
             }
             (ConsumerRequestKind::Offsets(partitions, assignments), result) => {
-                let response = if let RequestResult::Response(response) = &result { Some(&**response) } else { None };
+                let response =
+                    if let ClientRequestResult::Response(response) = &result { Some(&**response) } else { None };
                 self.on_list_offsets(now_ms, &partitions, assignments, response);
             }
             (ConsumerRequestKind::Validation(requested), result) => {
-                let response = if let RequestResult::Response(response) = &result { Some(&**response) } else { None };
+                let response =
+                    if let ClientRequestResult::Response(response) = &result { Some(&**response) } else { None };
                 self.on_epoch_end_offsets(now_ms, &requested, response);
             }
-            (ConsumerRequestKind::Fetch(leader, requested, sent_ms), RequestResult::Response(response)) => {
+            (ConsumerRequestKind::Fetch(leader, requested, sent_ms), ClientRequestResult::Response(response)) => {
                 self.fetching_from.remove(&leader);
                 self.throttled.on_response(now_ms, leader, &response);
                 if let Response::Fetch(reply) = *response {
@@ -738,7 +747,7 @@ impl Client for Consumer {
                     self.on_fetch_response(now_ms, leader, &requested, reply);
                 }
             }
-            (ConsumerRequestKind::Fetch(leader, ..), RequestResult::Failed(_)) => {
+            (ConsumerRequestKind::Fetch(leader, ..), ClientRequestResult::Failed(_)) => {
                 self.fetching_from.remove(&leader);
                 self.clear_preferred_replica(leader);
                 self.sizer.on_timeout();

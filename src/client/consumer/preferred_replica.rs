@@ -6,7 +6,7 @@
 //! the leader before it resets its position. The high watermark of a follower can be older than the leader's, so it
 //! never lowers the known one.
 
-use super::{Consumer, PartitionFetchState};
+use super::{Consumer, ConsumerPartitionFetchState};
 use crate::metadata::TopicPartition;
 use kafkarium_protocol::ids::BrokerId;
 
@@ -24,7 +24,7 @@ impl Consumer {
         &self,
         now_ms: u64,
         partition: &TopicPartition,
-        position: &PartitionFetchState,
+        position: &ConsumerPartitionFetchState,
     ) -> Option<BrokerId> {
         let is_good =
             |preferred: &PreferredReadReplica| now_ms < preferred.until_ms && self.brokers.contains(&preferred.broker);

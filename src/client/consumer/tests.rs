@@ -26,7 +26,7 @@ fn metadata(leader: i32, epoch: i32) -> Response {
 fn fetch_response(part: FetchReplyPartition) -> Response {
     let topic = FetchReplyTopic { name: "t".to_owned(), id: TopicId(uuid::Uuid::nil()), partitions: vec![part] };
     let (error, topics) = (ErrorCode::None, vec![topic]);
-    Response::Fetch(FetchReply { topics, ..FetchReply::from_error(error) })
+    Response::Fetch(ClientFetchResponse { topics, ..ClientFetchResponse::from_error(error) })
 }
 
 fn epoch_end(error: ErrorCode, epoch: i32, end_offset: i64) -> Response {
@@ -37,7 +37,7 @@ fn epoch_end(error: ErrorCode, epoch: i32, end_offset: i64) -> Response {
 }
 
 fn respond(consumer: &mut Consumer, now_ms: u64, call: &OutgoingRequest, response: Response) {
-    consumer.on_result(now_ms, call.id, RequestResult::Response(Box::new(response)));
+    consumer.on_result(now_ms, call.id, ClientRequestResult::Response(Box::new(response)));
 }
 
 /// The only request of a poll.
@@ -138,7 +138,7 @@ fn validation_is_retried_if_the_leader_does_not_know_its_epoch_yet() {
     consumer.on_result(
         later_ms,
         calls[0].id,
-        RequestResult::Failed(RequestError::connection_failed("connection reset")),
+        ClientRequestResult::Failed(RequestError::connection_failed("connection reset")),
     );
     assert_eq!(consumer.position(&partition()), Some((5, 1)));
 }
@@ -247,7 +247,7 @@ fn an_offset_that_a_follower_lacks_is_fetched_from_the_leader() {
 #[test]
 fn a_follower_that_dies_is_left_for_the_leader() {
     let (mut consumer, call) = consumer_with_read_replica(OffsetResetStrategy::Earliest);
-    consumer.on_result(0, call.id, RequestResult::Failed(RequestError::connection_failed("connection reset")));
+    consumer.on_result(0, call.id, ClientRequestResult::Failed(RequestError::connection_failed("connection reset")));
     let calls = consumer.poll(RETRY_BACKOFF_MS).requests;
     assert!(
         calls
@@ -278,7 +278,7 @@ fn leaders_that_fail_in_turn_do_not_delay_the_metadata() {
             consumer.on_result(
                 now_ms + late_ms,
                 call.id,
-                RequestResult::Failed(RequestError::connection_failed("connection refused")),
+                ClientRequestResult::Failed(RequestError::connection_failed("connection refused")),
             );
         }
     }

@@ -8,10 +8,10 @@
 //! Invariant: a consumer fetches from a leader only after the leader has returned the end offset of the last record's
 //! epoch, unless that epoch is unknown.
 
-use super::{Consumer, ConsumerRequestKind, OffsetResetStrategy, PartitionFetchState, RETRY_BACKOFF_MS};
+use super::{Consumer, ConsumerPartitionFetchState, ConsumerRequestKind, OffsetResetStrategy, RETRY_BACKOFF_MS};
 use crate::metadata::{TopicPartition, to_topic_name};
 use crate::producer::is_retriable;
-use crate::{ConsumerError, PollOutput, RequestTarget};
+use crate::{ClientStateMachineOutput, ConsumerError, RequestTarget};
 use kafka_protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
 use kafka_protocol::messages::offset_for_leader_epoch_response::{EpochEndOffset, OffsetForLeaderTopicResult};
 use kafka_protocol::messages::{BrokerId as WireBrokerId, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse};
@@ -36,7 +36,7 @@ pub(super) struct PositionValidation {
 
 impl PositionValidation {
     /// Whether the position and its assignment are unchanged.
-    fn matches(&self, position: &PartitionFetchState) -> bool {
+    fn matches(&self, position: &ConsumerPartitionFetchState) -> bool {
         position.assignment == self.assignment
             && position.next == Some(self.next)
             && position.leader_epoch == self.leader_epoch
@@ -45,7 +45,7 @@ impl PositionValidation {
 
 impl Consumer {
     /// Whether the known leader of a partition has the position in its log.
-    pub(super) fn is_position_valid(&self, partition: &TopicPartition, position: &PartitionFetchState) -> bool {
+    pub(super) fn is_position_valid(&self, partition: &TopicPartition, position: &ConsumerPartitionFetchState) -> bool {
         position.validated_with.is_some() && position.validated_with == self.current_leader(partition)
     }
 
@@ -54,9 +54,9 @@ impl Consumer {
     }
 
     /// Asks new leaders whether their logs contain the positions.
-    pub(super) fn validate_positions(&mut self, now_ms: u64, output: &mut PollOutput) {
+    pub(super) fn validate_positions(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
         let mut by_leader: BTreeMap<BrokerId, BTreeMap<TopicPartition, PositionValidation>> = BTreeMap::new();
-        let is_new = |(partition, position): &(&TopicPartition, &PartitionFetchState)| {
+        let is_new = |(partition, position): &(&TopicPartition, &ConsumerPartitionFetchState)| {
             !self.is_position_valid(partition, position)
         };
         let due: Vec<TopicPartition> = self.positions.iter().filter(is_new).map(|(one, _)| one.clone()).collect();

@@ -17,7 +17,7 @@ use crate::member::OffsetAndEpoch;
 use crate::metadata::TopicPartition;
 use kafkarium_protocol::batch::Batch;
 use offset_map::CopyOffsetMap;
-use packing::{CopyBatch, CopyBatchPacker, RecordPredicate};
+use packing::{CopyBatchPacker, RecordPredicate, TopicCopyBatch};
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 use std::str::FromStr;
@@ -90,7 +90,7 @@ impl FromStr for CopyCheckpoint {
 
 /// A partition to copy.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PartitionCopyTask {
+pub struct PartitionCopySpec {
     /// The partition of the copy.
     pub to: TopicPartition,
     /// The copy ends before this offset; `None`: it never ends.
@@ -104,7 +104,7 @@ pub struct PartitionCopyTask {
     pub progress: CopyCheckpoint,
 }
 
-impl PartitionCopyTask {
+impl PartitionCopySpec {
     /// Whether the copy is complete.
     pub fn is_done(&self) -> bool {
         self.end.is_some_and(|end| self.progress.next_offset >= end) || self.progress.copied >= self.max_records
@@ -114,7 +114,7 @@ impl PartitionCopyTask {
 /// The copy of a partition, with its buffered batches and its part of the current transaction.
 #[derive(Debug, Clone)]
 struct PartitionCopyState {
-    copy: PartitionCopyTask,
+    copy: PartitionCopySpec,
     /// Fetched batches that are not written yet.
     buffered: VecDeque<FetchedBatch>,
     /// The offset up to which everything was fetched.
@@ -139,8 +139,8 @@ pub struct TopicCopier {
 
 impl TopicCopier {
     /// Copies these partitions. The keys are the source partitions.
-    pub fn new(copies: BTreeMap<TopicPartition, PartitionCopyTask>) -> TopicCopier {
-        let to_state = |(from, copy): (TopicPartition, PartitionCopyTask)| {
+    pub fn new(copies: BTreeMap<TopicPartition, PartitionCopySpec>) -> TopicCopier {
+        let to_state = |(from, copy): (TopicPartition, PartitionCopySpec)| {
             let read_to = copy.progress.next_offset;
             (from, PartitionCopyState { copy, buffered: VecDeque::new(), read_to, in_flight: None })
         };
@@ -240,12 +240,12 @@ impl TopicCopier {
     }
 
     /// The copy of a partition, with its progress.
-    pub fn task(&self, from: &TopicPartition) -> Option<&PartitionCopyTask> {
+    pub fn task(&self, from: &TopicPartition) -> Option<&PartitionCopySpec> {
         self.partitions.get(from).map(|state| &state.copy)
     }
 
     /// All source partitions, each with its copy and progress.
-    pub fn tasks(&self) -> impl Iterator<Item = (&TopicPartition, &PartitionCopyTask)> {
+    pub fn tasks(&self) -> impl Iterator<Item = (&TopicPartition, &PartitionCopySpec)> {
         self.partitions.iter().map(|(from, state)| (from, &state.copy))
     }
 }
@@ -261,7 +261,7 @@ impl PartitionCopyState {
         bytes: usize,
         filter: Option<RecordPredicate>,
     ) -> Result<(Vec<Batch>, usize), String> {
-        let PartitionCopyTask { end, max_records, bytes_max, progress, .. } = &self.copy;
+        let PartitionCopySpec { end, max_records, bytes_max, progress, .. } = &self.copy;
         let end = end.unwrap_or(i64::MAX);
         let mut packer = CopyBatchPacker::new(filter, max_records - progress.copied, *bytes_max);
         let (mut next_offset, mut released) = (progress.next_offset, 0);
@@ -286,7 +286,7 @@ impl PartitionCopyState {
         let copied = progress.copied + packer.record_count();
         let after = CopyCheckpoint { next_offset, copied, ..progress.clone() };
         let (batches, sources) =
-            packer.finish()?.into_iter().map(|CopyBatch { batch, sources }| (batch, sources)).unzip();
+            packer.finish()?.into_iter().map(|TopicCopyBatch { batch, sources }| (batch, sources)).unzip();
         self.in_flight = Some(UncommittedCopyProgress { sources, after });
         Ok((batches, released))
     }

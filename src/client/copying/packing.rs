@@ -22,7 +22,7 @@ pub type RecordPredicate<'a> = &'a dyn Fn(&ConsumerRecord) -> bool;
 
 /// A batch to write, with the source of its records: first offset and count of each run.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct CopyBatch {
+pub struct TopicCopyBatch {
     pub batch: Batch,
     /// The runs.
     pub sources: Vec<(i64, i64)>,
@@ -44,7 +44,7 @@ pub struct CopyBatchPacker<'a> {
     remaining: u64,
     record_count: u64,
     open: Option<CopyBatchBuilder>,
-    packed: Vec<CopyBatch>,
+    packed: Vec<TopicCopyBatch>,
 }
 
 impl<'a> CopyBatchPacker<'a> {
@@ -70,7 +70,7 @@ impl<'a> CopyBatchPacker<'a> {
             && self.can_pass_through(&read.batch)
         {
             self.close_batch().map_err(|error| wrong(error.to_string()))?;
-            self.packed.push(CopyBatch { batch: read.batch.clone(), sources: vec![(header.base_offset, count)] });
+            self.packed.push(TopicCopyBatch { batch: read.batch.clone(), sources: vec![(header.base_offset, count)] });
             (self.remaining, self.record_count) =
                 (self.remaining - count.unsigned_abs(), self.record_count + count.unsigned_abs());
             return Ok(header.next_offset());
@@ -126,7 +126,7 @@ impl<'a> CopyBatchPacker<'a> {
 
     fn close_batch(&mut self) -> Result<(), records::BatchBodyError> {
         if let Some(CopyBatchBuilder { builder, sources, .. }) = self.open.take() {
-            self.packed.push(CopyBatch { batch: builder.build()?, sources });
+            self.packed.push(TopicCopyBatch { batch: builder.build()?, sources });
         }
         Ok(())
     }
@@ -145,7 +145,7 @@ impl<'a> CopyBatchPacker<'a> {
     ///
     /// # Errors
     /// If a codec refuses.
-    pub fn finish(mut self) -> Result<Vec<CopyBatch>, String> {
+    pub fn finish(mut self) -> Result<Vec<TopicCopyBatch>, String> {
         self.close_batch().map_err(|error| error.to_string())?;
         Ok(self.packed)
     }
@@ -177,8 +177,8 @@ mod tests {
         FetchedBatch { partition: TopicPartition::new("orders", 0), batch, from }
     }
 
-    fn offsets(packed: &[CopyBatch]) -> Vec<i64> {
-        let decode = |one: &CopyBatch| records::decode(&one.batch).expect("records");
+    fn offsets(packed: &[TopicCopyBatch]) -> Vec<i64> {
+        let decode = |one: &TopicCopyBatch| records::decode(&one.batch).expect("records");
         let records: Vec<Record> = packed.iter().flat_map(decode).collect();
         let named = |record: &Record| {
             let offset = std::str::from_utf8(record.key.as_deref().expect("a key")).expect("text").parse::<i64>();
@@ -241,7 +241,7 @@ mod tests {
             assert_eq!(packer.add(&read, 100), Ok(20));
             let packed = packer.finish().expect("packs");
             assert!(packed.len() > 3 && packed.iter().all(|one| one.batch.size() <= 4_000), "as the topic takes them");
-            for CopyBatch { batch, .. } in &packed {
+            for TopicCopyBatch { batch, .. } in &packed {
                 let header = batch.header;
                 assert_eq!(header.record_count, header.last_offset_delta + 1);
                 assert!(!header.is_log_append_time() && header.delete_horizon_ms().is_none());

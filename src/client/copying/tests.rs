@@ -9,9 +9,9 @@ fn source_partition() -> TopicPartition {
     TopicPartition::new("orders", 0)
 }
 
-fn partition_copy(end: Option<i64>, max_records: u64, marks: &[i64]) -> PartitionCopyTask {
+fn partition_copy(end: Option<i64>, max_records: u64, marks: &[i64]) -> PartitionCopySpec {
     let progress = CopyCheckpoint { source_topic_id: Uuid::from_u128(7), next_offset: 10, ..CopyCheckpoint::default() };
-    PartitionCopyTask {
+    PartitionCopySpec {
         to: TopicPartition::new("copy", 0),
         end,
         max_records,
@@ -58,7 +58,7 @@ fn the_committed_progress_matches_the_transaction_and_a_restart_resumes_there() 
 
     // Another process resumes; a batch reaches beyond the end.
     let mut next = TopicCopier::new(
-        [(source_partition(), PartitionCopyTask { progress: known, ..partition_copy(Some(60), u64::MAX, &[]) })].into(),
+        [(source_partition(), PartitionCopySpec { progress: known, ..partition_copy(Some(60), u64::MAX, &[]) })].into(),
     );
     next.add_fetched(vec![read(38..55, 41), read(55..70, 55)], |_| Some(70));
     assert_eq!(next.fully_fetched_partitions().collect::<Vec<_>>(), [&source_partition()]);

@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// An assignor, with its name in the protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum PartitionAssignor {
+pub enum ClientSideAssignor {
     /// Of each topic, a member gets partitions that follow one another.
     Range,
     /// Distributes the partitions of all topics in turn.
@@ -23,28 +23,28 @@ pub enum PartitionAssignor {
     CooperativeSticky,
 }
 
-impl PartitionAssignor {
+impl ClientSideAssignor {
     /// All of them.
-    pub const ALL: [PartitionAssignor; 3] =
-        [PartitionAssignor::Range, PartitionAssignor::RoundRobin, PartitionAssignor::CooperativeSticky];
+    pub const ALL: [ClientSideAssignor; 3] =
+        [ClientSideAssignor::Range, ClientSideAssignor::RoundRobin, ClientSideAssignor::CooperativeSticky];
 
     /// Its name on the wire.
     pub fn name(self) -> &'static str {
         match self {
-            PartitionAssignor::Range => "range",
-            PartitionAssignor::RoundRobin => "roundrobin",
-            PartitionAssignor::CooperativeSticky => "cooperative-sticky",
+            ClientSideAssignor::Range => "range",
+            ClientSideAssignor::RoundRobin => "roundrobin",
+            ClientSideAssignor::CooperativeSticky => "cooperative-sticky",
         }
     }
 
     /// The assignor with a name.
-    pub fn from_name(name: &str) -> Option<PartitionAssignor> {
-        PartitionAssignor::ALL.into_iter().find(|assignor| assignor.name() == name)
+    pub fn from_name(name: &str) -> Option<ClientSideAssignor> {
+        ClientSideAssignor::ALL.into_iter().find(|assignor| assignor.name() == name)
     }
 
     /// Whether members keep their partitions during a rebalance.
     pub fn is_cooperative(self) -> bool {
-        self == PartitionAssignor::CooperativeSticky
+        self == ClientSideAssignor::CooperativeSticky
     }
 
     /// Assigns the partitions of topics (with their numbers) to members. The result contains every member.
@@ -52,9 +52,9 @@ impl PartitionAssignor {
         let mut members: Vec<&MemberSubscription> = members.iter().collect();
         members.sort_by(|a, b| a.sort_key().cmp(&b.sort_key()));
         match self {
-            PartitionAssignor::Range => assign_range(&members, partitions),
-            PartitionAssignor::RoundRobin => assign_round_robin(&members, partitions),
-            PartitionAssignor::CooperativeSticky => assign_sticky(&members, partitions),
+            ClientSideAssignor::Range => assign_range(&members, partitions),
+            ClientSideAssignor::RoundRobin => assign_round_robin(&members, partitions),
+            ClientSideAssignor::CooperativeSticky => assign_sticky(&members, partitions),
         }
     }
 }
@@ -272,7 +272,7 @@ mod tests {
     #[test]
     fn range_gives_the_first_members_one_more_of_every_topic() {
         let members = [subscriber("b", &["t", "u"], &[], -1), subscriber("a", &["t", "u"], &[], -1)];
-        let shared = PartitionAssignor::Range.assign(&members, &counts(&[("t", 3), ("u", 3)]));
+        let shared = ClientSideAssignor::Range.assign(&members, &counts(&[("t", 3), ("u", 3)]));
         assert_eq!(names(&shared, "a"), ["t-0", "t-1", "u-0", "u-1"]);
         assert_eq!(names(&shared, "b"), ["t-2", "u-2"]);
     }
@@ -281,7 +281,7 @@ mod tests {
     fn static_members_come_first_by_their_instance() {
         let mut members = [subscriber("a", &["t"], &[], -1), subscriber("z", &["t"], &[], -1)];
         members[1].instance_id = Some("one".to_owned());
-        let shared = PartitionAssignor::Range.assign(&members, &counts(&[("t", 1)]));
+        let shared = ClientSideAssignor::Range.assign(&members, &counts(&[("t", 1)]));
         assert_eq!((names(&shared, "a").len(), names(&shared, "z").len()), (0, 1));
     }
 
@@ -293,7 +293,7 @@ mod tests {
             subscriber("c1", &["t0", "t1"], &[], -1),
             subscriber("c2", &["t0", "t1", "t2"], &[], -1),
         ];
-        let shared = PartitionAssignor::RoundRobin.assign(&members, &counts(&[("t0", 1), ("t1", 2), ("t2", 3)]));
+        let shared = ClientSideAssignor::RoundRobin.assign(&members, &counts(&[("t0", 1), ("t1", 2), ("t2", 3)]));
         assert_eq!(names(&shared, "c0"), ["t0-0"]);
         assert_eq!(names(&shared, "c1"), ["t1-0"]);
         assert_eq!(names(&shared, "c2"), ["t1-1", "t2-0", "t2-1", "t2-2"]);
@@ -303,17 +303,17 @@ mod tests {
     fn sticky_gives_a_newcomer_nothing_that_is_still_owned() {
         let owned = [("t", 0), ("t", 1), ("t", 2), ("t", 3)];
         let first = [subscriber("a", &["t"], &owned, 4), subscriber("b", &["t"], &[], -1)];
-        let shared = PartitionAssignor::CooperativeSticky.assign(&first, &counts(&[("t", 4)]));
+        let shared = ClientSideAssignor::CooperativeSticky.assign(&first, &counts(&[("t", 4)]));
         assert_eq!((names(&shared, "a"), names(&shared, "b").len()), (vec!["t-0".to_owned(), "t-1".to_owned()], 0));
         let then = [subscriber("a", &["t"], &owned[..2], 5), subscriber("b", &["t"], &[], 5)];
-        let shared = PartitionAssignor::CooperativeSticky.assign(&then, &counts(&[("t", 4)]));
+        let shared = ClientSideAssignor::CooperativeSticky.assign(&then, &counts(&[("t", 4)]));
         assert_eq!(names(&shared, "b"), ["t-2", "t-3"]);
     }
 
     #[test]
     fn the_newest_generation_wins_an_ownership_conflict() {
         let members = [subscriber("old", &["t"], &[("t", 0), ("t", 1)], 3), subscriber("new", &["t"], &[("t", 0)], 4)];
-        let shared = PartitionAssignor::CooperativeSticky.assign(&members, &counts(&[("t", 2)]));
+        let shared = ClientSideAssignor::CooperativeSticky.assign(&members, &counts(&[("t", 2)]));
         assert_eq!((names(&shared, "old"), names(&shared, "new")), (vec!["t-1".to_owned()], vec!["t-0".to_owned()]));
     }
 
@@ -356,7 +356,7 @@ mod tests {
                 if given(&last) == expected {
                     break;
                 }
-                let shared = PartitionAssignor::CooperativeSticky.assign(&members, &partitions);
+                let shared = ClientSideAssignor::CooperativeSticky.assign(&members, &partitions);
                 let mut owners: BTreeMap<&TopicPartition, &str> = BTreeMap::new();
                 for (member, given) in &shared {
                     for partition in given {

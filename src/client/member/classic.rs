@@ -8,11 +8,11 @@
 //!
 //! Not here: changes of the subscription.
 
-use super::assignor::{GroupAssignment, MemberSubscription, PartitionAssignor};
-use super::coordinator::GroupResponseStatus;
-use super::{GroupMember, MemberRequestKind, MembershipEvent, RETRY_BACKOFF_MS};
-use crate::metadata::{MetadataCache, TopicPartition};
-use crate::{ConsumerError, PollOutput, RequestTarget};
+use super::assignor::{ClientSideAssignor, GroupAssignment, MemberSubscription};
+use super::coordinator::CoordinatorResponseStatus;
+use super::{GroupMember, GroupMemberClientEvent, MemberRequestKind, RETRY_BACKOFF_MS};
+use crate::metadata::{ClientMetadataCache, TopicPartition};
+use crate::{ClientStateMachineOutput, ConsumerError, RequestTarget};
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use kafka_protocol::messages::leave_group_request::MemberIdentity;
 use kafka_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
@@ -54,7 +54,7 @@ enum ClassicMemberPhase {
 
 /// The topics and partition counts for which the leader computed the assignment.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct AssignmentTopics {
+struct LastAssignmentTopicMetadata {
     topics: Vec<String>,
     /// The partitions of existing topics; `None` as long as they are unknown, because the assignment is from before a
     /// restart.
@@ -64,11 +64,11 @@ struct AssignmentTopics {
 
 /// A member's state in the classic protocol.
 #[derive(Debug, Clone, Default)]
-pub(super) struct ClassicMemberState {
+pub(super) struct ClientClassicMemberState {
     phase: ClassicMemberPhase,
-    assignor: Option<PartitionAssignor>,
+    assignor: Option<ClientSideAssignor>,
     heartbeat_at_ms: u64,
-    watched: Option<AssignmentTopics>,
+    watched: Option<LastAssignmentTopicMetadata>,
     rejoin_reason: &'static str,
     /// It took over an assignment that may be the first half of a cooperative rebalance.
     must_assign: bool,
@@ -76,7 +76,7 @@ pub(super) struct ClassicMemberState {
 
 impl GroupMember {
     /// Sends the next request of the group protocol, if one is due.
-    pub(super) fn poll_classic(&mut self, now_ms: u64, output: &mut PollOutput) {
+    pub(super) fn poll_classic(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
         if let ClassicMemberPhase::Releasing { until_ms } = self.classic.phase
             && self.commit_before_revocation(now_ms, until_ms, output)
         {
@@ -95,7 +95,7 @@ impl GroupMember {
                     self.send_request(
                         output,
                         RequestTarget::Any,
-                        MetadataCache::build_request(Some(&topics), false),
+                        ClientMetadataCache::build_request(Some(&topics), false),
                         MemberRequestKind::Topics,
                     );
                 }
@@ -118,7 +118,7 @@ impl GroupMember {
 
     pub(super) fn send_unless_in_flight(
         &mut self,
-        output: &mut PollOutput,
+        output: &mut ClientStateMachineOutput,
         pending: MemberRequestKind,
         request: impl Fn(&GroupMember) -> Request,
     ) {
@@ -147,7 +147,7 @@ impl GroupMember {
             generation: self.generation,
         };
         let metadata = encode_subscription(&subscription);
-        let protocol = |assignor: &PartitionAssignor| {
+        let protocol = |assignor: &ClientSideAssignor| {
             JoinGroupRequestProtocol::default().with_name(to_str_bytes(assignor.name())).with_metadata(metadata.clone())
         };
         let milliseconds = |value: u32| i32::try_from(value).unwrap_or(i32::MAX);
@@ -175,7 +175,7 @@ impl GroupMember {
             self.member_id = response.member_id.to_string();
             return;
         }
-        if self.handle_response_status(now_ms, GroupResponseStatus::from_code(response.error_code)) {
+        if self.handle_response_status(now_ms, CoordinatorResponseStatus::from_code(response.error_code)) {
             self.member_id = response.member_id.to_string();
             self.generation = response.generation_id;
             self.begin_sync(&response);
@@ -184,7 +184,7 @@ impl GroupMember {
 
     fn begin_sync(&mut self, response: &JoinGroupResponse) {
         let name = response.protocol_name.as_deref().unwrap_or_default();
-        let Some(assignor) = PartitionAssignor::from_name(name) else {
+        let Some(assignor) = ClientSideAssignor::from_name(name) else {
             return self
                 .fail(ConsumerError::other(format!("{}: the assignor {name} is not known here", self.options.group)));
         };
@@ -207,8 +207,11 @@ impl GroupMember {
             // A static leader that has restarted: the group keeps its assignment, but a member has to watch the topics
             // (KIP-814).
             self.classic.phase = ClassicMemberPhase::Syncing(GroupAssignment::new());
-            self.classic.watched =
-                Some(AssignmentTopics { topics: subscribed_topics(&candidates), partitions: None, check_at_ms: 0 });
+            self.classic.watched = Some(LastAssignmentTopicMetadata {
+                topics: subscribed_topics(&candidates),
+                partitions: None,
+                check_at_ms: 0,
+            });
             // Before its restart it may have lost partitions of this generation without reporting it: then no member
             // has them, and no other would notice. A rebalance interrupts no member in the cooperative protocol.
             self.classic.must_assign = self.options.is_cooperative();
@@ -228,12 +231,12 @@ impl GroupMember {
         let ClassicMemberPhase::Assigning(candidates) = std::mem::take(&mut self.classic.phase) else { return };
         self.classic.phase = ClassicMemberPhase::Syncing(assignor.assign(&candidates, &partitions));
         let check_at_ms = now_ms + self.watch_interval_ms(&topics, &partitions);
-        self.classic.watched = Some(AssignmentTopics { topics, partitions: Some(partitions), check_at_ms });
+        self.classic.watched = Some(LastAssignmentTopicMetadata { topics, partitions: Some(partitions), check_at_ms });
     }
 
     /// The number of partitions of each existing topic.
     fn read_partition_counts(&mut self, topics: &[String], response: &Response) -> BTreeMap<String, i32> {
-        let mut metadata = MetadataCache::default();
+        let mut metadata = ClientMetadataCache::default();
         self.addresses.extend(metadata.update(response));
         let count = |topic: &String| i32::try_from(metadata.partitions(topic).len()).unwrap_or(i32::MAX);
         topics.iter().map(|topic| (topic.clone(), count(topic))).filter(|(_, count)| *count > 0).collect()
@@ -277,8 +280,8 @@ impl GroupMember {
             self.classic.phase = ClassicMemberPhase::Joining;
             return;
         };
-        let outcome = GroupResponseStatus::from_code(response.error_code);
-        if outcome != GroupResponseStatus::Success {
+        let outcome = CoordinatorResponseStatus::from_code(response.error_code);
+        if outcome != CoordinatorResponseStatus::Success {
             self.classic.phase = ClassicMemberPhase::Joining;
         }
         if !self.handle_response_status(now_ms, outcome) {
@@ -305,7 +308,7 @@ impl GroupMember {
         let added = assigned.difference(&self.owned).cloned();
         self.awaiting_offsets.extend(added);
         self.awaiting_offsets.retain(|partition| assigned.contains(partition));
-        self.events.push(MembershipEvent::Joined { generation: self.generation, partitions: assigned.len() });
+        self.events.push(GroupMemberClientEvent::Joined { generation: self.generation, partitions: assigned.len() });
         self.owned = assigned;
         if !revoked.is_empty() {
             self.owned.extend(revoked.iter().cloned());
@@ -354,7 +357,7 @@ impl GroupMember {
         self.classic.phase = ClassicMemberPhase::Joining;
     }
 
-    fn send_classic_heartbeat(&mut self, now_ms: u64, output: &mut PollOutput) {
+    fn send_classic_heartbeat(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
         if now_ms < self.classic.heartbeat_at_ms {
             return output.wake_at(self.classic.heartbeat_at_ms);
         }
@@ -376,14 +379,14 @@ impl GroupMember {
         }
         let Some(Response::Heartbeat(response)) = response else { return };
         self.classic.heartbeat_at_ms = now_ms + u64::from(self.options.heartbeat_interval_ms);
-        let outcome = GroupResponseStatus::from_code(response.error_code);
-        if outcome == GroupResponseStatus::Rejoin && self.classic.rejoin_reason.is_empty() {
+        let outcome = CoordinatorResponseStatus::from_code(response.error_code);
+        if outcome == CoordinatorResponseStatus::Rejoin && self.classic.rejoin_reason.is_empty() {
             self.classic.rejoin_reason = "the group is rebalancing";
         }
         self.handle_response_status(now_ms, outcome);
     }
 
-    fn poll_watched_topics(&mut self, now_ms: u64, output: &mut PollOutput) {
+    fn poll_watched_topics(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
         let Some(watched) = &self.classic.watched else { return };
         if now_ms < watched.check_at_ms {
             return output.wake_at(watched.check_at_ms);
@@ -399,7 +402,7 @@ impl GroupMember {
         }
         let pending = MemberRequestKind::Watch { generation: self.generation };
         if !self.has_in_flight(|other| *other == pending) {
-            let request = MetadataCache::build_request(Some(&watched.topics), false);
+            let request = ClientMetadataCache::build_request(Some(&watched.topics), false);
             self.send_request(output, RequestTarget::Any, request, pending);
         }
     }
@@ -412,8 +415,8 @@ impl GroupMember {
         }
         let Some(Response::DescribeGroups(response)) = response else { return };
         let (Some(group), Some(watched)) = (response.groups.first(), &mut self.classic.watched) else { return };
-        match GroupResponseStatus::from_code(group.error_code) {
-            GroupResponseStatus::Success if group.group_state.as_str() == STABLE => {
+        match CoordinatorResponseStatus::from_code(group.error_code) {
+            CoordinatorResponseStatus::Success if group.group_state.as_str() == STABLE => {
                 let assigned =
                     group.members.iter().filter_map(|member| decode_assignment(member.member_assignment.clone()));
                 let assigned: BTreeSet<(String, i32)> = assigned.flatten().collect();
@@ -423,8 +426,8 @@ impl GroupMember {
                 }
                 watched.partitions = Some(partitions);
             }
-            GroupResponseStatus::NotCoordinator => self.mark_coordinator_unknown(now_ms),
-            GroupResponseStatus::Fatal(_) => {
+            CoordinatorResponseStatus::NotCoordinator => self.mark_coordinator_unknown(now_ms),
+            CoordinatorResponseStatus::Fatal(_) => {
                 self.classic.rejoin_reason = "the leader came back and may not know what the others have";
                 self.rejoin(now_ms);
             }

@@ -4,7 +4,7 @@
 //! follows.
 
 use super::{GroupMember, MemberRequestKind, RETRY_BACKOFF_MS};
-use crate::{ConsumerError, PollOutput, RequestTarget};
+use crate::{ClientStateMachineOutput, ConsumerError, RequestTarget};
 use kafka_protocol::messages::{FindCoordinatorRequest, FindCoordinatorResponse};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::codec::{Request, Response};
@@ -13,7 +13,7 @@ use kafkarium_protocol::ids::BrokerId;
 
 /// The meaning of a coordinator's response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum GroupResponseStatus {
+pub(super) enum CoordinatorResponseStatus {
     /// It is done.
     Success,
     /// The coordinator is not ready: retry the request.
@@ -32,28 +32,28 @@ pub(super) enum GroupResponseStatus {
     Fatal(ErrorCode),
 }
 
-impl GroupResponseStatus {
-    pub(super) fn from_code(code: i16) -> GroupResponseStatus {
+impl CoordinatorResponseStatus {
+    pub(super) fn from_code(code: i16) -> CoordinatorResponseStatus {
         match ErrorCode::from_code(code) {
-            ErrorCode::None => GroupResponseStatus::Success,
-            ErrorCode::CoordinatorLoadInProgress | ErrorCode::UnstableOffsetCommit => GroupResponseStatus::Retry,
-            ErrorCode::StaleMemberEpoch => GroupResponseStatus::StaleEpoch,
+            ErrorCode::None => CoordinatorResponseStatus::Success,
+            ErrorCode::CoordinatorLoadInProgress | ErrorCode::UnstableOffsetCommit => CoordinatorResponseStatus::Retry,
+            ErrorCode::StaleMemberEpoch => CoordinatorResponseStatus::StaleEpoch,
             ErrorCode::NotCoordinator
             | ErrorCode::CoordinatorNotAvailable
             | ErrorCode::RequestTimedOut
-            | ErrorCode::NetworkException => GroupResponseStatus::NotCoordinator,
-            ErrorCode::RebalanceInProgress => GroupResponseStatus::Rejoin,
-            ErrorCode::IllegalGeneration | ErrorCode::FencedMemberEpoch => GroupResponseStatus::Fenced,
+            | ErrorCode::NetworkException => CoordinatorResponseStatus::NotCoordinator,
+            ErrorCode::RebalanceInProgress => CoordinatorResponseStatus::Rejoin,
+            ErrorCode::IllegalGeneration | ErrorCode::FencedMemberEpoch => CoordinatorResponseStatus::Fenced,
             // A former coordinator with old metadata returns this for a group that was created elsewhere.
-            ErrorCode::UnknownMemberId | ErrorCode::GroupIdNotFound => GroupResponseStatus::UnknownMember,
-            error => GroupResponseStatus::Fatal(error),
+            ErrorCode::UnknownMemberId | ErrorCode::GroupIdNotFound => CoordinatorResponseStatus::UnknownMember,
+            error => CoordinatorResponseStatus::Fatal(error),
         }
     }
 }
 
 impl GroupMember {
     /// Looks for the coordinator if it is unknown; returns whether it is known.
-    pub(super) fn find_coordinator(&mut self, now_ms: u64, output: &mut PollOutput) -> bool {
+    pub(super) fn find_coordinator(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) -> bool {
         if self.coordinator.is_some() {
             return true;
         }
@@ -78,15 +78,15 @@ impl GroupMember {
         self.not_before_ms = now_ms + RETRY_BACKOFF_MS;
         let Some(Response::FindCoordinator(FindCoordinatorResponse { coordinators, .. })) = response else { return };
         let Some(found) = coordinators.into_iter().next() else { return };
-        match GroupResponseStatus::from_code(found.error_code) {
-            GroupResponseStatus::Success => {
+        match CoordinatorResponseStatus::from_code(found.error_code) {
+            CoordinatorResponseStatus::Success => {
                 let broker = BrokerId(found.node_id.0);
                 let port = u16::try_from(found.port).unwrap_or(0);
                 self.addresses.push((broker, found.host.to_string(), port));
                 self.coordinator = Some(broker);
                 self.not_before_ms = now_ms;
             }
-            GroupResponseStatus::Fatal(error) => self.fail(ConsumerError::from_code(&self.options.group, error)),
+            CoordinatorResponseStatus::Fatal(error) => self.fail(ConsumerError::from_code(&self.options.group, error)),
             _ => {}
         }
     }
@@ -98,25 +98,27 @@ impl GroupMember {
     }
 
     /// Handles the meaning of any response of the coordinator. True if it is a success.
-    pub(super) fn handle_response_status(&mut self, now_ms: u64, outcome: GroupResponseStatus) -> bool {
+    pub(super) fn handle_response_status(&mut self, now_ms: u64, outcome: CoordinatorResponseStatus) -> bool {
         match outcome {
-            GroupResponseStatus::Success => return true,
-            GroupResponseStatus::Retry => self.not_before_ms = now_ms + RETRY_BACKOFF_MS,
-            GroupResponseStatus::StaleEpoch => self.reconciling.mark_stale(),
-            GroupResponseStatus::NotCoordinator => self.mark_coordinator_unknown(now_ms),
-            GroupResponseStatus::Fenced | GroupResponseStatus::UnknownMember if self.uses_consumer_protocol() => {
+            CoordinatorResponseStatus::Success => return true,
+            CoordinatorResponseStatus::Retry => self.not_before_ms = now_ms + RETRY_BACKOFF_MS,
+            CoordinatorResponseStatus::StaleEpoch => self.reconciling.mark_stale(),
+            CoordinatorResponseStatus::NotCoordinator => self.mark_coordinator_unknown(now_ms),
+            CoordinatorResponseStatus::Fenced | CoordinatorResponseStatus::UnknownMember
+                if self.uses_consumer_protocol() =>
+            {
                 self.reset_membership(now_ms)
             }
-            GroupResponseStatus::Rejoin if self.uses_consumer_protocol() => {
+            CoordinatorResponseStatus::Rejoin if self.uses_consumer_protocol() => {
                 self.not_before_ms = now_ms + RETRY_BACKOFF_MS
             }
-            GroupResponseStatus::Rejoin => self.rejoin(now_ms),
-            GroupResponseStatus::Fenced => self.rejoin_as_new(now_ms),
-            GroupResponseStatus::UnknownMember => {
+            CoordinatorResponseStatus::Rejoin => self.rejoin(now_ms),
+            CoordinatorResponseStatus::Fenced => self.rejoin_as_new(now_ms),
+            CoordinatorResponseStatus::UnknownMember => {
                 self.member_id.clear();
                 self.rejoin_as_new(now_ms);
             }
-            GroupResponseStatus::Fatal(error) => self.fail(ConsumerError::from_code(&self.options.group, error)),
+            CoordinatorResponseStatus::Fatal(error) => self.fail(ConsumerError::from_code(&self.options.group, error)),
         }
         false
     }

@@ -18,12 +18,12 @@ mod reconcile;
 mod tests;
 
 use crate::metadata::TopicPartition;
-use crate::{Client, ConsumerError, InFlightRequests, PollOutput, RequestResult, RequestTarget};
-use assignor::PartitionAssignor;
-use classic::ClassicMemberState;
+use crate::{Client, ClientRequestResult, ClientStateMachineOutput, ConsumerError, InFlightRequests, RequestTarget};
+use assignor::ClientSideAssignor;
+use classic::ClientClassicMemberState;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::BrokerId;
-use reconcile::ConsumerProtocolState;
+use reconcile::ClientConsumerProtocolState;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The group protocol (`group.protocol`).
@@ -40,7 +40,7 @@ pub enum GroupProtocolChoice {
 
 /// How a member works.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct MemberOptions {
+pub struct GroupMembershipOptions {
     pub group: String,
     /// The topics that it subscribes to.
     pub topics: Vec<String>,
@@ -48,7 +48,7 @@ pub struct MemberOptions {
     /// `group.instance.id`: a static member, which keeps its partitions if it returns within the session timeout.
     pub instance_id: Option<String>,
     /// `partition.assignment.strategy`, the best first, in the classic protocol. Rebalances are cooperative only if all of these are.
-    pub assignors: Vec<PartitionAssignor>,
+    pub assignors: Vec<ClientSideAssignor>,
     /// After this time without a heartbeat the coordinator removes the member, in milliseconds (`session.timeout.ms`);
     /// in the protocol of KIP-848 the coordinator decides it.
     pub session_timeout_ms: u32,
@@ -63,18 +63,18 @@ pub struct MemberOptions {
     pub metadata_max_age_ms: u64,
 }
 
-impl MemberOptions {
+impl GroupMembershipOptions {
     /// Kafka's values, for a group and its topics, but with more frequent metadata requests.
-    pub fn new(group: &str, topics: &[String]) -> MemberOptions {
-        MemberOptions {
+    pub fn new(group: &str, topics: &[String]) -> GroupMembershipOptions {
+        GroupMembershipOptions {
             group: group.to_owned(),
             topics: topics.to_vec(),
             protocol: GroupProtocolChoice::Classic,
             instance_id: None,
             assignors: vec![
-                PartitionAssignor::Range,
-                PartitionAssignor::RoundRobin,
-                PartitionAssignor::CooperativeSticky,
+                ClientSideAssignor::Range,
+                ClientSideAssignor::RoundRobin,
+                ClientSideAssignor::CooperativeSticky,
             ],
             session_timeout_ms: 45_000,
             heartbeat_interval_ms: 3_000,
@@ -99,7 +99,7 @@ pub struct OffsetAndEpoch {
 
 /// The events of a member.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum MembershipEvent {
+pub enum GroupMemberClientEvent {
     /// It is in a generation of the group; how many partitions it has in it.
     Joined {
         /// The generation; in the protocol of KIP-848 the member's epoch.
@@ -116,16 +116,16 @@ pub enum MembershipEvent {
     Warning(String),
 }
 
-impl std::fmt::Display for MembershipEvent {
+impl std::fmt::Display for GroupMemberClientEvent {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            MembershipEvent::Joined { generation, partitions } => {
+            GroupMemberClientEvent::Joined { generation, partitions } => {
                 write!(f, "joins generation {generation} with {partitions} partitions")
             }
-            MembershipEvent::Assigned(partitions) => write!(f, "is assigned {} partitions", partitions.len()),
-            MembershipEvent::Revoked(partitions) => write!(f, "revokes {} partitions", partitions.len()),
-            MembershipEvent::Lost(partitions) => write!(f, "loses {} partitions", partitions.len()),
-            MembershipEvent::Warning(reason) => f.write_str(reason),
+            GroupMemberClientEvent::Assigned(partitions) => write!(f, "is assigned {} partitions", partitions.len()),
+            GroupMemberClientEvent::Revoked(partitions) => write!(f, "revokes {} partitions", partitions.len()),
+            GroupMemberClientEvent::Lost(partitions) => write!(f, "loses {} partitions", partitions.len()),
+            GroupMemberClientEvent::Warning(reason) => f.write_str(reason),
         }
     }
 }
@@ -180,14 +180,14 @@ enum GroupLeaveState {
 /// A member of a consumer group: it finds its coordinator, joins, sends heartbeats and commits offsets.
 #[derive(Debug, Clone)]
 pub struct GroupMember {
-    options: MemberOptions,
+    options: GroupMembershipOptions,
     calls: InFlightRequests<MemberRequestKind>,
     coordinator: Option<BrokerId>,
     /// Before this nothing that failed is tried again.
     not_before_ms: u64,
     addresses: Vec<(BrokerId, String, u16)>,
-    classic: ClassicMemberState,
-    reconciling: ConsumerProtocolState,
+    classic: ClientClassicMemberState,
+    reconciling: ClientConsumerProtocolState,
     /// Empty until the coordinator gave one.
     member_id: String,
     /// −1 outside of any.
@@ -205,7 +205,7 @@ pub struct GroupMember {
     is_commit_requested: bool,
     leaving: GroupLeaveState,
     failure: Option<ConsumerError>,
-    events: Vec<MembershipEvent>,
+    events: Vec<GroupMemberClientEvent>,
 }
 
 /// Wait before a repetition, in milliseconds (`retry.backoff.ms`).
@@ -215,7 +215,7 @@ const TIMEOUT_MS: u64 = 5_000;
 
 impl GroupMember {
     /// A member that is in no group yet.
-    pub fn new(options: MemberOptions) -> GroupMember {
+    pub fn new(options: GroupMembershipOptions) -> GroupMember {
         let member_id = match &options.protocol {
             GroupProtocolChoice::Classic => String::new(),
             GroupProtocolChoice::Consumer { member_id } => member_id.clone(),
@@ -226,8 +226,8 @@ impl GroupMember {
             coordinator: None,
             not_before_ms: 0,
             addresses: Vec::new(),
-            classic: ClassicMemberState::default(),
-            reconciling: ConsumerProtocolState::default(),
+            classic: ClientClassicMemberState::default(),
+            reconciling: ClientConsumerProtocolState::default(),
             member_id,
             generation: -1,
             owned: BTreeSet::new(),
@@ -245,7 +245,7 @@ impl GroupMember {
     }
 
     /// The events since the last call, in order.
-    pub fn take_events(&mut self) -> Vec<MembershipEvent> {
+    pub fn take_events(&mut self) -> Vec<GroupMemberClientEvent> {
         std::mem::take(&mut self.events)
     }
 
@@ -327,7 +327,7 @@ impl GroupMember {
 
     fn send_request(
         &mut self,
-        output: &mut PollOutput,
+        output: &mut ClientStateMachineOutput,
         to: RequestTarget,
         request: Request,
         pending: MemberRequestKind,
@@ -391,11 +391,11 @@ impl GroupMember {
         self.owned.retain(|owned| !partitions.contains(owned));
         self.awaiting_offsets.retain(|awaiting_offsets| !partitions.contains(awaiting_offsets));
         self.revoking.extend(partitions.iter().cloned());
-        self.events.push(MembershipEvent::Revoked(partitions));
+        self.events.push(GroupMemberClientEvent::Revoked(partitions));
     }
 
     /// Commits processed offsets until a time in milliseconds; true when that is done or no longer possible.
-    fn commit_before_revocation(&mut self, now_ms: u64, until_ms: u64, output: &mut PollOutput) -> bool {
+    fn commit_before_revocation(&mut self, now_ms: u64, until_ms: u64, output: &mut ClientStateMachineOutput) -> bool {
         let commits = self.options.auto_commit_interval_ms.is_some() || self.is_commit_requested;
         if commits && !self.is_committed() && now_ms < until_ms {
             output.wake_at(until_ms);
@@ -414,11 +414,11 @@ impl GroupMember {
         self.processed.clear();
         self.committed.clear();
         if !lost.is_empty() {
-            self.events.push(MembershipEvent::Lost(lost));
+            self.events.push(GroupMemberClientEvent::Lost(lost));
         }
     }
 
-    fn advance_leave(&mut self, now_ms: u64, until_ms: u64, output: &mut PollOutput) {
+    fn advance_leave(&mut self, now_ms: u64, until_ms: u64, output: &mut ClientStateMachineOutput) {
         let commits = self.options.auto_commit_interval_ms.is_some() || self.is_commit_requested;
         let is_past_deadline = now_ms >= until_ms;
         if self.is_in_generation() && commits && !self.is_committed() && !is_past_deadline {
@@ -456,14 +456,17 @@ impl GroupMember {
         let mut owned = std::mem::take(&mut self.owned);
         owned.append(&mut self.revoking);
         if !owned.is_empty() {
-            self.events.push(MembershipEvent::Revoked(owned));
+            self.events.push(GroupMemberClientEvent::Revoked(owned));
         }
     }
 }
 
 impl Client for GroupMember {
-    fn poll(&mut self, now_ms: u64) -> PollOutput {
-        let mut output = PollOutput { addresses: std::mem::take(&mut self.addresses), ..PollOutput::default() };
+    fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
+        let mut output = ClientStateMachineOutput {
+            addresses: std::mem::take(&mut self.addresses),
+            ..ClientStateMachineOutput::default()
+        };
         match self.leaving {
             GroupLeaveState::Left => return output,
             GroupLeaveState::Until(until_ms) => {
@@ -485,14 +488,14 @@ impl Client for GroupMember {
         output
     }
 
-    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
+    fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult) {
         let Some(pending) = self.calls.pending.remove(&call) else { return };
         if self.has_left() {
             return;
         }
         let response: Option<Response> = match result {
-            RequestResult::Response(response) => Some(*response),
-            RequestResult::Failed(_) => None,
+            ClientRequestResult::Response(response) => Some(*response),
+            ClientRequestResult::Failed(_) => None,
         };
         let is_for_any_broker = matches!(
             pending,

@@ -5,10 +5,10 @@
 //!
 //! Not here: the metadata of commits.
 
-use super::coordinator::GroupResponseStatus;
-use super::{GroupMember, MemberRequestKind, MembershipEvent, OffsetAndEpoch, RETRY_BACKOFF_MS};
+use super::coordinator::CoordinatorResponseStatus;
+use super::{GroupMember, GroupMemberClientEvent, MemberRequestKind, OffsetAndEpoch, RETRY_BACKOFF_MS};
 use crate::metadata::{TopicPartition, to_topic_name};
-use crate::{ConsumerError, PollOutput, RequestTarget};
+use crate::{ClientStateMachineOutput, ConsumerError, RequestTarget};
 use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use kafka_protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
 use kafka_protocol::messages::{OffsetCommitRequest, OffsetFetchRequest, OffsetFetchResponse};
@@ -20,7 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 impl GroupMember {
     /// Requests the committed offsets of new partitions.
-    pub(super) fn request_committed_offsets(&mut self, now_ms: u64, output: &mut PollOutput) {
+    pub(super) fn request_committed_offsets(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
         let Some(coordinator) = self.coordinator else { return };
         if self.awaiting_offsets.is_empty() || !self.is_in_generation() {
             return;
@@ -64,7 +64,7 @@ impl GroupMember {
         let Some(Response::OffsetFetch(OffsetFetchResponse { groups, .. })) = response else { return };
         let Some(group) = groups.into_iter().next() else { return };
         if generation != self.generation
-            || !self.handle_response_status(now_ms, GroupResponseStatus::from_code(group.error_code))
+            || !self.handle_response_status(now_ms, CoordinatorResponseStatus::from_code(group.error_code))
         {
             return;
         }
@@ -75,8 +75,8 @@ impl GroupMember {
                 if !requested.contains(&partition) || !self.awaiting_offsets.contains(&partition) {
                     continue;
                 }
-                match GroupResponseStatus::from_code(part.error_code) {
-                    GroupResponseStatus::Success => {
+                match CoordinatorResponseStatus::from_code(part.error_code) {
+                    CoordinatorResponseStatus::Success => {
                         let position =
                             OffsetAndEpoch { offset: part.committed_offset, leader_epoch: part.committed_leader_epoch };
                         let known = (position.offset >= 0).then_some(position);
@@ -90,13 +90,13 @@ impl GroupMember {
                         let start = own.copied().or(known);
                         positions.insert(partition, start);
                     }
-                    GroupResponseStatus::Fatal(error) => self.fail(ConsumerError::from_code(&partition, error)),
+                    CoordinatorResponseStatus::Fatal(error) => self.fail(ConsumerError::from_code(&partition, error)),
                     _ => self.not_before_ms = now_ms + RETRY_BACKOFF_MS,
                 }
             }
         }
         if !positions.is_empty() {
-            self.events.push(MembershipEvent::Assigned(positions));
+            self.events.push(GroupMemberClientEvent::Assigned(positions));
         }
     }
 
@@ -113,7 +113,7 @@ impl GroupMember {
         self.options.auto_commit_interval_ms.map_or(u64::MAX, |interval_ms| now_ms.saturating_add(interval_ms))
     }
 
-    pub(super) fn commit_when_due(&mut self, now_ms: u64, output: &mut PollOutput) {
+    pub(super) fn commit_when_due(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
         if !self.is_in_generation() {
             return;
         }
@@ -129,7 +129,7 @@ impl GroupMember {
     }
 
     /// Commits processed offsets that are not committed yet.
-    pub(super) fn commit_processed(&mut self, now_ms: u64, output: &mut PollOutput) {
+    pub(super) fn commit_processed(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
         let Some(coordinator) = self.coordinator else { return };
         if !self.is_in_generation() {
             return;
@@ -191,21 +191,22 @@ impl GroupMember {
             return;
         }
         let Some(Response::OffsetCommit(response)) = response else { return };
-        let mut worst = GroupResponseStatus::Success;
+        let mut worst = CoordinatorResponseStatus::Success;
         for topic in &response.topics {
             for part in &topic.partitions {
                 let partition = TopicPartition::new(&topic.name.0, part.partition_index);
                 let error = ErrorCode::from_code(part.error_code);
-                match GroupResponseStatus::from_code(part.error_code) {
-                    GroupResponseStatus::Fatal(ErrorCode::FencedInstanceId) => {
-                        worst = GroupResponseStatus::from_code(part.error_code)
+                match CoordinatorResponseStatus::from_code(part.error_code) {
+                    CoordinatorResponseStatus::Fatal(ErrorCode::FencedInstanceId) => {
+                        worst = CoordinatorResponseStatus::from_code(part.error_code)
                     }
                     // An error of the partition, not of the member: the topic was deleted, for example.
-                    GroupResponseStatus::Fatal(_) => {
-                        self.events.push(MembershipEvent::Warning(format!("{partition} is not committed: {error}")));
+                    CoordinatorResponseStatus::Fatal(_) => {
+                        self.events
+                            .push(GroupMemberClientEvent::Warning(format!("{partition} is not committed: {error}")));
                         self.processed.remove(&partition);
                     }
-                    GroupResponseStatus::Success => {
+                    CoordinatorResponseStatus::Success => {
                         if let Some(position) = positions.get(&partition) {
                             self.committed.insert(partition, *position);
                         }
@@ -214,7 +215,7 @@ impl GroupMember {
                 }
             }
         }
-        let is_refused = worst == GroupResponseStatus::Rejoin;
+        let is_refused = worst == CoordinatorResponseStatus::Rejoin;
         self.handle_response_status(now_ms, worst);
         if is_refused && self.is_revoking() && !self.uses_consumer_protocol() {
             // The other members have already rejoined: records since the last commit are read again.

@@ -7,10 +7,10 @@
 //!
 //! Not here: regular expressions, client-side assignors, racks.
 
-use super::coordinator::GroupResponseStatus;
-use super::{GroupMember, MemberRequestKind, MembershipEvent, RETRY_BACKOFF_MS};
-use crate::metadata::{MetadataCache, TopicPartition, to_topic_name};
-use crate::{ConsumerError, ConsumerErrorKind, PollOutput, RequestTarget};
+use super::coordinator::CoordinatorResponseStatus;
+use super::{GroupMember, GroupMemberClientEvent, MemberRequestKind, RETRY_BACKOFF_MS};
+use crate::metadata::{ClientMetadataCache, TopicPartition, to_topic_name};
+use crate::{ClientStateMachineOutput, ConsumerError, ConsumerErrorKind, RequestTarget};
 use kafka_protocol::messages::ConsumerGroupHeartbeatRequest;
 use kafka_protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use kafkarium_protocol::codec::{Request, Response};
@@ -28,10 +28,10 @@ const STATIC_LEAVE_EPOCH: i32 = -2;
 
 /// A member's state in this protocol. Its epoch is the member's generation.
 #[derive(Debug, Clone, Default)]
-pub(super) struct ConsumerProtocolState {
+pub(super) struct ClientConsumerProtocolState {
     /// Its target assignment, until it has reached it.
     target: Option<BTreeMap<Uuid, Vec<i32>>>,
-    topics: MetadataCache,
+    topics: ClientMetadataCache,
     /// The partitions that it last reported; `None` if the next heartbeat needs all fields.
     reported: Option<BTreeSet<TopicPartition>>,
     heartbeat_at_ms: u64,
@@ -45,7 +45,7 @@ pub(super) struct ConsumerProtocolState {
     release_until_ms: Option<u64>,
 }
 
-impl ConsumerProtocolState {
+impl ClientConsumerProtocolState {
     pub(super) fn is_revoking(&self) -> bool {
         self.release_until_ms.is_some()
     }
@@ -63,7 +63,7 @@ impl ConsumerProtocolState {
 
 impl GroupMember {
     /// Moves towards the target assignment, and reports the present one.
-    pub(super) fn reconcile(&mut self, now_ms: u64, output: &mut PollOutput) {
+    pub(super) fn reconcile(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
         if let Some(until_ms) = self.reconciling.release_until_ms
             && self.commit_before_revocation(now_ms, until_ms, output)
         {
@@ -87,13 +87,13 @@ impl GroupMember {
         self.send_consumer_heartbeat(now_ms, output);
     }
 
-    fn apply_target_assignment(&mut self, now_ms: u64, output: &mut PollOutput) {
+    fn apply_target_assignment(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
         let Some(target) = &self.reconciling.target else { return };
         let mut assigned = BTreeSet::new();
         for (id, numbers) in target {
             let Some(name) = self.reconciling.topics.topic_name_by_id(*id) else {
                 if !self.has_in_flight(|pending| *pending == MemberRequestKind::TopicNames) {
-                    let request = MetadataCache::build_request(Some(&self.options.topics), false);
+                    let request = ClientMetadataCache::build_request(Some(&self.options.topics), false);
                     self.send_request(output, RequestTarget::Any, request, MemberRequestKind::TopicNames);
                 }
                 return;
@@ -111,7 +111,8 @@ impl GroupMember {
         self.reconciling.target = None;
         if self.reconciling.reported_epoch != self.generation {
             self.reconciling.reported_epoch = self.generation;
-            self.events.push(MembershipEvent::Joined { generation: self.generation, partitions: assigned.len() });
+            self.events
+                .push(GroupMemberClientEvent::Joined { generation: self.generation, partitions: assigned.len() });
         }
         self.owned = assigned;
     }
@@ -124,7 +125,7 @@ impl GroupMember {
         self.not_before_ms = self.not_before_ms.max(now_ms + RETRY_BACKOFF_MS);
     }
 
-    fn send_consumer_heartbeat(&mut self, now_ms: u64, output: &mut PollOutput) {
+    fn send_consumer_heartbeat(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
         if self.has_in_flight(|pending| matches!(pending, MemberRequestKind::ConsumerHeartbeat { .. })) {
             return;
         }
@@ -193,19 +194,19 @@ impl GroupMember {
             return;
         };
         self.reconciling.heartbeat_at_ms = now_ms + self.heartbeat_interval_ms();
-        let outcome = match GroupResponseStatus::from_code(response.error_code) {
+        let outcome = match CoordinatorResponseStatus::from_code(response.error_code) {
             // The group exists by now, but accepts no member with this protocol.
-            GroupResponseStatus::UnknownMember if epoch < 0 => {
-                GroupResponseStatus::Fatal(ErrorCode::from_code(response.error_code))
+            CoordinatorResponseStatus::UnknownMember if epoch < 0 => {
+                CoordinatorResponseStatus::Fatal(ErrorCode::from_code(response.error_code))
             }
             outcome => outcome,
         };
-        if let GroupResponseStatus::Fatal(error) = outcome {
+        if let CoordinatorResponseStatus::Fatal(error) = outcome {
             let message = response.error_message.map(|message| format!(": {message}")).unwrap_or_default();
             let message = format!("{}: {}{message}", self.options.group, format_error(error));
             return self.fail(ConsumerError { kind: ConsumerErrorKind::Broker(error), message });
         }
-        if outcome != GroupResponseStatus::Success {
+        if outcome != CoordinatorResponseStatus::Success {
             self.reconciling.reported = None;
         }
         if !self.handle_response_status(now_ms, outcome) {

@@ -7,9 +7,9 @@
 
 mod out_of_order;
 
-use crate::metadata::{MetadataCache, TopicPartition, partition_for_key, to_topic_name};
+use crate::metadata::{ClientMetadataCache, TopicPartition, partition_for_key, to_topic_name};
 use crate::throttle::ThrottleDeadlines;
-use crate::{Client, InFlightRequests, PollOutput, RequestResult, RequestTarget};
+use crate::{Client, ClientRequestResult, ClientStateMachineOutput, InFlightRequests, RequestTarget};
 use bytes::Bytes;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{InitProducerIdRequest, ProduceRequest};
@@ -195,7 +195,7 @@ enum ProducerRequestKind {
 #[derive(Debug, Clone)]
 pub struct Producer {
     options: ProducerOptions,
-    metadata: MetadataCache,
+    metadata: ClientMetadataCache,
     topics: Vec<String>,
     queues: BTreeMap<TopicPartition, PartitionSendQueue>,
     unrouted: VecDeque<(u64, ProducerRecord, u64)>,
@@ -226,7 +226,7 @@ impl Producer {
     pub fn new(options: ProducerOptions) -> Producer {
         Producer {
             options,
-            metadata: MetadataCache::default(),
+            metadata: ClientMetadataCache::default(),
             topics: Vec::new(),
             queues: BTreeMap::new(),
             unrouted: VecDeque::new(),
@@ -299,7 +299,7 @@ impl Producer {
 
     fn send_request(
         &mut self,
-        output: &mut PollOutput,
+        output: &mut ClientStateMachineOutput,
         to: RequestTarget,
         request: Request,
         pending: ProducerRequestKind,
@@ -382,7 +382,7 @@ impl Producer {
     }
 
     /// Sends batches that are ready: one request per broker, and one batch per partition.
-    fn send_batches(&mut self, now_ms: u64, output: &mut PollOutput) {
+    fn send_batches(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
         let mut ready: BTreeMap<BrokerId, Vec<TopicPartition>> = BTreeMap::new();
         for (partition, queue) in &mut self.queues {
             if queue.in_flight || (queue.sealed.is_none() && queue.open.is_empty()) {
@@ -565,8 +565,11 @@ impl Producer {
 }
 
 impl Client for Producer {
-    fn poll(&mut self, now_ms: u64) -> PollOutput {
-        let mut output = PollOutput { addresses: std::mem::take(&mut self.addresses), ..PollOutput::default() };
+    fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
+        let mut output = ClientStateMachineOutput {
+            addresses: std::mem::take(&mut self.addresses),
+            ..ClientStateMachineOutput::default()
+        };
         self.expire_records(now_ms);
         self.route_records();
         if self.pending_count() == 0 {
@@ -591,7 +594,7 @@ impl Client for Producer {
         if self.needs_metadata && !has_metadata_request {
             if now_ms >= self.metadata_not_before_ms {
                 self.needs_metadata = false;
-                let request = MetadataCache::build_request(Some(&self.topics), self.options.creates_topics);
+                let request = ClientMetadataCache::build_request(Some(&self.topics), self.options.creates_topics);
                 self.send_request(&mut output, RequestTarget::Any, request, ProducerRequestKind::Metadata, true);
             } else {
                 output.wake_at(self.metadata_not_before_ms);
@@ -604,20 +607,20 @@ impl Client for Producer {
         output
     }
 
-    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
+    fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult) {
         let Some(pending) = self.calls.pending.remove(&call) else { return };
         match (pending, result) {
-            (ProducerRequestKind::Metadata, RequestResult::Response(response)) => {
+            (ProducerRequestKind::Metadata, ClientRequestResult::Response(response)) => {
                 self.on_metadata(&response);
                 self.metadata_not_before_ms = now_ms + self.options.retry_backoff_ms;
                 self.metadata_until_ms = now_ms + self.options.metadata_max_age_ms;
             }
-            (ProducerRequestKind::LeaderCheck(broker), RequestResult::Response(response)) => {
+            (ProducerRequestKind::LeaderCheck(broker), ClientRequestResult::Response(response)) => {
                 self.on_metadata(&response);
                 self.on_leader_check(broker, &response);
             }
-            (ProducerRequestKind::LeaderCheck(_), RequestResult::Failed(_)) => {}
-            (ProducerRequestKind::ProducerId, RequestResult::Response(response)) => match *response {
+            (ProducerRequestKind::LeaderCheck(_), ClientRequestResult::Failed(_)) => {}
+            (ProducerRequestKind::ProducerId, ClientRequestResult::Response(response)) => match *response {
                 Response::InitProducerId(given) if given.error_code == 0 => {
                     self.init_error = None;
                     self.producer = Some((given.producer_id.0, given.producer_epoch));
@@ -630,21 +633,21 @@ impl Client for Producer {
             (ProducerRequestKind::Produce(leader, partitions), result) => {
                 self.busy_brokers.retain(|busy| *busy != leader);
                 match result {
-                    RequestResult::Response(response) => {
+                    ClientRequestResult::Response(response) => {
                         self.throttled.on_response(now_ms, leader, &response);
                         self.on_produce_response(now_ms, &partitions, &response);
                     }
-                    RequestResult::Failed(_) => {
+                    ClientRequestResult::Failed(_) => {
                         self.needs_metadata = true;
                         partitions.iter().for_each(|partition| self.schedule_retry(now_ms, partition, true));
                     }
                 }
             }
-            (ProducerRequestKind::Metadata, RequestResult::Failed(_)) => {
+            (ProducerRequestKind::Metadata, ClientRequestResult::Failed(_)) => {
                 self.needs_metadata = true;
                 self.metadata_not_before_ms = now_ms + self.options.retry_backoff_ms;
             }
-            (ProducerRequestKind::ProducerId, RequestResult::Failed(_)) => {
+            (ProducerRequestKind::ProducerId, ClientRequestResult::Failed(_)) => {
                 self.not_before_ms = now_ms + self.options.retry_backoff_ms
             }
         }

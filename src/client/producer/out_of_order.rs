@@ -10,8 +10,8 @@
 //! broker that is cut off still lists brokers that it cannot reach, and no other broker confirms its metadata.
 
 use super::{Producer, ProducerRequestKind};
-use crate::metadata::{MetadataCache, TopicPartition};
-use crate::{PollOutput, RequestTarget};
+use crate::metadata::{ClientMetadataCache, TopicPartition};
+use crate::{ClientStateMachineOutput, RequestTarget};
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeSet;
@@ -50,14 +50,14 @@ impl Producer {
     }
 
     /// Requests the leader from every broker, if the current one is not confirmed yet.
-    pub(super) fn request_leader_checks(&mut self, output: &mut PollOutput) {
+    pub(super) fn request_leader_checks(&mut self, output: &mut ClientStateMachineOutput) {
         if !std::mem::take(&mut self.needs_leader_check) {
             return;
         }
         for broker in self.brokers.clone() {
             let check = ProducerRequestKind::LeaderCheck(broker);
             if !self.calls.any(|pending| *pending == check) {
-                let request = MetadataCache::build_request(Some(&self.topics), false);
+                let request = ClientMetadataCache::build_request(Some(&self.topics), false);
                 self.send_request(output, RequestTarget::Broker(broker), request, check, true);
             }
         }
@@ -65,7 +65,7 @@ impl Producer {
 
     /// The response of a broker about the leader.
     pub(super) fn on_leader_check(&mut self, broker: BrokerId, response: &Response) {
-        let mut reported = MetadataCache::default();
+        let mut reported = ClientMetadataCache::default();
         reported.update(response);
         for (partition, queue) in &mut self.queues {
             if let Some(refused) = &mut queue.out_of_order

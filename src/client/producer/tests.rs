@@ -17,7 +17,7 @@ fn send(producer: &mut Producer, now_ms: u64) {
 }
 
 fn respond(producer: &mut Producer, now_ms: u64, call: &OutgoingRequest, response: Response) {
-    producer.on_result(now_ms, call.id, RequestResult::Response(Box::new(response)));
+    producer.on_result(now_ms, call.id, ClientRequestResult::Response(Box::new(response)));
 }
 
 fn metadata(leader: i32) -> Response {
@@ -51,7 +51,11 @@ fn after_a_batch_expired_sequences_restart_in_the_next_epoch() {
     let (mut producer, first) = ready_producer(ProducerOptions { delivery_timeout_ms: 1_000, ..Default::default() });
     assert_eq!(epoch_and_sequence(&first), (0, 0));
     send(&mut producer, 900);
-    producer.on_result(1_200, first.id, RequestResult::Failed(RequestError::connection_failed("no answer in time")));
+    producer.on_result(
+        1_200,
+        first.id,
+        ClientRequestResult::Failed(RequestError::connection_failed("no answer in time")),
+    );
     let calls = producer.poll(1_250).requests;
     let response = producer.take_deliveries();
     assert_eq!(
@@ -125,7 +129,7 @@ fn out_of_order(
                 None => producer.on_result(
                     now_ms,
                     request.id,
-                    RequestResult::Failed(RequestError::connection_failed("no answer in time")),
+                    ClientRequestResult::Failed(RequestError::connection_failed("no answer in time")),
                 ),
             }
         }
@@ -173,7 +177,7 @@ fn the_epoch_stays_if_only_a_deposed_leader_is_reachable() {
 #[test]
 fn without_a_leader_metadata_is_requested_at_intervals() {
     let (mut producer, first) = ready_producer(ProducerOptions::default());
-    producer.on_result(10, first.id, RequestResult::Failed(RequestError::connection_failed("connection reset")));
+    producer.on_result(10, first.id, ClientRequestResult::Failed(RequestError::connection_failed("connection reset")));
     let mut now_ms = 10;
     let mut request = 0;
     while now_ms < 1_010 {

@@ -12,8 +12,8 @@
 mod responses;
 
 use crate::consumer::ConsumerRecord;
-use crate::metadata::{MetadataCache, TopicPartition, to_topic_name};
-use crate::{Client, ConsumerError, InFlightRequests, PollOutput, RequestResult, RequestTarget};
+use crate::metadata::{ClientMetadataCache, TopicPartition, to_topic_name};
+use crate::{Client, ClientRequestResult, ClientStateMachineOutput, ConsumerError, InFlightRequests, RequestTarget};
 use kafka_protocol::messages::{
     FindCoordinatorRequest, GroupId, ShareAcknowledgeRequest, ShareFetchRequest, ShareGroupHeartbeatRequest,
     ShareGroupHeartbeatResponse, share_acknowledge_request as acknowledge, share_fetch_request as fetch,
@@ -125,7 +125,7 @@ enum ShareConsumerRequestKind {
 }
 
 #[derive(Debug, Clone, Default)]
-struct ShareSessionState {
+struct ShareConsumerSession {
     number: u64,
     epoch: i32,
     /// The partitions of the session that the leader knows.
@@ -152,7 +152,7 @@ pub struct ShareConsumer {
     coordinator: Option<BrokerId>,
     not_before_ms: u64,
     addresses: Vec<(BrokerId, String, u16)>,
-    metadata: MetadataCache,
+    metadata: ClientMetadataCache,
     /// When to request metadata; `None` while it is current.
     metadata_at_ms: Option<u64>,
     epoch: i32,
@@ -160,7 +160,7 @@ pub struct ShareConsumer {
     /// Its last heartbeat got a response. Otherwise an assignment may be lost, and it requests a full response.
     has_heartbeat_response: bool,
     assigned: BTreeSet<(Uuid, i32)>,
-    sessions: BTreeMap<BrokerId, ShareSessionState>,
+    sessions: BTreeMap<BrokerId, ShareConsumerSession>,
     /// Records that it has acquired and not acknowledged.
     unacknowledged: Vec<AcquiredOffsetRange>,
     pending_acks: Vec<PendingShareAck>,
@@ -184,7 +184,7 @@ impl ShareConsumer {
             coordinator: None,
             not_before_ms: 0,
             addresses: Vec::new(),
-            metadata: MetadataCache::default(),
+            metadata: ClientMetadataCache::default(),
             metadata_at_ms: Some(0),
             epoch: 0,
             heartbeat_at_ms: 0,
@@ -241,7 +241,7 @@ impl ShareConsumer {
 
     /// Whether it holds no records, and several responses of each leader were empty.
     pub fn is_drained(&self) -> bool {
-        let is_drained = |session: &ShareSessionState| session.empty_responses >= EMPTY_RESPONSES_MAX;
+        let is_drained = |session: &ShareConsumerSession| session.empty_responses >= EMPTY_RESPONSES_MAX;
         self.unacknowledged.is_empty() && !self.sessions.is_empty() && self.sessions.values().all(is_drained)
     }
 
@@ -308,7 +308,7 @@ impl ShareConsumer {
 
     fn send_request(
         &mut self,
-        output: &mut PollOutput,
+        output: &mut ClientStateMachineOutput,
         to: RequestTarget,
         request: Request,
         pending: ShareConsumerRequestKind,
@@ -321,7 +321,7 @@ impl ShareConsumer {
         self.calls.send(output, to, request, timeout_ms, Some(pending));
     }
 
-    fn find_coordinator(&mut self, now_ms: u64, output: &mut PollOutput) {
+    fn find_coordinator(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
         if self.coordinator.is_some()
             || self.calls.any(|pending| matches!(pending, ShareConsumerRequestKind::Coordinator))
         {
@@ -340,7 +340,7 @@ impl ShareConsumer {
         );
     }
 
-    fn refresh_metadata(&mut self, now_ms: u64, output: &mut PollOutput) {
+    fn refresh_metadata(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
         let Some(at_ms) = self.metadata_at_ms else { return };
         if self.calls.any(|pending| matches!(pending, ShareConsumerRequestKind::Metadata)) {
             return;
@@ -349,11 +349,11 @@ impl ShareConsumer {
             return output.wake_at(at_ms);
         }
         self.metadata_at_ms = None;
-        let request = MetadataCache::build_request(Some(&self.options.topics), false);
+        let request = ClientMetadataCache::build_request(Some(&self.options.topics), false);
         self.send_request(output, RequestTarget::Any, request, ShareConsumerRequestKind::Metadata);
     }
 
-    fn send_heartbeat(&mut self, now_ms: u64, output: &mut PollOutput) {
+    fn send_heartbeat(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
         let Some(coordinator) = self.coordinator else { return };
         if self.calls.any(|pending| matches!(pending, ShareConsumerRequestKind::Heartbeat(_))) {
             return;
@@ -405,7 +405,7 @@ impl ShareConsumer {
     }
 
     /// Fetches from each leader, and acknowledges its records.
-    fn poll_sessions(&mut self, now_ms: u64, output: &mut PollOutput) {
+    fn poll_sessions(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
         let mut by_leader = self.partitions_by_leader();
         if by_leader.values().map(BTreeSet::len).sum::<usize>() < self.assigned.len() {
             // Some partitions have no leader, or an unknown one.
@@ -450,7 +450,7 @@ impl ShareConsumer {
     fn send_acknowledge(
         &mut self,
         now_ms: u64,
-        output: &mut PollOutput,
+        output: &mut ClientStateMachineOutput,
         broker: BrokerId,
         acks: Vec<PendingShareAck>,
         is_last: bool,
@@ -494,7 +494,7 @@ impl ShareConsumer {
     fn send_fetch(
         &mut self,
         now_ms: u64,
-        output: &mut PollOutput,
+        output: &mut ClientStateMachineOutput,
         broker: BrokerId,
         acks: Vec<PendingShareAck>,
         assigned: BTreeSet<TopicPartition>,
@@ -546,9 +546,9 @@ impl ShareConsumer {
         self.send_request(output, RequestTarget::Broker(broker), Request::ShareFetch(request), pending);
     }
 
-    fn new_session(&mut self) -> ShareSessionState {
+    fn new_session(&mut self) -> ShareConsumerSession {
         self.last_session += 1;
-        ShareSessionState { number: self.last_session, ..ShareSessionState::default() }
+        ShareConsumerSession { number: self.last_session, ..ShareConsumerSession::default() }
     }
 
     /// Drops all records of a session.
@@ -563,7 +563,7 @@ impl ShareConsumer {
 
     /// The records of an ended session are no longer its own.
     fn end_session(&mut self, now_ms: u64, broker: BrokerId) {
-        let Some(ShareSessionState { number, .. }) = self.sessions.remove(&broker) else { return };
+        let Some(ShareConsumerSession { number, .. }) = self.sessions.remove(&broker) else { return };
         self.drop_session_records(number);
         let (invalidated, others): (Vec<PendingShareAck>, Vec<PendingShareAck>) =
             std::mem::take(&mut self.pending_acks).into_iter().partition(|(range, _)| range.session == number);
@@ -623,8 +623,11 @@ impl ShareConsumer {
 }
 
 impl Client for ShareConsumer {
-    fn poll(&mut self, now_ms: u64) -> PollOutput {
-        let mut output = PollOutput { addresses: std::mem::take(&mut self.addresses), ..PollOutput::default() };
+    fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
+        let mut output = ClientStateMachineOutput {
+            addresses: std::mem::take(&mut self.addresses),
+            ..ClientStateMachineOutput::default()
+        };
         if self.has_left() {
             return output;
         }
@@ -635,11 +638,11 @@ impl Client for ShareConsumer {
         output
     }
 
-    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
+    fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult) {
         let Some(pending) = self.calls.pending.remove(&call) else { return };
         let response = match result {
-            RequestResult::Response(response) => Some(*response),
-            RequestResult::Failed(_) => None,
+            ClientRequestResult::Response(response) => Some(*response),
+            ClientRequestResult::Failed(_) => None,
         };
         match pending {
             ShareConsumerRequestKind::Coordinator => {

@@ -1,7 +1,8 @@
 //! Handles the responses of a share group's leaders: acquired records, and the results of acknowledgements.
 
 use super::{
-    AcquiredOffsetRange, RETRY_BACKOFF_MS, ShareAckStatus, ShareConsumer, ShareConsumerRequestKind, ShareSessionState,
+    AcquiredOffsetRange, RETRY_BACKOFF_MS, ShareAckStatus, ShareConsumer, ShareConsumerRequestKind,
+    ShareConsumerSession,
 };
 use crate::ConsumerError;
 use crate::consumer::ConsumerRecord;
@@ -78,7 +79,7 @@ impl ShareConsumer {
         self.end_session(now_ms, broker);
         if !ends {
             self.metadata_at_ms.get_or_insert(now_ms + RETRY_BACKOFF_MS);
-            let redelivered = ShareSessionState { not_before_ms: now_ms + RETRY_BACKOFF_MS, ..self.new_session() };
+            let redelivered = ShareConsumerSession { not_before_ms: now_ms + RETRY_BACKOFF_MS, ..self.new_session() };
             self.sessions.insert(broker, redelivered);
         }
     }

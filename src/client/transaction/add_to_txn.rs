@@ -6,7 +6,7 @@
 
 use super::{TransactionalProducer, TxnRequestKind};
 use crate::metadata::to_topic_name;
-use crate::{PollOutput, RequestTarget};
+use crate::{ClientStateMachineOutput, RequestTarget};
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use kafka_protocol::messages::{AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, GroupId, ProducerId};
 use kafka_protocol::protocol::StrBytes;
@@ -24,7 +24,7 @@ impl TransactionalProducer {
     }
 
     /// Whether a request of this type has to wait, because one is in flight or was postponed.
-    fn defer_if_blocked(&self, kind: &TxnRequestKind, now_ms: u64, output: &mut PollOutput) -> bool {
+    fn defer_if_blocked(&self, kind: &TxnRequestKind, now_ms: u64, output: &mut ClientStateMachineOutput) -> bool {
         if now_ms < self.not_before_ms {
             output.wake_at(self.not_before_ms);
         }
@@ -37,7 +37,7 @@ impl TransactionalProducer {
         now_ms: u64,
         coordinator: BrokerId,
         producer: (i64, i16),
-        output: &mut PollOutput,
+        output: &mut ClientStateMachineOutput,
     ) {
         if self.defer_if_blocked(&TxnRequestKind::AddPartitions, now_ms, output) {
             return;
@@ -64,7 +64,7 @@ impl TransactionalProducer {
         now_ms: u64,
         coordinator: BrokerId,
         producer: (i64, i16),
-        output: &mut PollOutput,
+        output: &mut ClientStateMachineOutput,
     ) {
         if self.defer_if_blocked(&TxnRequestKind::AddOffsets, now_ms, output) {
             return;
@@ -104,7 +104,7 @@ impl TransactionalProducer {
         &mut self,
         now_ms: u64,
         error: Option<ErrorCode>,
-        done: impl FnOnce(&mut super::ActiveTransaction),
+        done: impl FnOnce(&mut super::ProducerTransactionProgress),
     ) {
         match error {
             None => {

@@ -3,7 +3,10 @@
 //! The group's offsets are added after all batches are written, because they can depend on the offsets of these
 //! batches.
 
-use super::{ActiveTransaction, TransactionContent, TransactionalProducer, TxnGroupOffsets, TxnPartitionBatches};
+use super::{
+    ProducerTransactionProgress, TransactionRecordsAndOffsets, TransactionalProducer, TxnGroupOffsets,
+    TxnPartitionBatches,
+};
 use crate::metadata::TopicPartition;
 use kafkarium_protocol::batch::Batch;
 use std::collections::BTreeMap;
@@ -16,13 +19,13 @@ impl TransactionalProducer {
     pub fn begin_with_batches(&mut self, batches: BTreeMap<TopicPartition, Vec<Batch>>) {
         assert!(!self.has_transaction(), "one transaction at a time");
         batches.keys().for_each(|partition| self.track_topic(&partition.topic));
-        let transaction = TransactionContent { records: Vec::new(), offsets: None, commits: true };
+        let transaction = TransactionRecordsAndOffsets { records: Vec::new(), offsets: None, commits: true };
         let (awaits_offsets, are_offsets_committed) = (true, false);
-        self.active = Some(ActiveTransaction {
+        self.active = Some(ProducerTransactionProgress {
             raw_batches: batches,
             awaits_offsets,
             are_offsets_committed,
-            ..ActiveTransaction::new(transaction)
+            ..ProducerTransactionProgress::new(transaction)
         });
     }
 
@@ -70,7 +73,7 @@ mod tests {
     use super::*;
     use crate::metadata::to_topic_name;
     use crate::transaction::{OffsetAndEpoch, TransactionOutcome, TxnProducerOptions};
-    use crate::{Client, OutgoingRequest, RequestResult};
+    use crate::{Client, ClientRequestResult, OutgoingRequest};
     use kafka_protocol::messages as m;
     use kafka_protocol::messages::find_coordinator_response::Coordinator;
     use kafka_protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
@@ -166,7 +169,7 @@ mod tests {
             most = most.max(calls.iter().filter(|call| matches!(call.request, Request::Produce(_))).count());
             for call in calls {
                 let response = broker.handle(&call.request);
-                producer.on_result(now_ms, call.id, RequestResult::Response(Box::new(response)));
+                producer.on_result(now_ms, call.id, ClientRequestResult::Response(Box::new(response)));
             }
             if let Some(written_offsets) = producer.written_offsets() {
                 assert_eq!(written_offsets, [(at.clone(), (0..9).map(|number| 100 + 3 * number).collect())].into());

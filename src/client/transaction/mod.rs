@@ -12,9 +12,9 @@ mod add_to_txn;
 mod batches;
 
 use crate::member::OffsetAndEpoch;
-use crate::metadata::{MetadataCache, TopicPartition, to_topic_name};
+use crate::metadata::{ClientMetadataCache, TopicPartition, to_topic_name};
 use crate::producer::{ProducerRecord, is_retriable};
-use crate::{Client, InFlightRequests, PollOutput, RequestResult, RequestTarget};
+use crate::{Client, ClientRequestResult, ClientStateMachineOutput, InFlightRequests, RequestTarget};
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::produce_response::PartitionProduceResponse;
 use kafka_protocol::messages::txn_offset_commit_request::{
@@ -55,7 +55,7 @@ pub struct TxnProducerOptions {
 
 /// The content of a transaction.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct TransactionContent {
+pub struct TransactionRecordsAndOffsets {
     /// The records, each with its partition.
     pub records: Vec<ProducerRecord>,
     /// The committed offsets of a group.
@@ -122,8 +122,8 @@ impl TxnPartitionBatches {
 }
 
 #[derive(Debug, Clone)]
-struct ActiveTransaction {
-    transaction: TransactionContent,
+struct ProducerTransactionProgress {
+    transaction: TransactionRecordsAndOffsets,
     /// Batches that are written instead of records.
     raw_batches: BTreeMap<TopicPartition, Vec<Batch>>,
     parts: BTreeMap<TopicPartition, TxnPartitionBatches>,
@@ -137,9 +137,9 @@ struct ActiveTransaction {
     is_ending: bool,
 }
 
-impl ActiveTransaction {
-    fn new(transaction: TransactionContent) -> ActiveTransaction {
-        ActiveTransaction {
+impl ProducerTransactionProgress {
+    fn new(transaction: TransactionRecordsAndOffsets) -> ProducerTransactionProgress {
+        ProducerTransactionProgress {
             are_offsets_committed: transaction.offsets.is_none(),
             transaction,
             raw_batches: BTreeMap::new(),
@@ -170,13 +170,13 @@ enum TxnRequestKind {
 #[derive(Debug, Clone)]
 pub struct TransactionalProducer {
     options: TxnProducerOptions,
-    metadata: MetadataCache,
+    metadata: ClientMetadataCache,
     topics: Vec<String>,
     coordinator: Option<BrokerId>,
     /// The coordinator of the group in the transaction.
     group_coordinator: Option<BrokerId>,
     producer: Option<(i64, i16)>,
-    active: Option<ActiveTransaction>,
+    active: Option<ProducerTransactionProgress>,
     calls: InFlightRequests<TxnRequestKind>,
     needs_metadata: bool,
     metadata_not_before_ms: u64,
@@ -196,7 +196,7 @@ impl TransactionalProducer {
     pub fn new(options: TxnProducerOptions) -> TransactionalProducer {
         TransactionalProducer {
             options,
-            metadata: MetadataCache::default(),
+            metadata: ClientMetadataCache::default(),
             topics: Vec::new(),
             coordinator: None,
             group_coordinator: None,
@@ -218,13 +218,13 @@ impl TransactionalProducer {
     ///
     /// # Panics
     /// If another transaction has not ended, or a record has no partition.
-    pub fn begin(&mut self, transaction: TransactionContent) {
+    pub fn begin(&mut self, transaction: TransactionRecordsAndOffsets) {
         assert!(self.active.is_none() && self.outcome.is_none(), "one transaction at a time");
         for record in &transaction.records {
             assert!(record.partition.is_some(), "a record of a transaction names its partition");
             self.track_topic(&record.topic);
         }
-        self.active = Some(ActiveTransaction::new(transaction));
+        self.active = Some(ProducerTransactionProgress::new(transaction));
     }
 
     /// Sets the metadata for the committed offset of each of these partitions in the current transaction.
@@ -262,7 +262,13 @@ impl TransactionalProducer {
         self.unexpected_error
     }
 
-    fn send_request(&mut self, output: &mut PollOutput, to: RequestTarget, request: Request, pending: TxnRequestKind) {
+    fn send_request(
+        &mut self,
+        output: &mut ClientStateMachineOutput,
+        to: RequestTarget,
+        request: Request,
+        pending: TxnRequestKind,
+    ) {
         self.calls.send(output, to, request, self.options.request_timeout_ms, Some(pending));
     }
 
@@ -275,7 +281,11 @@ impl TransactionalProducer {
     }
 
     /// Finds the coordinator and gets a producer id. Returns both when they are known.
-    fn ensure_initialized(&mut self, now_ms: u64, output: &mut PollOutput) -> Option<(BrokerId, (i64, i16))> {
+    fn ensure_initialized(
+        &mut self,
+        now_ms: u64,
+        output: &mut ClientStateMachineOutput,
+    ) -> Option<(BrokerId, (i64, i16))> {
         if let (Some(coordinator), Some(producer)) = (self.coordinator, self.producer) {
             return Some((coordinator, producer));
         }
@@ -313,7 +323,7 @@ impl TransactionalProducer {
         None
     }
 
-    fn advance_transaction(&mut self, now_ms: u64, output: &mut PollOutput) {
+    fn advance_transaction(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
         let Some((coordinator, producer)) = self.ensure_initialized(now_ms, output) else { return };
         let active = self.active.as_mut().expect("there is something to do");
         if active.parts.is_empty() {
@@ -352,7 +362,7 @@ impl TransactionalProducer {
         self.send_request(output, RequestTarget::Broker(coordinator), Request::EndTxn(request), TxnRequestKind::End);
     }
 
-    fn send_batches(&mut self, now_ms: u64, output: &mut PollOutput) {
+    fn send_batches(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
         let active = self.active.as_mut().expect("there is something to do");
         let mut ready = Vec::new();
         for (partition, part) in &mut active.parts {
@@ -393,7 +403,7 @@ impl TransactionalProducer {
     }
 
     /// Finds the group's coordinator, and sends it the offsets.
-    fn send_offsets(&mut self, now_ms: u64, producer: (i64, i16), output: &mut PollOutput) {
+    fn send_offsets(&mut self, now_ms: u64, producer: (i64, i16), output: &mut ClientStateMachineOutput) {
         if self.has_in_flight(&TxnRequestKind::Offsets) || self.has_in_flight(&TxnRequestKind::GroupCoordinator) {
             return;
         }
@@ -651,15 +661,18 @@ impl TransactionalProducer {
 }
 
 impl Client for TransactionalProducer {
-    fn poll(&mut self, now_ms: u64) -> PollOutput {
-        let mut output = PollOutput { addresses: std::mem::take(&mut self.addresses), ..PollOutput::default() };
+    fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
+        let mut output = ClientStateMachineOutput {
+            addresses: std::mem::take(&mut self.addresses),
+            ..ClientStateMachineOutput::default()
+        };
         if self.active.is_some() {
             self.advance_transaction(now_ms, &mut output);
         }
         if self.needs_metadata && !self.topics.is_empty() && !self.has_in_flight(&TxnRequestKind::Metadata) {
             if now_ms >= self.metadata_not_before_ms {
                 self.needs_metadata = false;
-                let request = MetadataCache::build_request(Some(&self.topics), false);
+                let request = ClientMetadataCache::build_request(Some(&self.topics), false);
                 self.send_request(&mut output, RequestTarget::Any, request, TxnRequestKind::Metadata);
             } else {
                 output.wake_at(self.metadata_not_before_ms);
@@ -668,11 +681,11 @@ impl Client for TransactionalProducer {
         output
     }
 
-    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
+    fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult) {
         let Some(pending) = self.calls.pending.remove(&call) else { return };
         match result {
-            RequestResult::Response(response) => self.on_response(now_ms, pending, *response),
-            RequestResult::Failed(_) => self.on_failure(now_ms, pending),
+            ClientRequestResult::Response(response) => self.on_response(now_ms, pending, *response),
+            ClientRequestResult::Failed(_) => self.on_failure(now_ms, pending),
         }
     }
 }

@@ -7,7 +7,7 @@
 use super::handle::AttachedCluster;
 use super::status::ClusterHealth;
 use kafkarium_command::{Command, Reply};
-use kafkarium_observer::cluster_api::{ClusterApi, ClusterReport, EventPage, ReportScope};
+use kafkarium_observer::cluster_api::{ClusterApi, ClusterReport, ClusterReportScope, EventPage};
 use kafkarium_protocol::ids::BrokerId;
 use serde_json::Value;
 use std::sync::Arc;
@@ -37,7 +37,7 @@ impl ClusterApi for AttachedCluster {
         Ok(self.inner.lock_state().observer.event_log_json())
     }
 
-    fn report(&self, scope: &ReportScope) -> ClusterReport {
+    fn report(&self, scope: &ClusterReportScope) -> ClusterReport {
         let (copy, described, addresses, knows_starts) = {
             let observed = self.inner.lock_state();
             let coverage = &observed.coverage;

@@ -6,15 +6,16 @@
 
 use super::execute::unsupported_reason;
 use super::handle::{AttachedCluster, STALE_MS};
-use crate::requests::{ConsoleTasks, SIM_ONLY_COMMANDS};
+use crate::requests::{ConsoleClientTasks, SIM_ONLY_COMMANDS};
 use kafkarium_command::{
     ClockRunLimit, Command, CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceFormInput, Reply, command_docs,
     complete, parse_line,
 };
 use kafkarium_observer::cluster_api::ClusterApi;
 use kafkarium_observer::view::{
-    ClockMode, ClusterView, CommandId, CommandReply, ConsoleBackend, DeletionPreview, NewScramCredential,
-    PredictedEffect, SqlQueryState, TailId, TailRequest, TailUpdate, TopicSummary, ViewRequest, ViewUpdateKind,
+    ClusterView, ConsoleBackend, ConsoleCommandId, ConsoleCommandReply, DeleteCommandPreview, NewScramCredential,
+    PredictedEffect, SqlQueryState, TailId, TailUpdate, TopicSummary, TopicTailRequest, ViewRequest, ViewTimeMode,
+    ViewUpdateKind,
 };
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,7 +27,7 @@ const SQL_MIN_INTERVAL: Duration = Duration::from_secs(5);
 pub struct AttachedBackend {
     cluster: AttachedCluster,
     commands: Vec<CommandDoc>,
-    requests: ConsoleTasks,
+    requests: ConsoleClientTasks,
     /// When the view was paused, in milliseconds.
     paused_at_ms: Option<u64>,
     /// The age that the last view showed, in seconds.
@@ -52,7 +53,7 @@ impl AttachedBackend {
         AttachedBackend {
             cluster: cluster.clone(),
             commands: offered_commands(),
-            requests: ConsoleTasks::default(),
+            requests: ConsoleClientTasks::default(),
             paused_at_ms: None,
             shown_age_s: None,
         }
@@ -84,8 +85,8 @@ impl ConsoleBackend for AttachedBackend {
         drop(observed);
         let stale_ms =
             if is_paused { now_ms.saturating_sub(view.at_ms) } else { now_ms.saturating_sub(last_response_ms) };
-        if is_paused || matches!(view.clock, ClockMode::Live { .. }) && stale_ms >= STALE_MS {
-            view.clock = ClockMode::Paused { stale_ms: Some(stale_ms) };
+        if is_paused || matches!(view.clock, ViewTimeMode::Live { .. }) && stale_ms >= STALE_MS {
+            view.clock = ViewTimeMode::Paused { stale_ms: Some(stale_ms) };
         }
         Arc::new(view)
     }
@@ -96,7 +97,7 @@ impl ConsoleBackend for AttachedBackend {
         if has_aged { change.max(ViewUpdateKind::Progress) } else { change }
     }
 
-    fn submit(&mut self, line: &str) -> CommandId {
+    fn submit(&mut self, line: &str) -> ConsoleCommandId {
         let done = |summary: &str| ConsoleCommandOutcome::Done { summary: summary.to_owned(), output: Vec::new() };
         match parse_line(line) {
             Ok(Command::Pause) => {
@@ -117,7 +118,7 @@ impl ConsoleBackend for AttachedBackend {
         }
     }
 
-    fn take_replies(&mut self) -> Vec<CommandReply> {
+    fn take_replies(&mut self) -> Vec<ConsoleCommandReply> {
         self.requests.take_replies()
     }
 
@@ -134,7 +135,7 @@ impl ConsoleBackend for AttachedBackend {
         None
     }
 
-    fn preview_deletion(&self, line: &str) -> Option<DeletionPreview> {
+    fn preview_deletion(&self, line: &str) -> Option<DeleteCommandPreview> {
         self.cluster.preview_if_destructive(&parse_line(line).ok()?)
     }
 
@@ -158,11 +159,11 @@ impl ConsoleBackend for AttachedBackend {
         self.cluster.inner.lock_state().observer.topic_summaries(containing, limit)
     }
 
-    fn produce(&mut self, draft: &ProduceFormInput) -> CommandId {
+    fn produce(&mut self, draft: &ProduceFormInput) -> ConsoleCommandId {
         self.requests.produce(&self.cluster.inner.workload, draft, self.cluster.read_only_reason())
     }
 
-    fn open_reader(&mut self, request: &TailRequest) -> TailId {
+    fn open_reader(&mut self, request: &TopicTailRequest) -> TailId {
         self.requests.open_tail(&self.cluster.inner.workload, request)
     }
 
@@ -183,7 +184,7 @@ impl ConsoleBackend for AttachedBackend {
         self.requests.take_background_reply()
     }
 
-    fn set_password(&mut self, new: &NewScramCredential) -> Option<CommandId> {
+    fn set_password(&mut self, new: &NewScramCredential) -> Option<ConsoleCommandId> {
         let (cluster, new) = (self.cluster.clone(), new.clone());
         Some(
             self.requests

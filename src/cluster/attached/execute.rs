@@ -10,11 +10,11 @@ use super::status;
 use kafkarium_admin::Transport;
 use kafkarium_admin::permissions::RequiredAcl;
 use kafkarium_client::RequestTarget;
-use kafkarium_client::metadata::MetadataCache;
+use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_command::predicate::PredicateResult;
 use kafkarium_command::{
     BrokerCommand, BrokerSelector, ClusterPredicate, Command, ConsumeCommand, ElectCommand, ProduceCommand, Reply,
-    UserCommand, resolve_selector,
+    UserAccountCommand, resolve_selector,
 };
 use kafkarium_net::scram_users::DEFAULT_ITERATIONS;
 use kafkarium_net::tcp_transport::TcpTransport;
@@ -48,7 +48,7 @@ pub fn unsupported_reason(command: &Command) -> Option<&'static str> {
         Command::Link(_) | Command::Drop(_) | Command::Message(_) | Command::Break { .. } => {
             "clients do not see the messages between its brokers"
         }
-        Command::User(UserCommand::Scram(_)) => return None,
+        Command::User(UserAccountCommand::Scram(_)) => return None,
         Command::Cert(_) | Command::User(_) => {
             "its certificates and passwords are not ours: `kafkarium users` changes passwords"
         }
@@ -112,7 +112,7 @@ impl AttachedCluster {
     pub fn wait_for_topic(&self, topic: &str, partitions: Option<i32>, brokers: &[BrokerId]) {
         let Ok(mut transport) = self.open_transport() else { return };
         let expected = usize::try_from(partitions.unwrap_or(1)).unwrap_or(1);
-        let request = MetadataCache::build_request(Some(&[topic.to_owned()]), false);
+        let request = ClientMetadataCache::build_request(Some(&[topic.to_owned()]), false);
         for broker in brokers {
             let is_known =
                 |transport: &mut TcpTransport| match transport.send(RequestTarget::Broker(*broker), request.clone()) {

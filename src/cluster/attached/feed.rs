@@ -12,12 +12,12 @@ use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::group::classic::RebalanceStart;
 use kafkarium_engine::observe::{
-    BrokerEvent, BrokerSnapshot, CausalEventId, EventKind, GroupEvent, PartitionElectionReason, QuorumRole,
+    BrokerEvent, BrokerSnapshot, CausalEventId, EventKind, GroupCoordinatorEvent, PartitionElectionReason, QuorumRole,
     ReplicaLogOutline,
 };
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::observation::{ClusterTime, HostEventDescription, Observer};
-use kafkarium_observer::view::{BrokerState, ClockMode, TimelineEventKind as TimelineKind};
+use kafkarium_observer::view::{BrokerState, TimelineEventKind as TimelineKind, ViewTimeMode};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -74,7 +74,7 @@ impl PollEventEmitter {
         now_ms: u64,
         wall_ms: i64,
     ) {
-        let clock = ClockMode::Live { speed_permille: 1_000 };
+        let clock = ViewTimeMode::Live { speed_permille: 1_000 };
         observer.set_time(ClusterTime { at_ms: now_ms, wall_ms, clock });
         self.report_nodes(&poller.remote, observer);
         self.report_liveness(poller, observer);
@@ -314,7 +314,7 @@ impl PollEventEmitter {
             let new = group.snapshot.rebalances.iter().filter(|rebalance| rebalance.at.as_millis() > reported_ms);
             for RebalanceStart { at, cause, .. } in new {
                 observer.set_earliest_event_time(group.before_rebalance_ms);
-                let event = GroupEvent::Rebalancing {
+                let event = GroupCoordinatorEvent::Rebalancing {
                     group: name.to_string(),
                     generation: group.snapshot.generation,
                     cause: cause.clone(),

@@ -6,13 +6,13 @@
 
 use super::handle::{AttachedCluster, AttachedObserverState};
 use kafkarium_command::{Command, GroupCommand, TopicCommand};
-use kafkarium_observer::view::{EffectSeverity, PredictedEffect};
+use kafkarium_observer::view::{CommandEffectSeverity, PredictedEffect};
 
 impl AttachedCluster {
     /// What a command would do now, or why it is refused.
     pub(super) fn predict_effect(&self, command: &Command) -> Option<PredictedEffect> {
         if let Some(reason) = self.rejection_reason(command) {
-            return Some(PredictedEffect { severity: EffectSeverity::Refused, text: format!("{reason}.") });
+            return Some(PredictedEffect { severity: CommandEffectSeverity::Refused, text: format!("{reason}.") });
         }
         let observed = self.inner.lock_state();
         match observed.unknown_data_warning(command) {
@@ -24,11 +24,11 @@ impl AttachedCluster {
 
 impl AttachedObserverState {
     /// The warning for a command that concerns unknown data.
-    fn unknown_data_warning(&self, command: &Command) -> Option<(EffectSeverity, String)> {
+    fn unknown_data_warning(&self, command: &Command) -> Option<(CommandEffectSeverity, String)> {
         match command {
             command if command.may_expire_records() => {
                 let text = "The cluster then deletes records beyond the new limit. Nothing restores them.";
-                Some((EffectSeverity::Severe, text.to_owned()))
+                Some((CommandEffectSeverity::Severe, text.to_owned()))
             }
             Command::Group(group) if group.is_mutating() => self.unknown_group_warning(group),
             Command::Topic(
@@ -36,13 +36,13 @@ impl AttachedObserverState {
                 | TopicCommand::Alter { name, .. }
                 | TopicCommand::DeleteRecords { partition: kafkarium_command::PartitionArg { topic: name, .. }, .. },
             ) if !self.coverage.knows_topics => {
-                Some((EffectSeverity::Notice, format!("Whether there is a topic {name} is not known yet.")))
+                Some((CommandEffectSeverity::Notice, format!("Whether there is a topic {name} is not known yet.")))
             }
             _ => None,
         }
     }
 
-    fn unknown_group_warning(&self, command: &GroupCommand) -> Option<(EffectSeverity, String)> {
+    fn unknown_group_warning(&self, command: &GroupCommand) -> Option<(CommandEffectSeverity, String)> {
         let (name, effect) = match command {
             GroupCommand::Delete { name } => (name, "is removed"),
             GroupCommand::Reset { name, .. } => (name, "is overwritten"),
@@ -51,11 +51,11 @@ impl AttachedObserverState {
         let is_listed = self.observer.group_names(usize::MAX).iter().any(|known| **known == **name);
         match is_listed {
             false if !self.coverage.knows_groups => Some((
-                EffectSeverity::Notice,
+                CommandEffectSeverity::Notice,
                 format!("What {name} has committed {effect}. How much that is is not known yet."),
             )),
             true if !self.coverage.groups_with_offsets.contains(name.as_str()) => Some((
-                EffectSeverity::Severe,
+                CommandEffectSeverity::Severe,
                 format!("What {name} has committed {effect}. How much that is is not known yet."),
             )),
             _ => None,

@@ -1,7 +1,7 @@
 //! [`AttachedCluster`]: the handle, and the task that observes the cluster while a handle exists.
 
 use super::feed::PollEventEmitter;
-use super::poller::{AwaitedPredicate, ClusterPoller, PollScope};
+use super::poller::{AttachedClusterPollScope, AwaitedPredicate, ClusterPoller};
 use super::remote_state::{GroupProtocolKind, MIN_ISR, PolledBroker};
 use kafkarium_admin::permissions::RequiredAcl;
 use kafkarium_admin::reassignment::ReassignmentStateMachine;
@@ -11,16 +11,16 @@ use kafkarium_engine::config::{ClusterConfig, Timing};
 use kafkarium_net::address::{BrokerAddress, format_host_port};
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::tcp_transport::TcpTransport;
-use kafkarium_net::{TcpDriver, wall_ms};
+use kafkarium_net::{TcpClientDriver, wall_ms};
 use kafkarium_observer::observation::file::Recording;
-use kafkarium_observer::observation::recorder::StateRecorder;
+use kafkarium_observer::observation::recorder::ClusterStateRecorder;
 use kafkarium_observer::observation::{GroupLag, HostEventDescription, Observer, ObserverConfig};
 use kafkarium_observer::view::{
-    AttachedClusterStatus, ClusterDataKind, ClusterView, GroupState, GroupsView, HostCapabilities, SettingSource,
-    TimelineEventKind, TopicSetting, TopicsView, ViewRequest,
+    AttachedClusterStatus, ClusterDataKind, ClusterView, GroupState, GroupsView, HostCapabilities, TimelineEventKind,
+    TopicConfigSourceView, TopicSetting, TopicsView, ViewRequest,
 };
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_workload::Workload;
+use kafkarium_workload::WorkloadTasks;
 use kafkarium_workload::commands::WorkloadClients;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -88,10 +88,10 @@ pub(super) struct PollCoverage {
 pub(super) struct AttachedObserverState {
     servers: String,
     pub(super) observer: Observer,
-    recorder: StateRecorder,
+    recorder: ClusterStateRecorder,
     feed: PollEventEmitter,
     pub(super) coverage: PollCoverage,
-    scope: PollScope,
+    scope: AttachedClusterPollScope,
     /// The groups in view are those with the greatest lag.
     sorts_by_lag: bool,
     /// Everything is counted, in view or not: another program may ask.
@@ -111,7 +111,7 @@ pub(super) struct AttachedClusterInner {
     pub(super) options: AttachOptions,
     /// The entry in `clusters.toml` forbids every change.
     pub(super) is_read_only: bool,
-    pub(super) workload: Workload,
+    pub(super) workload: WorkloadTasks,
     observed: Mutex<AttachedObserverState>,
     /// Wakes callers that wait for new data, which arrives every [`UPDATE_INTERVAL`].
     updated: Condvar,
@@ -186,12 +186,12 @@ impl AttachedCluster {
         let handle = runtime.handle().clone();
         let driver = {
             let _context = runtime.enter();
-            TcpDriver::from_config(ClusterPoller::new(options.requests_per_s), options.config.clone())
+            TcpClientDriver::from_config(ClusterPoller::new(options.requests_per_s), options.config.clone())
         };
         let observed = AttachedObserverState {
             servers: options.config.bootstrap_servers(),
             observer: Observer::for_attached(build_observer_config(&options)),
-            recorder: StateRecorder::default(),
+            recorder: ClusterStateRecorder::default(),
             feed: PollEventEmitter::default(),
             coverage: PollCoverage {
                 attached: AttachedClusterStatus {
@@ -203,7 +203,7 @@ impl AttachedCluster {
                 },
                 ..PollCoverage::default()
             },
-            scope: PollScope::default(),
+            scope: AttachedClusterPollScope::default(),
             sorts_by_lag: false,
             polls_everything: false,
             all_groups_until_ms: 0,
@@ -213,7 +213,7 @@ impl AttachedCluster {
             last_predicate_id: 0,
         };
         let inner = Arc::new(AttachedClusterInner {
-            workload: Workload::with_config(handle.clone(), options.config.clone(), MIN_SESSION_MS),
+            workload: WorkloadTasks::with_config(handle.clone(), options.config.clone(), MIN_SESSION_MS),
             options,
             is_read_only,
             observed: Mutex::new(observed),
@@ -254,7 +254,7 @@ impl AttachedCluster {
 }
 
 /// Observes the cluster until its last handle is dropped.
-async fn poll_loop(inner: Weak<AttachedClusterInner>, mut driver: TcpDriver<ClusterPoller>) {
+async fn poll_loop(inner: Weak<AttachedClusterInner>, mut driver: TcpClientDriver<ClusterPoller>) {
     let mut updated_at = None::<Instant>;
     loop {
         {
@@ -282,7 +282,7 @@ async fn poll_loop(inner: Weak<AttachedClusterInner>, mut driver: TcpDriver<Clus
 
 impl AttachedObserverState {
     /// Applies new responses, and the results of our own loads.
-    fn update(&mut self, poller: &mut ClusterPoller, workload: &Workload, now_ms: u64) {
+    fn update(&mut self, poller: &mut ClusterPoller, workload: &WorkloadTasks, now_ms: u64) {
         poller.remote.set_generations(&workload.group_generations());
         self.feed.report_changes(poller, &mut self.observer, now_ms, wall_ms());
         if workload.take_throttles_cleared() {
@@ -356,11 +356,11 @@ impl AttachedObserverState {
     }
 
     /// The data that is wanted now.
-    fn compute_poll_scope(&mut self, now_ms: u64) -> PollScope {
+    fn compute_poll_scope(&mut self, now_ms: u64) -> AttachedClusterPollScope {
         if self.polls_everything {
             let partitions = self.observer.partition_ids();
             let groups = Some(self.observer.group_names(usize::MAX));
-            return PollScope {
+            return AttachedClusterPollScope {
                 partitions,
                 groups,
                 quorum: true,
@@ -398,7 +398,7 @@ impl AttachedObserverState {
             // The greatest lag follows only from the ends of all logs.
             false => self.observer.partition_ids(),
         };
-        PollScope {
+        AttachedClusterPollScope {
             partitions,
             ends,
             groups,
@@ -452,7 +452,7 @@ impl AttachedObserverState {
             let detail = topics.detail.iter().map(|detail| detail.row.name.to_string());
             detail.chain(topics.rows.iter().map(|row| row.name.to_string()))
         });
-        let scope = PollScope {
+        let scope = AttachedClusterPollScope {
             partitions: Vec::new(),
             ends: Vec::new(),
             offscreen_groups: Vec::new(),
@@ -500,7 +500,7 @@ impl AttachedObserverState {
             let settings = self.coverage.settings.get(&*row.name);
             row.has_settings = settings.is_some();
             let own = settings.into_iter().flat_map(|settings| settings.iter());
-            let own = own.filter(|setting| setting.set_by == SettingSource::Topic).count();
+            let own = own.filter(|setting| setting.set_by == TopicConfigSourceView::Topic).count();
             row.changed = u32::try_from(own).unwrap_or(u32::MAX);
         }
         let all = has_sizes && topics.rows.iter().all(|row| row.bytes.is_some());

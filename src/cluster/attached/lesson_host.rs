@@ -14,7 +14,7 @@ use kafkarium_command::{
     parse_line,
 };
 use kafkarium_observer::cluster_api::ClusterApi;
-use kafkarium_observer::lesson_model::{Lesson, LessonCommand, LessonCommandAction};
+use kafkarium_observer::lesson_model::{Lesson, LessonScriptAction, LessonScriptLine};
 use kafkarium_observer::view::{BrokerState, ConsoleBackend, PartitionRow, ViewRequest};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
@@ -41,7 +41,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// What can be done to a broker's machine: the `{verb}` of a node command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum BrokerNodeAction {
+enum AttachedBrokerProcessAction {
     Kill,
     Stop,
     Suspend,
@@ -49,26 +49,26 @@ enum BrokerNodeAction {
     Start,
 }
 
-impl BrokerNodeAction {
+impl AttachedBrokerProcessAction {
     fn verb(self) -> &'static str {
         match self {
-            BrokerNodeAction::Kill => "kill",
-            BrokerNodeAction::Stop => "stop",
-            BrokerNodeAction::Suspend => "suspend",
-            BrokerNodeAction::Resume => "resume",
-            BrokerNodeAction::Start => "start",
+            AttachedBrokerProcessAction::Kill => "kill",
+            AttachedBrokerProcessAction::Stop => "stop",
+            AttachedBrokerProcessAction::Suspend => "suspend",
+            AttachedBrokerProcessAction::Resume => "resume",
+            AttachedBrokerProcessAction::Start => "start",
         }
     }
 
     /// What a command does to machines, and whose; `None`: it does nothing to any.
-    fn from_command(command: &Command) -> Option<(&'static [BrokerNodeAction], &BrokerSelector)> {
+    fn from_command(command: &Command) -> Option<(&'static [AttachedBrokerProcessAction], &BrokerSelector)> {
         Some(match command {
-            Command::Kill { who } => (&[BrokerNodeAction::Kill], who),
-            Command::Stop { who } => (&[BrokerNodeAction::Stop], who),
-            Command::Suspend { who } => (&[BrokerNodeAction::Suspend], who),
-            Command::Resume { who } => (&[BrokerNodeAction::Resume], who),
-            Command::Start { who } => (&[BrokerNodeAction::Start], who),
-            Command::Restart { who } => (&[BrokerNodeAction::Stop, BrokerNodeAction::Start], who),
+            Command::Kill { who } => (&[AttachedBrokerProcessAction::Kill], who),
+            Command::Stop { who } => (&[AttachedBrokerProcessAction::Stop], who),
+            Command::Suspend { who } => (&[AttachedBrokerProcessAction::Suspend], who),
+            Command::Resume { who } => (&[AttachedBrokerProcessAction::Resume], who),
+            Command::Start { who } => (&[AttachedBrokerProcessAction::Start], who),
+            Command::Restart { who } => (&[AttachedBrokerProcessAction::Stop, AttachedBrokerProcessAction::Start], who),
             _ => return None,
         })
     }
@@ -98,7 +98,7 @@ impl fmt::Display for NodeShellCommand {
 
 impl NodeShellCommand {
     /// Runs the command for an action on a broker, and waits until it exits.
-    fn run(&self, action: BrokerNodeAction, broker: BrokerId) -> Result<(), String> {
+    fn run(&self, action: AttachedBrokerProcessAction, broker: BrokerId) -> Result<(), String> {
         let line = self.0.replace("{verb}", action.verb()).replace("{id}", &broker.to_string());
         let run = process::Command::new("sh").args(["-c", &line]).stdin(Stdio::null()).stdout(Stdio::null()).output();
         let output = run.map_err(|error| format!("`{line}`: {error}"))?;
@@ -120,7 +120,7 @@ pub fn unplayable_reason(lesson: &Lesson, brokers: usize, has_nodes: bool) -> Op
         return Some(format!("its brokers have {setting}"));
     }
     let cannot = |command: &Command| {
-        let reason = match BrokerNodeAction::from_command(command) {
+        let reason = match AttachedBrokerProcessAction::from_command(command) {
             Some(_) if has_nodes => return None,
             Some(_) => "--node-command has to say how that is done to its machines",
             None => unsupported_reason(command)?,
@@ -128,7 +128,7 @@ pub fn unplayable_reason(lesson: &Lesson, brokers: usize, has_nodes: bool) -> Op
         Some(format!("`{command}`: {reason}"))
     };
     let step = lesson.command_lines().find_map(|line| match &line.action {
-        LessonCommandAction::Command(command) => cannot(command),
+        LessonScriptAction::Command(command) => cannot(command),
         _ => None,
     });
     let needs = usize::from(lesson.brokers);
@@ -142,7 +142,7 @@ pub struct AttachedLessonHost {
     node_command: Option<NodeShellCommand>,
     started_at: Instant,
     /// Machines that were taken down, and what brings them back.
-    downed: BTreeMap<BrokerId, BrokerNodeAction>,
+    downed: BTreeMap<BrokerId, AttachedBrokerProcessAction>,
     topics: BTreeSet<String>,
     groups: BTreeSet<String>,
     /// A load writes or has written: real time decides how much.
@@ -161,7 +161,7 @@ impl AttachedLessonHost {
     ) -> Result<AttachedLessonHost, String> {
         let (mut topics, mut groups) = (BTreeSet::new(), BTreeSet::new());
         for line in lesson.command_lines() {
-            let LessonCommandAction::Command(command) = &line.action else { continue };
+            let LessonScriptAction::Command(command) = &line.action else { continue };
             match &**command {
                 Command::Topic(TopicCommand::Create { name, .. }) => _ = topics.insert(name.clone()),
                 Command::Consume(ConsumeCommand::Records(consume)) => groups.extend(consume.membership.group.clone()),
@@ -208,27 +208,41 @@ impl AttachedLessonHost {
         predicate.and_then(|predicate| predicate.parse().ok()).map(|predicate| self.check_predicate(&predicate));
     }
 
-    fn apply_action(&mut self, action: BrokerNodeAction, broker: BrokerId) -> Result<(), String> {
+    fn apply_action(&mut self, action: AttachedBrokerProcessAction, broker: BrokerId) -> Result<(), String> {
         match (action, self.downed.get(&broker)) {
-            (BrokerNodeAction::Start, None) => return Err(format!("broker {broker} runs already")),
-            (BrokerNodeAction::Resume, held) if held != Some(&BrokerNodeAction::Resume) => {
+            (AttachedBrokerProcessAction::Start, None) => return Err(format!("broker {broker} runs already")),
+            (AttachedBrokerProcessAction::Resume, held) if held != Some(&AttachedBrokerProcessAction::Resume) => {
                 return Err(format!("broker {broker} is not suspended"));
             }
             _ => {}
         }
-        if matches!(action, BrokerNodeAction::Kill | BrokerNodeAction::Stop | BrokerNodeAction::Suspend) {
+        if matches!(
+            action,
+            AttachedBrokerProcessAction::Kill
+                | AttachedBrokerProcessAction::Stop
+                | AttachedBrokerProcessAction::Suspend
+        ) {
             self.refresh_log_ends(broker);
         }
         self.node_command.as_ref().ok_or("there is no command for its machines")?.run(action, broker)?;
         match action {
-            BrokerNodeAction::Kill | BrokerNodeAction::Stop => _ = self.downed.insert(broker, BrokerNodeAction::Start),
-            BrokerNodeAction::Suspend => _ = self.downed.insert(broker, BrokerNodeAction::Resume),
-            BrokerNodeAction::Resume | BrokerNodeAction::Start => _ = self.downed.remove(&broker),
+            AttachedBrokerProcessAction::Kill | AttachedBrokerProcessAction::Stop => {
+                _ = self.downed.insert(broker, AttachedBrokerProcessAction::Start)
+            }
+            AttachedBrokerProcessAction::Suspend => _ = self.downed.insert(broker, AttachedBrokerProcessAction::Resume),
+            AttachedBrokerProcessAction::Resume | AttachedBrokerProcessAction::Start => _ = self.downed.remove(&broker),
         }
-        self.wait_for_state(broker, matches!(action, BrokerNodeAction::Resume | BrokerNodeAction::Start))
+        self.wait_for_state(
+            broker,
+            matches!(action, AttachedBrokerProcessAction::Resume | AttachedBrokerProcessAction::Start),
+        )
     }
 
-    fn apply_actions(&mut self, actions: &[BrokerNodeAction], selector: &BrokerSelector) -> Result<Reply, String> {
+    fn apply_actions(
+        &mut self,
+        actions: &[AttachedBrokerProcessAction],
+        selector: &BrokerSelector,
+    ) -> Result<Reply, String> {
         let brokers = match selector {
             // Clients cannot distinguish a broker that was killed from one that is cut off.
             BrokerSelector::Killed => self.downed.keys().copied().collect(),
@@ -345,7 +359,7 @@ fn with_sorted_isr(output: &str) -> String {
 
 impl LessonHost for AttachedLessonHost {
     fn execute(&mut self, command: Command) -> Reply {
-        if let Some((actions, selector)) = BrokerNodeAction::from_command(&command) {
+        if let Some((actions, selector)) = AttachedBrokerProcessAction::from_command(&command) {
             return self.apply_actions(actions, selector).unwrap_or_else(Reply::failed);
         }
         if let Command::Produce(ProduceCommand::Records(produce)) = &command {
@@ -388,9 +402,9 @@ impl LessonHost for AttachedLessonHost {
         WAIT_TIMEOUT
     }
 
-    fn output_matches(&self, line: &LessonCommand, output: &str, expected: &str) -> bool {
+    fn output_matches(&self, line: &LessonScriptLine, output: &str, expected: &str) -> bool {
         let is_of_group =
-            matches!(&line.action, LessonCommandAction::Command(command) if matches!(**command, Command::Group(_)));
+            matches!(&line.action, LessonScriptAction::Command(command) if matches!(**command, Command::Group(_)));
         // Real time decides how far a load is, and the cluster which broker coordinates a group.
         let has_own_numbers = self.has_load || is_of_group;
         // Such a state may be over before a client sees it.
@@ -414,8 +428,8 @@ mod tests {
         let command: NodeShellCommand = r#"test "{verb} {id}" = "kill 2" || { echo "no: {verb} {id}" >&2; exit 3; }"#
             .parse()
             .expect("both are there");
-        assert_eq!(command.run(BrokerNodeAction::Kill, BrokerId(2)), Ok(()));
-        let failed = command.run(BrokerNodeAction::Start, BrokerId(2)).expect_err("it ends with 3");
+        assert_eq!(command.run(AttachedBrokerProcessAction::Kill, BrokerId(2)), Ok(()));
+        let failed = command.run(AttachedBrokerProcessAction::Start, BrokerId(2)).expect_err("it ends with 3");
         assert!(failed.ends_with("failed: no: start 2"), "{failed}");
     }
 

@@ -3,7 +3,7 @@
 use super::handle::AttachedCluster;
 use crate::execute::pipelines;
 use kafkarium_command::{PipelineRecordsArgs, Reply};
-use kafkarium_observer::view::TailRequest;
+use kafkarium_observer::view::TopicTailRequest;
 
 /// How long all groups are requested, in milliseconds.
 const POLL_GROUPS_MS: u64 = 10_000;
@@ -19,7 +19,7 @@ impl AttachedCluster {
         }
         self.wait_for_responses();
         let observed = self.inner.lock_state().observer.pipeline_graph(0);
-        let read = &mut |request: &TailRequest, max| self.inner.workload.read_existing(request, max);
+        let read = &mut |request: &TopicTailRequest, max| self.inner.workload.read_existing(request, max);
         pipelines::execute_pipelines(&observed, name, records_args, read).unwrap_or_else(|failed| failed)
     }
 }

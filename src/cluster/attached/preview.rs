@@ -7,10 +7,10 @@ use super::handle::{AttachedCluster, AttachedObserverState};
 use kafkarium_command::values::ConsumeStartPosition;
 use kafkarium_command::{
     AclCommand, Command, ConfigCommand, ConfigEntity, ElectCommand, GroupCommand, PartitionArg, QuotaCommand,
-    ScramUserCommand, TopicCommand, TransactionCommand, UserCommand,
+    ScramUserCommand, TopicCommand, TransactionCommand, UserAccountCommand,
 };
 use kafkarium_observer::observation::Observer;
-use kafkarium_observer::view::{ClusterDataKind, DeletionPreview};
+use kafkarium_observer::view::{ClusterDataKind, DeleteCommandPreview};
 
 /// How long all groups are requested after the preview of a destructive command, in milliseconds.
 const POLL_GROUPS_MS: u64 = 60_000;
@@ -44,7 +44,7 @@ fn format_controller_route(observer: &Observer) -> String {
 }
 
 /// New settings that may make the cluster delete records.
-fn preview_config_change(command: &Command, observer: &Observer, server: &str) -> Option<DeletionPreview> {
+fn preview_config_change(command: &Command, observer: &Observer, server: &str) -> Option<DeleteCommandPreview> {
     let (entity, set, delete) = match command {
         Command::Config(ConfigCommand::Alter { entity, set, delete }) => (entity.clone(), set, delete.as_slice()),
         Command::Topic(TopicCommand::Alter { name, config, .. }) => {
@@ -67,7 +67,7 @@ fn preview_config_change(command: &Command, observer: &Observer, server: &str) -
     let users = if let ConfigEntity::Topic(name) = &entity { observer.describe_topic_users(name) } else { Vec::new() };
     let without = if deleted.is_empty() { String::new() } else { format!(" without {deleted}") };
     let values = if values.is_empty() { String::new() } else { format!(" {values}") };
-    Some(DeletionPreview {
+    Some(DeleteCommandPreview {
         request: format!("IncrementalAlterConfigs {name}:{values}{without}"),
         to: format_controller_route(observer),
         same_as: format!(
@@ -79,16 +79,16 @@ fn preview_config_change(command: &Command, observer: &Observer, server: &str) -
 }
 
 /// A transaction that another client than its producer ends.
-fn preview_abort(command: &TransactionCommand, observer: &Observer, server: &str) -> Option<DeletionPreview> {
+fn preview_abort(command: &TransactionCommand, observer: &Observer, server: &str) -> Option<DeleteCommandPreview> {
     Some(match command {
-        TransactionCommand::Abort { name: Some(name), .. } => DeletionPreview {
+        TransactionCommand::Abort { name: Some(name), .. } => DeleteCommandPreview {
             name: name.clone(),
             users: Vec::new(),
             request: format!("InitProducerId {name}: its open transaction is aborted, its producer fenced"),
             to: format_coordinator(name),
             same_as: String::new(),
         },
-        TransactionCommand::Abort { partition: Some(partition), start_offset, .. } => DeletionPreview {
+        TransactionCommand::Abort { partition: Some(partition), start_offset, .. } => DeleteCommandPreview {
             name: partition.to_string(),
             users: Vec::new(),
             request: format!("WriteTxnMarkers {partition}: ABORT of what begins at {}", start_offset.unwrap_or(0)),
@@ -105,21 +105,21 @@ fn preview_abort(command: &TransactionCommand, observer: &Observer, server: &str
 }
 
 /// The preview of a command; `None`: it is not destructive.
-fn preview_command(command: &Command, observer: &Observer, server: &str) -> Option<DeletionPreview> {
+fn preview_command(command: &Command, observer: &Observer, server: &str) -> Option<DeleteCommandPreview> {
     let tool = |name: &str, rest: String| format!("{name}.sh --bootstrap-server {server} {rest}");
     let controller = || format_controller_route(observer);
     if command.may_expire_records() {
         return preview_config_change(command, observer, server);
     }
     Some(match command {
-        Command::Topic(TopicCommand::Delete { name }) => DeletionPreview {
+        Command::Topic(TopicCommand::Delete { name }) => DeleteCommandPreview {
             name: name.clone(),
             users: observer.describe_topic_users(name),
             request: format!("DeleteTopics {name}"),
             to: controller(),
             same_as: tool("kafka-topics", format!("--delete --topic {name}")),
         },
-        Command::Topic(TopicCommand::DeleteRecords { partition, before }) => DeletionPreview {
+        Command::Topic(TopicCommand::DeleteRecords { partition, before }) => DeleteCommandPreview {
             name: partition.to_string(),
             users: observer.describe_topic_users(&partition.topic),
             request: format!(
@@ -129,7 +129,7 @@ fn preview_command(command: &Command, observer: &Observer, server: &str) -> Opti
             to: format_leader(partition, observer),
             same_as: tool("kafka-delete-records", format_offsets_file_flag(partition, before.unwrap_or(-1))),
         },
-        Command::Elect(ElectCommand::Unclean { partitions }) => DeletionPreview {
+        Command::Elect(ElectCommand::Unclean { partitions }) => DeleteCommandPreview {
             name: join_partitions(partitions),
             users: Vec::new(),
             request: format!("ElectLeaders, unclean: {}", join_partitions(partitions)),
@@ -139,14 +139,14 @@ fn preview_command(command: &Command, observer: &Observer, server: &str) -> Opti
                 format!("--election-type unclean {}", format_election_flags(partitions)),
             ),
         },
-        Command::Group(GroupCommand::Delete { name }) => DeletionPreview {
+        Command::Group(GroupCommand::Delete { name }) => DeleteCommandPreview {
             name: name.clone(),
             users: Vec::new(),
             request: format!("DeleteGroups {name}"),
             to: format_coordinator(name),
             same_as: tool("kafka-consumer-groups", format!("--delete --group {name}")),
         },
-        Command::Group(GroupCommand::Reset { name, topic, to, execute: true }) => DeletionPreview {
+        Command::Group(GroupCommand::Reset { name, topic, to, execute: true }) => DeleteCommandPreview {
             name: name.clone(),
             users: Vec::new(),
             request: format!("OffsetCommit {name}: every partition of {topic}"),
@@ -162,18 +162,18 @@ fn preview_command(command: &Command, observer: &Observer, server: &str) -> Opti
 }
 
 /// The same for ACLs, users and quotas.
-fn preview_access_change(command: &Command, observer: &Observer, server: &str) -> Option<DeletionPreview> {
+fn preview_access_change(command: &Command, observer: &Observer, server: &str) -> Option<DeleteCommandPreview> {
     let tool = |name: &str, rest: String| format!("{name}.sh --bootstrap-server {server} {rest}");
     let controller = || format_controller_route(observer);
     Some(match command {
-        Command::Acl(AclCommand::Remove(change)) => DeletionPreview {
+        Command::Acl(AclCommand::Remove(change)) => DeleteCommandPreview {
             name: change.principal.clone(),
             users: Vec::new(),
             request: format!("DeleteAcls {} {} on {}", change.principal, change.operations, change.resource),
             to: controller(),
             same_as: tool("kafka-acls", change.format_kafka_acls_flags("remove")),
         },
-        Command::User(UserCommand::Scram(ScramUserCommand::Remove { name })) => DeletionPreview {
+        Command::User(UserAccountCommand::Scram(ScramUserCommand::Remove { name })) => DeleteCommandPreview {
             name: name.clone(),
             users: Vec::new(),
             request: format!("AlterUserScramCredentials: the passwords of {name} are removed"),
@@ -183,7 +183,7 @@ fn preview_access_change(command: &Command, observer: &Observer, server: &str) -
                 format!("--alter --entity-type users --entity-name {name} --delete-config SCRAM-SHA-512"),
             ),
         },
-        Command::Quota(QuotaCommand::Remove { whose, keys }) => DeletionPreview {
+        Command::Quota(QuotaCommand::Remove { whose, keys }) => DeleteCommandPreview {
             name: keys.join(","),
             users: Vec::new(),
             request: format!("AlterClientQuotas of {whose}: {} removed", keys.join(", ")),
@@ -244,7 +244,7 @@ impl AttachedObserverState {
 
 impl AttachedCluster {
     /// The preview of a command, if it is destructive.
-    pub(super) fn preview_if_destructive(&self, command: &Command) -> Option<DeletionPreview> {
+    pub(super) fn preview_if_destructive(&self, command: &Command) -> Option<DeleteCommandPreview> {
         let now_ms = self.inner.now_ms();
         let mut observed = self.inner.lock_state();
         let server = self.inner.options.config.kafka_tool_options();

@@ -1,13 +1,13 @@
 //! `kafkarium status`: the health of a cluster in a few lines, and as one word for scripts.
 
 use super::handle::AttachedCluster;
-use crate::execute::{ClusterStatus, PartitionCounts, with_http_url};
+use crate::execute::{ClusterStatus, StatusPartitionCounts, with_http_url};
 use kafkarium_command::Reply;
 use kafkarium_command::placement::format_bytes;
 use kafkarium_command::predicate::{ClusterMetric, PredicateValueSource};
 use kafkarium_command::values::format_counted_noun;
 use kafkarium_observer::view::{
-    AttachedClusterStatus, BrokerState, PartitionTotals, UnavailableClusterData, ViewRequest,
+    AttachedClusterStatus, BrokerState, PartitionHealthCounts, UnavailableClusterData, ViewRequest,
 };
 use serde_json::{Value, json};
 
@@ -63,7 +63,7 @@ pub(super) fn cluster_status(cluster: &AttachedCluster) -> (ClusterHealth, Reply
         state => state.description(),
     };
     let counts =
-        PartitionCounts { all: totals.partitions.into(), leaderless: totals.no_leader.into(), under_replicated };
+        StatusPartitionCounts { all: totals.partitions.into(), leaderless: totals.no_leader.into(), under_replicated };
     let status = ClusterStatus {
         brokers: view.brokers.iter().map(|card| (card.id, &card.state, card.rack.as_deref())).collect(),
         controller,
@@ -88,7 +88,7 @@ pub(super) fn cluster_status(cluster: &AttachedCluster) -> (ClusterHealth, Reply
 }
 
 /// The progress of the reassignment; `None`: there is none.
-fn format_reassignment_progress(totals: &PartitionTotals) -> Option<String> {
+fn format_reassignment_progress(totals: &PartitionHealthCounts) -> Option<String> {
     let (copied, total) = (totals.moving_copied, totals.moving_bytes);
     let verb = if totals.moving == 1 { "moves" } else { "move" };
     // Sizes are known later than moves.

@@ -1,7 +1,7 @@
 //! The poller against scripted broker responses, without a socket.
 
 use super::feed::PollEventEmitter;
-use super::poller::{AwaitedPredicate, ClusterPoller, PollScope};
+use super::poller::{AttachedClusterPollScope, AwaitedPredicate, ClusterPoller};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::describe_quorum_response::{PartitionData, ReplicaState, TopicData};
 use kafka_protocol::messages::list_groups_response::ListedGroup;
@@ -15,7 +15,7 @@ use kafka_protocol::messages::offset_fetch_response::{
 };
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::metadata::to_topic_name;
-use kafkarium_client::{Client, OutgoingRequest, RequestError, RequestErrorKind, RequestResult, RequestTarget};
+use kafkarium_client::{Client, ClientRequestResult, OutgoingRequest, RequestError, RequestErrorKind, RequestTarget};
 use kafkarium_command::timeouts::kafka_default_config;
 use kafkarium_observer::observation::{GroupLag, Observer, ObserverConfig};
 use kafkarium_observer::view::{
@@ -156,14 +156,14 @@ impl FakeCluster {
         Response::ListOffsets(m::ListOffsetsResponse::default().with_topics(request.topics.iter().map(topic).collect()))
     }
 
-    fn respond(&mut self, now_ms: u64, call: &OutgoingRequest) -> RequestResult {
+    fn respond(&mut self, now_ms: u64, call: &OutgoingRequest) -> ClientRequestResult {
         let broker = match call.to {
             RequestTarget::Broker(broker) | RequestTarget::Coordinator(broker) => broker.0,
             RequestTarget::Any => (1..=self.brokers).find(|id| !self.down.contains(id)).unwrap_or(1),
         };
         self.requests.push((now_ms, call.request.api()));
         if self.down.contains(&broker) {
-            return RequestResult::Failed(RequestError::connection_failed(format!(
+            return ClientRequestResult::Failed(RequestError::connection_failed(format!(
                 "kafka:{}: Connection refused (os error 111)",
                 9_000 + broker
             )));
@@ -180,13 +180,13 @@ impl FakeCluster {
             }
             Request::DescribeQuorum(_) if self.controller.is_some() => self.quorum(self.controller.unwrap_or(-1)),
             other => {
-                return RequestResult::Failed(RequestError::new(
+                return ClientRequestResult::Failed(RequestError::new(
                     RequestErrorKind::UnsupportedApi,
                     format!("the cluster does not serve {} in a version that we know", other.api().name()),
                 ));
             }
         };
-        RequestResult::Response(Box::new(response))
+        ClientRequestResult::Response(Box::new(response))
     }
 }
 
@@ -238,10 +238,16 @@ impl PollerHarness {
         }
     }
 
-    fn scope(&self) -> PollScope {
+    fn scope(&self) -> AttachedClusterPollScope {
         let (partitions, groups) = (self.observer.partitions_to_poll(), self.groups.clone());
         let ends = self.observer.partitions_read_by(groups.as_deref().unwrap_or(&[]));
-        PollScope { partitions, ends, groups, predicates: self.predicates.clone(), ..PollScope::default() }
+        AttachedClusterPollScope {
+            partitions,
+            ends,
+            groups,
+            predicates: self.predicates.clone(),
+            ..AttachedClusterPollScope::default()
+        }
     }
 
     fn view(&mut self, explain: Option<ExplanationSubject>) -> ClusterView {
@@ -383,7 +389,7 @@ fn a_failure_keeps_its_cause_and_loses_the_address() {
     ] {
         let mut poller = ClusterPoller::new(20);
         let call = poller.poll(0).requests.remove(0);
-        poller.on_result(10, call.id, RequestResult::Failed(RequestError::connection_failed(error)));
+        poller.on_result(10, call.id, ClientRequestResult::Failed(RequestError::connection_failed(error)));
         assert_eq!(poller.bootstrap_error, Some(RequestError::connection_failed(expected)));
     }
 }

@@ -13,7 +13,7 @@ use kafkarium_command::predicate::ClusterMetric;
 use kafkarium_command::values::format_duration_arg;
 use kafkarium_command::{Reply, parse_line};
 use kafkarium_engine::prng::Prng;
-use kafkarium_observer::cluster_api::ReportScope;
+use kafkarium_observer::cluster_api::ClusterReportScope;
 use kafkarium_protocol::ids::BrokerId;
 use serde_json::json;
 use std::time::Duration;
@@ -126,7 +126,7 @@ fn wait_for_recovery(host: &mut impl ClusterHost, heals: u64, seed: u64, after: 
     let polls = RECOVERY_TIMEOUT.as_millis() / POLL_INTERVAL.as_millis();
     for _ in 0..polls {
         let counts = [ClusterMetric::Leaderless, ClusterMetric::UnderReplicated];
-        let is_recovered = host.query_state(&ReportScope::BROKERS, |cluster| {
+        let is_recovered = host.query_state(&ClusterReportScope::BROKERS, |cluster| {
             counts.iter().all(|count| cluster.cluster_metric(*count) == Some(0))
         });
         if is_recovered || !host.sleep_unless_healed(POLL_INTERVAL, heals) {

@@ -4,12 +4,12 @@ use super::{
     ClusterHost, CommandResult, DiskFault, brokers_json, for_each_broker, format_ids, lifecycle, resolve_partition,
 };
 use kafkarium_command::link_faults::CLIENTS;
-use kafkarium_command::{BrokerSelector, CertCommand, Command, DiskCommand, LinkCommand, Reply};
+use kafkarium_command::{BrokerSelector, CertCommand, Command, DiskCommand, LinkFaultCommand, Reply};
 use kafkarium_protocol::ids::PartitionId;
 use serde_json::json;
 
 /// Executes `link …`.
-pub(super) fn execute_link(host: &mut impl ClusterHost, command: &LinkCommand) -> CommandResult {
+pub(super) fn execute_link(host: &mut impl ClusterHost, command: &LinkFaultCommand) -> CommandResult {
     let mut ends =
         command.link_selector().from.iter().chain(&command.link_selector().to).filter(|end| **end != CLIENTS);
     if let Some(unknown) = ends.find(|id| host.process_state(**id).is_none()) {

@@ -13,18 +13,18 @@ pub mod pipelines;
 mod record_sample;
 mod status;
 
-pub use status::{ClusterStatus, PartitionCounts, with_http_url};
+pub use status::{ClusterStatus, StatusPartitionCounts, with_http_url};
 
 use kafkarium_admin::Transport;
 use kafkarium_command::predicate::{PredicateResult, PredicateValueSource};
 use kafkarium_command::{
-    BrokerSelector, ClockCommand, ClusterPredicate, Command, DisplayRecord, DropMessageCommand, LinkCommand,
-    PartitionArg, Reply, TopicCommand, UserCommand,
+    BrokerSelector, ClockSkewCommand, ClusterPredicate, Command, DisplayRecord, DropMessageCommand, LinkFaultCommand,
+    PartitionArg, Reply, TopicCommand, UserAccountCommand,
 };
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::cluster_api::{NameFilter, ReportScope};
-use kafkarium_observer::view::{BrokerState, PipelineGraph, TailRequest};
+use kafkarium_observer::cluster_api::{ClusterReportScope, ReportItemSelection};
+use kafkarium_observer::view::{BrokerState, PipelineGraph, TopicTailRequest};
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
 use kafkarium_workload::commands::{self, WorkloadClients};
 use serde_json::{Value, json};
@@ -81,14 +81,14 @@ pub trait ClusterHost {
     fn resolve_brokers(&mut self, selector: &BrokerSelector) -> Result<Vec<BrokerId>, String>;
     /// Queries the present state of the cluster. Offsets and groups outside the scope cost nothing, and may be out of
     /// date.
-    fn query_state<T>(&mut self, scope: &ReportScope, query: impl FnOnce(&dyn PredicateValueSource) -> T) -> T;
+    fn query_state<T>(&mut self, scope: &ClusterReportScope, query: impl FnOnce(&dyn PredicateValueSource) -> T) -> T;
     /// What clients do with topics.
     fn pipelines(&mut self) -> PipelineGraph;
     /// Reads existing records, `max` at most, and waits for none.
     ///
     /// # Errors
     /// Why they cannot be read.
-    fn read_records(&mut self, request: &TailRequest, max: usize) -> Result<Vec<DisplayRecord>, String>;
+    fn read_records(&mut self, request: &TopicTailRequest, max: usize) -> Result<Vec<DisplayRecord>, String>;
     /// Lets time pass until a predicate is true, for `within` at most.
     fn wait_until(&mut self, predicate: &ClusterPredicate, within: Duration) -> PredicateResult;
 
@@ -139,7 +139,7 @@ pub trait ClusterHost {
     fn remove_broker(&mut self, id: BrokerId) -> Result<(), String>;
 
     /// Begins or ends a fault of links between brokers that exist.
-    fn apply_link_command(&mut self, command: &LinkCommand);
+    fn apply_link_command(&mut self, command: &LinkFaultCommand);
     /// Drops the next messages of a kind.
     fn drop_next_messages(&mut self, command: &DropMessageCommand);
     /// Whether the brokers use disks.
@@ -175,7 +175,7 @@ pub trait ClusterHost {
     ///
     /// # Errors
     /// If there is no such user, or the brokers do not do it.
-    fn apply_user_command(&mut self, command: &UserCommand) -> Result<(), String> {
+    fn apply_user_command(&mut self, command: &UserAccountCommand) -> Result<(), String> {
         let _ = command;
         Err(NOT_SECURED_ERROR.to_owned())
     }
@@ -253,12 +253,12 @@ fn try_execute(host: &mut impl ClusterHost, command: &Command) -> CommandResult 
             Ok(Reply::done(format!("`{command}` is set.")))
         }
         Command::Disk(command) => faults::execute_disk(host, command),
-        Command::Clock(ClockCommand::Skew(skew)) => for_each_broker(host, &skew.brokers, |host, id| {
+        Command::Clock(ClockSkewCommand::Skew(skew)) => for_each_broker(host, &skew.brokers, |host, id| {
             host.skew_clock(id, skew.skew.millis);
             Ok(())
         }),
         Command::Cert(command) => faults::execute_cert(host, command),
-        Command::User(command) if !matches!(command, UserCommand::Scram(_)) => {
+        Command::User(command) if !matches!(command, UserAccountCommand::Scram(_)) => {
             host.apply_user_command(command)?;
             Ok(Reply::done(format!("`{}` is done.", Command::User(command.clone()))))
         }
@@ -276,7 +276,7 @@ fn try_execute(host: &mut impl ClusterHost, command: &Command) -> CommandResult 
         Command::Status => Ok(status::execute_status(host)),
         Command::Pipelines { name, tapping } => {
             let observed = host.pipelines();
-            let read = &mut |request: &TailRequest, max| host.read_records(request, max);
+            let read = &mut |request: &TopicTailRequest, max| host.read_records(request, max);
             pipelines::execute_pipelines(&observed, name.as_deref(), tapping, read)
         }
         other => {
@@ -322,16 +322,18 @@ fn execute_wait(host: &mut impl ClusterHost, predicate: &ClusterPredicate, withi
 }
 
 /// The offsets and groups that a condition needs. Leaders, replicas and counts come from the metadata.
-pub(super) fn required_report_scope(predicate: &ClusterPredicate) -> ReportScope {
+pub(super) fn required_report_scope(predicate: &ClusterPredicate) -> ClusterReportScope {
     match predicate {
         // Applications are distinguished by their groups.
-        ClusterPredicate::Applications { .. } => ReportScope::default(),
-        ClusterPredicate::PartitionMetric { partition, .. } => {
-            ReportScope { partitions: NameFilter::One(partition.topic.clone()), ..ReportScope::BROKERS }
-        }
+        ClusterPredicate::Applications { .. } => ClusterReportScope::default(),
+        ClusterPredicate::PartitionMetric { partition, .. } => ClusterReportScope {
+            partitions: ReportItemSelection::One(partition.topic.clone()),
+            ..ClusterReportScope::BROKERS
+        },
         other => {
-            let groups = other.group().map_or(NameFilter::None, |group| NameFilter::One(group.to_owned()));
-            ReportScope { groups, ..ReportScope::BROKERS }
+            let groups =
+                other.group().map_or(ReportItemSelection::None, |group| ReportItemSelection::One(group.to_owned()));
+            ClusterReportScope { groups, ..ClusterReportScope::BROKERS }
         }
     }
 }

@@ -13,9 +13,10 @@ use kafkarium_admin::format_table;
 use kafkarium_command::predicate::TopicAccessKind;
 use kafkarium_command::{DisplayRecord, PipelineRecordsArgs, Reply};
 use kafkarium_observer::pipelines::record_pairs::{
-    InputOutputPair, InputOutputSample, RecordPairing, SampledRecord, newest_pairs, pair_records,
+    InputOutputRecordPairing, PipelineRecordPair, PipelineRecordSample, SampledPipelineRecord, newest_pairs,
+    pair_records,
 };
-use kafkarium_observer::view::{PipelineApplication, PipelineEdge, PipelineGraph, TailRequest, TailStart};
+use kafkarium_observer::view::{PipelineApplication, PipelineEdge, PipelineGraph, TailStart, TopicTailRequest};
 use serde_json::json;
 use std::cmp::Reverse;
 
@@ -32,7 +33,7 @@ const LOOKBACK_MS: [i64; 3] = [1_000, 8_000, 64_000];
 const VALUE_CHARS_MAX: usize = 50;
 
 /// Reads the existing records of a topic, up to a number; or why not, in words.
-pub type ReadRecordsFn<'a> = &'a mut dyn FnMut(&TailRequest, usize) -> Result<Vec<DisplayRecord>, String>;
+pub type ReadRecordsFn<'a> = &'a mut dyn FnMut(&TopicTailRequest, usize) -> Result<Vec<DisplayRecord>, String>;
 
 /// Shows the last records before and after an application.
 ///
@@ -53,7 +54,7 @@ pub fn execute_sample(
         (true, false) => {
             let written = sampler.sample_outputs(&writes).into_iter();
             newest_pairs(
-                written.map(|after| InputOutputPair { before: None, after: Some(after) }).collect(),
+                written.map(|after| PipelineRecordPair { before: None, after: Some(after) }).collect(),
                 options.max,
             )
         }
@@ -67,8 +68,13 @@ pub fn execute_sample(
             .collect();
         (!others.is_empty()).then(|| format!("{topic} is written by {} too.", others.join(", ")))
     }));
-    let sample =
-        InputOutputSample { application: one.name.to_string(), reads, writes, passages: pairs, notes: sampler.notes };
+    let sample = PipelineRecordSample {
+        application: one.name.to_string(),
+        reads,
+        writes,
+        passages: pairs,
+        notes: sampler.notes,
+    };
     let data = serde_json::to_value(&sample).unwrap_or_else(|error| json!({ "error": error.to_string() }));
     Ok(Reply::done_with_data(format_sample(&sample), data))
 }
@@ -119,13 +125,13 @@ fn lag_ms(pipelines: &PipelineGraph, one: &PipelineApplication) -> i64 {
 
 impl PipelineRecordSampler<'_> {
     /// The records of topics, and whether there are more.
-    fn read_records(&mut self, topics: &[String], from: TailStart, max: usize) -> (Vec<SampledRecord>, bool) {
+    fn read_records(&mut self, topics: &[String], from: TailStart, max: usize) -> (Vec<SampledPipelineRecord>, bool) {
         let (mut all, mut is_truncated) = (Vec::new(), false);
         for topic in topics {
-            match (self.read)(&TailRequest { topic: topic.clone(), from, ..TailRequest::default() }, max) {
+            match (self.read)(&TopicTailRequest { topic: topic.clone(), from, ..TopicTailRequest::default() }, max) {
                 Ok(records) => {
                     is_truncated |= records.len() >= max;
-                    all.extend(records.into_iter().map(|record| SampledRecord::from_record(topic, record)));
+                    all.extend(records.into_iter().map(|record| SampledPipelineRecord::from_record(topic, record)));
                 }
                 Err(reason) => {
                     let note = format!("{topic} cannot be read: {reason}.");
@@ -139,7 +145,7 @@ impl PipelineRecordSampler<'_> {
     }
 
     /// The last written records, the newest first.
-    fn sample_outputs(&mut self, topics: &[String]) -> Vec<SampledRecord> {
+    fn sample_outputs(&mut self, topics: &[String]) -> Vec<SampledPipelineRecord> {
         let (mut written, _) = self.read_records(topics, TailStart::Last(NEWEST_RECORDS), READ_MAX);
         written.sort_by_key(|record| Reverse(record.timestamp));
         written.truncate(WRITTEN_MAX);
@@ -147,7 +153,7 @@ impl PipelineRecordSampler<'_> {
     }
 
     /// The last records that an application without output has read, without its lag.
-    fn sample_inputs(&mut self, topics: &[String], max: usize) -> Vec<InputOutputPair> {
+    fn sample_inputs(&mut self, topics: &[String], max: usize) -> Vec<PipelineRecordPair> {
         let mut all = Vec::new();
         for topic in topics {
             let topics = std::slice::from_ref(topic);
@@ -161,14 +167,17 @@ impl PipelineRecordSampler<'_> {
             read.retain(|record| record.timestamp <= until_ms);
             all.extend(if read.is_empty() { newest } else { read });
         }
-        newest_pairs(all.into_iter().map(|before| InputOutputPair { before: Some(before), after: None }).collect(), max)
+        newest_pairs(
+            all.into_iter().map(|before| PipelineRecordPair { before: Some(before), after: None }).collect(),
+            max,
+        )
     }
 
     /// The last written records, each with its input.
-    fn sample_pairs(&mut self, reads: &[String], writes: &[String], max: usize) -> Vec<InputOutputPair> {
+    fn sample_pairs(&mut self, reads: &[String], writes: &[String], max: usize) -> Vec<PipelineRecordPair> {
         let written = self.sample_outputs(writes);
         let with_key = written.iter().filter(|record| record.key.is_some()).count();
-        let (mut best, mut is_truncated) = (RecordPairing::default(), false);
+        let (mut best, mut is_truncated) = (InputOutputRecordPairing::default(), false);
         if let Some(first_ms) =
             written.iter().filter(|record| record.key.is_some()).map(|record| record.timestamp).min()
         {
@@ -198,7 +207,8 @@ impl PipelineRecordSampler<'_> {
                 }
             });
         }
-        let written = written.into_iter().map(|after| InputOutputPair { before: None, after: Some(after) }).collect();
+        let written =
+            written.into_iter().map(|after| PipelineRecordPair { before: None, after: Some(after) }).collect();
         let mut pairs = newest_pairs(written, max.div_ceil(2));
         let capacity = max - pairs.len();
         pairs.extend(self.sample_inputs(reads, capacity));
@@ -218,8 +228,8 @@ fn truncate_value(value: Option<&str>) -> String {
     short
 }
 
-fn format_sample(sample: &InputOutputSample) -> String {
-    let cell = |record: &Option<SampledRecord>| {
+fn format_sample(sample: &PipelineRecordSample) -> String {
+    let cell = |record: &Option<SampledPipelineRecord>| {
         record.as_ref().map_or_else(
             || "-".to_owned(),
             |record| {
@@ -233,7 +243,7 @@ fn format_sample(sample: &InputOutputSample) -> String {
             },
         )
     };
-    let row = |pair: &InputOutputPair| {
+    let row = |pair: &PipelineRecordPair| {
         let key = pair.before.as_ref().or(pair.after.as_ref()).and_then(|record| record.key.as_deref());
         vec![key.map_or_else(|| "-".to_owned(), |key| truncate_value(Some(key))), cell(&pair.before), cell(&pair.after)]
     };
@@ -264,7 +274,7 @@ mod tests {
     }
 
     /// A record of a key every 10 ms in `orders`; `slow` has them 20 s later, `other` by other keys.
-    fn records(request: &TailRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
+    fn records(request: &TopicTailRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
         let (late_ms, prefix) = match request.topic.as_str() {
             "orders" => (0, "eu"),
             "slow" => (20_000, "eu"),
@@ -287,7 +297,7 @@ mod tests {
         Ok((first.max(0)..end).take(max).map(one).collect())
     }
 
-    fn sample(one: &PipelineApplication, options: PipelineRecordsArgs) -> Result<InputOutputSample, String> {
+    fn sample(one: &PipelineApplication, options: PipelineRecordsArgs) -> Result<PipelineRecordSample, String> {
         sample_of(&PipelineGraph::default(), one, options)
     }
 
@@ -295,15 +305,15 @@ mod tests {
         observed: &PipelineGraph,
         one: &PipelineApplication,
         options: PipelineRecordsArgs,
-    ) -> Result<InputOutputSample, String> {
+    ) -> Result<PipelineRecordSample, String> {
         match execute_sample(observed, one, &options, &mut records) {
             Ok(Reply::Done { data, .. }) => Ok(serde_json::from_value(data).expect("a tap")),
             Ok(other) | Err(other) => Err(format!("{other:?}")),
         }
     }
 
-    fn offsets(sample: &InputOutputSample) -> Vec<(Option<i64>, Option<i64>)> {
-        let offset = |record: &Option<SampledRecord>| record.as_ref().map(|record| record.offset);
+    fn offsets(sample: &PipelineRecordSample) -> Vec<(Option<i64>, Option<i64>)> {
+        let offset = |record: &Option<SampledPipelineRecord>| record.as_ref().map(|record| record.offset);
         sample.passages.iter().map(|pair| (offset(&pair.before), offset(&pair.after))).collect()
     }
 

@@ -5,7 +5,7 @@ use crate::racks;
 use kafkarium_command::Reply;
 use kafkarium_command::predicate::ClusterMetric;
 use kafkarium_command::values::format_counted_noun;
-use kafkarium_observer::cluster_api::ReportScope;
+use kafkarium_observer::cluster_api::ClusterReportScope;
 use kafkarium_observer::view::BrokerState;
 use kafkarium_protocol::ids::BrokerId;
 use serde::Serialize;
@@ -17,12 +17,12 @@ pub struct ClusterStatus<'a> {
     pub brokers: Vec<(BrokerId, &'a BrokerState, Option<&'a str>)>,
     pub controller: Option<BrokerId>,
     /// `None` if no broker answers.
-    pub partitions: Option<PartitionCounts>,
+    pub partitions: Option<StatusPartitionCounts>,
 }
 
 /// The number of partitions, and of those with a problem.
 #[derive(Clone, Copy, Serialize)]
-pub struct PartitionCounts {
+pub struct StatusPartitionCounts {
     pub all: u64,
     pub leaderless: u64,
     pub under_replicated: u64,
@@ -39,7 +39,7 @@ impl ClusterStatus<'_> {
         let mut lines: Vec<String> = [headline].into_iter().chain(racks_line).collect();
         let not_running = self.brokers.iter().filter(|(_, state, _)| **state != BrokerState::Running);
         lines.extend(not_running.map(|(id, state, _)| format!("broker {id}: {}", describe_state(state))));
-        lines.extend(self.partitions.map(|PartitionCounts { all, leaderless, under_replicated }| {
+        lines.extend(self.partitions.map(|StatusPartitionCounts { all, leaderless, under_replicated }| {
             format!(
                 "{}, {leaderless} without a leader, {under_replicated} under-replicated",
                 format_counted_noun(all as usize, "partition")
@@ -71,23 +71,24 @@ pub fn with_http_url(status: Reply, url: Option<&str>) -> Reply {
 pub(super) fn execute_status(host: &mut impl ClusterHost) -> Reply {
     let brokers = host.list_brokers();
     let partitions = host.metadata_image().map_or(0, |image| image.partitions().count());
-    let (controller, [leaderless, out_of_sync, faults], ledger) = host.query_state(&ReportScope::BROKERS, |cluster| {
-        let counts = |wanted: [ClusterMetric; 3]| wanted.map(|what| cluster.cluster_metric(what).unwrap_or(0));
-        let ledger = cluster
-            .cluster_metric(ClusterMetric::Acked)
-            .map(|acked| (acked, counts([ClusterMetric::Lost, ClusterMetric::Duplicated, ClusterMetric::Reordered])));
-        (
-            cluster.controller().flatten(),
-            counts([ClusterMetric::Leaderless, ClusterMetric::UnderReplicated, ClusterMetric::Faults]),
-            ledger,
-        )
-    });
+    let (controller, [leaderless, out_of_sync, faults], ledger) =
+        host.query_state(&ClusterReportScope::BROKERS, |cluster| {
+            let counts = |wanted: [ClusterMetric; 3]| wanted.map(|what| cluster.cluster_metric(what).unwrap_or(0));
+            let ledger = cluster.cluster_metric(ClusterMetric::Acked).map(|acked| {
+                (acked, counts([ClusterMetric::Lost, ClusterMetric::Duplicated, ClusterMetric::Reordered]))
+            });
+            (
+                cluster.controller().flatten(),
+                counts([ClusterMetric::Leaderless, ClusterMetric::UnderReplicated, ClusterMetric::Faults]),
+                ledger,
+            )
+        });
     // If no broker answers, the partitions are not known.
     let is_known = brokers.iter().any(|broker| broker.state.is_responsive());
     let status = ClusterStatus {
         brokers: brokers.iter().map(|broker| (broker.id, &broker.state, broker.rack.as_deref())).collect(),
         controller,
-        partitions: is_known.then_some(PartitionCounts {
+        partitions: is_known.then_some(StatusPartitionCounts {
             all: partitions as u64,
             leaderless,
             under_replicated: out_of_sync,

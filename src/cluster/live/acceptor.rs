@@ -7,7 +7,7 @@
 use crate::live::connection::ClientConnection;
 use crate::live::connection_tasks::serve_connection;
 use crate::live::extra_listener::BrokerListener;
-use crate::live::history::HostEvent;
+use crate::live::history::BrokerHostEvent;
 use crate::live::socket_server::SocketServer;
 use kafkarium_protocol::ids::ConnectionId;
 use std::io;
@@ -58,9 +58,9 @@ async fn accept_loop(port: ListeningSocket, service: Arc<SocketServer>, endpoint
             Ok((stream, peer)) => {
                 let Some(permit) = service.host.connection_limit.try_acquire(is_secured) else {
                     let reason = "too many connections for the files that may be open (ulimit -n)".to_owned();
-                    service.host.emit(HostEvent::ClientRefused { peer, reason });
+                    service.host.emit(BrokerHostEvent::ClientRefused { peer, reason });
                     if let Some(text) = service.host.connection_limit.take_rejection_warning() {
-                        service.host.emit(HostEvent::Warning { text });
+                        service.host.emit(BrokerHostEvent::Warning { text });
                     }
                     continue;
                 };

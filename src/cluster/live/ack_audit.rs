@@ -42,13 +42,13 @@ const LOST_RANGES_MAX: usize = 100;
 
 /// Where a batch is, and its checksum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct BatchFingerprint {
+struct BatchOffsetsAndChecksum {
     base_offset: i64,
     last_delta: u32,
     crc: u32,
 }
 
-impl BatchFingerprint {
+impl BatchOffsetsAndChecksum {
     fn record_count(self) -> u64 {
         u64::from(self.last_delta) + 1
     }
@@ -60,9 +60,9 @@ impl BatchFingerprint {
 
 /// What a broker has written as leader and not acknowledged yet.
 #[derive(Debug, Default)]
-pub struct UnackedBatches(BTreeMap<PartitionId, VecDeque<BatchFingerprint>>);
+pub struct LeaderUnackedBatches(BTreeMap<PartitionId, VecDeque<BatchOffsetsAndChecksum>>);
 
-impl UnackedBatches {
+impl LeaderUnackedBatches {
     /// Handles an event of a leader.
     pub fn on_event(&mut self, event: &EventKind) {
         let EventKind::Appended { partition, first, last, crc, .. } = event else { return };
@@ -74,7 +74,7 @@ impl UnackedBatches {
         if batches.len() >= UNACKED_MAX {
             batches.pop_front();
         }
-        batches.push_back(BatchFingerprint {
+        batches.push_back(BatchOffsetsAndChecksum {
             base_offset: *first,
             last_delta: u32::try_from(last - first).unwrap_or(0),
             crc: *crc,
@@ -82,7 +82,7 @@ impl UnackedBatches {
     }
 
     /// Removes the acknowledged batch at an offset.
-    fn remove(&mut self, id: PartitionId, base_offset: i64) -> Option<BatchFingerprint> {
+    fn remove(&mut self, id: PartitionId, base_offset: i64) -> Option<BatchOffsetsAndChecksum> {
         let batches = self.0.get_mut(&id)?;
         let at = batches.binary_search_by_key(&base_offset, |batch| batch.base_offset).ok()?;
         batches.remove(at)
@@ -121,11 +121,11 @@ struct PartitionAckAudit {
     /// Records that were acknowledged.
     acked: u64,
     /// Not compared yet with the log of the current leader.
-    unchecked: VecDeque<BatchFingerprint>,
+    unchecked: VecDeque<BatchOffsetsAndChecksum>,
     /// The batches that the leader has.
-    present: VecDeque<BatchFingerprint>,
+    present: VecDeque<BatchOffsetsAndChecksum>,
     /// The batches that the leader lacks.
-    missing: Vec<BatchFingerprint>,
+    missing: Vec<BatchOffsetsAndChecksum>,
     /// The leader epoch of these results.
     epoch: i32,
     /// The metadata has named the partition: if it no longer does, it was deleted.
@@ -142,7 +142,7 @@ impl PartitionAckAudit {
         if result.epoch > self.epoch {
             self.epoch = result.epoch;
             // Another leader may lack what the one before had, and have what that one lacked.
-            let again: Vec<BatchFingerprint> = self.missing.drain(..).chain(self.present.drain(..)).collect();
+            let again: Vec<BatchOffsetsAndChecksum> = self.missing.drain(..).chain(self.present.drain(..)).collect();
             self.unchecked.extend(again);
         }
         for status in result.statuses {
@@ -184,7 +184,7 @@ struct AckAuditResult {
 }
 
 /// The first unchecked batches of the partitions that a broker leads.
-type AuditRequest = Vec<(PartitionId, Vec<BatchFingerprint>)>;
+type AuditRequest = Vec<(PartitionId, Vec<BatchOffsetsAndChecksum>)>;
 
 impl AckAudit {
     /// Tracks all acknowledged records from now on.
@@ -202,7 +202,7 @@ impl AckAudit {
     }
 
     /// Whether a batch was acknowledged before.
-    fn contains(&self, id: PartitionId, fingerprint: BatchFingerprint) -> bool {
+    fn contains(&self, id: PartitionId, fingerprint: BatchOffsetsAndChecksum) -> bool {
         let partitions = self.lock_partitions();
         partitions.get(&id).is_some_and(|audit| {
             // A repeated batch is among the last.
@@ -211,7 +211,7 @@ impl AckAudit {
         })
     }
 
-    fn track_batch(&self, id: PartitionId, fingerprint: BatchFingerprint) {
+    fn track_batch(&self, id: PartitionId, fingerprint: BatchOffsetsAndChecksum) {
         let mut partitions = self.lock_partitions();
         let audit = partitions.entry(id).or_default();
         audit.acked += fingerprint.record_count();
@@ -257,7 +257,7 @@ impl AckAudit {
         for (id, audit) in self.lock_partitions().iter().filter(|(id, _)| !silent.contains(id)) {
             let Some(leader) = image.partition(*id).and_then(|state| state.leader) else { continue };
             let (request, count) = requests.entry(leader).or_default();
-            let fingerprints: Vec<BatchFingerprint> =
+            let fingerprints: Vec<BatchOffsetsAndChecksum> =
                 audit.unchecked.iter().copied().take(CHECK_BATCHES_MAX.saturating_sub(*count)).collect();
             if all || !fingerprints.is_empty() {
                 *count += fingerprints.len();
@@ -288,7 +288,7 @@ impl AckAudit {
             let ledger = topics
                 .entry(topic.name.clone())
                 .or_insert_with(|| TopicLedger { topic: topic.name.clone(), ..TopicLedger::default() });
-            let records = |fingerprints: &mut dyn Iterator<Item = &BatchFingerprint>| {
+            let records = |fingerprints: &mut dyn Iterator<Item = &BatchOffsetsAndChecksum>| {
                 fingerprints.map(|fingerprint| fingerprint.record_count()).sum::<u64>()
             };
             ledger.acked += audit.acked;
@@ -299,7 +299,7 @@ impl AckAudit {
             let mut missing = audit.missing.clone();
             missing.sort_unstable_by_key(|fingerprint| fingerprint.base_offset);
             let runs = missing.chunk_by(|one, next| one.last_offset() + 1 >= next.base_offset);
-            let range = |run: &[BatchFingerprint]| LostOffsetRange {
+            let range = |run: &[BatchOffsetsAndChecksum]| LostOffsetRange {
                 partition: id.partition,
                 first_offset: run[0].base_offset,
                 last_offset: run.iter().map(|fingerprint| fingerprint.last_offset()).max().unwrap_or(0),
@@ -312,10 +312,15 @@ impl AckAudit {
 }
 
 /// The batch that a leader has at an offset.
-fn batch_at(broker: &Broker, store: &BrokerStore, id: PartitionId, base_offset: i64) -> Option<BatchFingerprint> {
+fn batch_at(
+    broker: &Broker,
+    store: &BrokerStore,
+    id: PartitionId,
+    base_offset: i64,
+) -> Option<BatchOffsetsAndChecksum> {
     let mut found = None;
     let visit = &mut |header: &BatchHeader| {
-        found = Some(BatchFingerprint {
+        found = Some(BatchOffsetsAndChecksum {
             base_offset: header.base_offset,
             last_delta: u32::try_from(header.last_offset_delta).unwrap_or(0),
             crc: header.crc,
@@ -331,7 +336,7 @@ fn check_partition(
     broker: &Broker,
     store: &BrokerStore,
     id: PartitionId,
-    fingerprints: &[BatchFingerprint],
+    fingerprints: &[BatchOffsetsAndChecksum],
 ) -> Option<AckAuditResult> {
     let led = broker.leader_log_status(id)?;
     let statuses =
@@ -341,7 +346,7 @@ fn check_partition(
 
 /// Looks for batches among the headers that `scan` visits from an offset on. Retention or compaction may have removed those before `clean_end`.
 fn find_batches(
-    fingerprints: &[BatchFingerprint],
+    fingerprints: &[BatchOffsetsAndChecksum],
     clean_end: i64,
     scan: impl FnOnce(i64, &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>) -> bool,
 ) -> Option<Vec<AckedBatchStatus>> {
@@ -419,8 +424,8 @@ mod tests {
     use super::*;
     use kafkarium_protocol::batch::HEADER_SIZE;
 
-    fn fingerprint(base_offset: i64, crc: u32) -> BatchFingerprint {
-        BatchFingerprint { base_offset, last_delta: 9, crc }
+    fn fingerprint(base_offset: i64, crc: u32) -> BatchOffsetsAndChecksum {
+        BatchOffsetsAndChecksum { base_offset, last_delta: 9, crc }
     }
 
     fn batch_header(base_offset: i64, crc: u32) -> BatchHeader {
@@ -433,7 +438,11 @@ mod tests {
         }
     }
 
-    fn statuses_of(fingerprints: &[BatchFingerprint], clean_end: i64, log: &[BatchHeader]) -> Vec<AckedBatchStatus> {
+    fn statuses_of(
+        fingerprints: &[BatchOffsetsAndChecksum],
+        clean_end: i64,
+        log: &[BatchHeader],
+    ) -> Vec<AckedBatchStatus> {
         let scan = |from, visit: &mut dyn FnMut(&BatchHeader) -> ControlFlow<()>| {
             let _ = log.iter().filter(|header| header.last_offset() >= from).try_for_each(visit);
             true
@@ -491,7 +500,7 @@ mod tests {
 
     #[test]
     fn only_acknowledged_batches_are_tracked() {
-        let mut written = UnackedBatches::default();
+        let mut written = LeaderUnackedBatches::default();
         let partition = PartitionId::new(kafkarium_protocol::ids::TopicId(uuid::Uuid::from_u128(1)), 0);
         for first in [0, 10, 20] {
             written.on_event(&EventKind::Appended {

@@ -81,13 +81,14 @@ mod tests {
         MetadataResponse, ProduceResponse,
     };
     use kafkarium_protocol::error::ErrorCode;
-    use kafkarium_protocol::fetch::{FetchReply, NodeEndpoint};
+    use kafkarium_protocol::fetch::{ClientFetchResponse, NodeEndpoint};
 
     #[test]
     fn every_response_has_the_addresses_of_its_listener() {
         let (broker, internal) = (WireBroker(2), StrBytes::from_static_str("inside"));
-        let fetched =
-            |node_endpoints| Response::Fetch(FetchReply { node_endpoints, ..FetchReply::from_error(ErrorCode::None) });
+        let fetched = |node_endpoints| {
+            Response::Fetch(ClientFetchResponse { node_endpoints, ..ClientFetchResponse::from_error(ErrorCode::None) })
+        };
         let endpoint = NodeEndpoint { broker: BrokerId(2), host: "inside".to_owned(), port: 9093, rack: None };
         let metadata =
             MetadataResponseBroker::default().with_node_id(broker).with_host(internal.clone()).with_port(9093);

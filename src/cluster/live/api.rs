@@ -9,7 +9,9 @@ use crate::live::events::JsonEventEncoder;
 use crate::live::handle::LiveCluster;
 use kafkarium_command::{Command, Reply};
 use kafkarium_net::address::format_host_port;
-use kafkarium_observer::cluster_api::{ClusterApi, ClusterReport, EventPage, JsonEvent, ReportScope, TopicLedger};
+use kafkarium_observer::cluster_api::{
+    ClusterApi, ClusterEventJson, ClusterReport, ClusterReportScope, EventPage, TopicLedger,
+};
 use serde_json::Value;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -62,7 +64,7 @@ impl ClusterApi for LiveClusterApi {
         self.cluster.recent_events()
     }
 
-    fn report(&self, scope: &ReportScope) -> ClusterReport {
+    fn report(&self, scope: &ClusterReportScope) -> ClusterReport {
         let supervisor = &self.cluster.inner;
         supervisor.refresh_scope(scope);
         let mut report = if scope.is_bounded() {
@@ -104,7 +106,7 @@ impl ClusterApi for LiveClusterApi {
         let mut lines = self.encoder.lock().unwrap_or_else(PoisonError::into_inner);
         lines.encode_each(&self.cluster, &events, |event, json| {
             page.last_id = event.number;
-            page.events.extend(json.map(|json| JsonEvent { at_ms: event.at.as_millis(), json }));
+            page.events.extend(json.map(|json| ClusterEventJson { at_ms: event.at.as_millis(), json }));
             true
         });
         page

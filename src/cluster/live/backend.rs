@@ -8,15 +8,16 @@
 use crate::live::LiveCluster;
 use crate::live::execute::PAUSED_ERROR;
 use crate::live::lesson::LiveLesson;
-use crate::requests::{ConsoleTasks, SIM_ONLY_COMMANDS};
+use crate::requests::{ConsoleClientTasks, SIM_ONLY_COMMANDS};
 use kafkarium_command::{
     CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceFormInput, Reply, command_docs, complete, parse_line,
     resolve_selector,
 };
-use kafkarium_observer::command_history::CommandHistory;
+use kafkarium_observer::command_history::ClusterCommandHistory;
 use kafkarium_observer::view::{
-    ClockMode, ClusterView, CommandId, CommandReply, ConsoleBackend, LessonAction, NewScramCredential, PredictedEffect,
-    SqlQueryState, TailId, TailRequest, TailUpdate, TopicSummary, ViewRequest, ViewUpdateKind,
+    ClusterView, ConsoleBackend, ConsoleCommandId, ConsoleCommandReply, LessonAction, NewScramCredential,
+    PredictedEffect, SqlQueryState, TailId, TailUpdate, TopicSummary, TopicTailRequest, ViewRequest, ViewTimeMode,
+    ViewUpdateKind,
 };
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, PoisonError};
@@ -34,7 +35,7 @@ const SQL_MIN_INTERVAL: Duration = Duration::from_secs(1);
 pub struct LiveBackend {
     cluster: LiveCluster,
     commands: Vec<CommandDoc>,
-    requests: ConsoleTasks,
+    requests: ConsoleClientTasks,
     _observer: Arc<ObserverThread>,
     /// Whether messages are recorded for it.
     captures_messages: bool,
@@ -56,7 +57,7 @@ impl LiveBackend {
                 .into_iter()
                 .filter(|doc| !SIM_ONLY_COMMANDS.contains(&doc.name.as_str()))
                 .collect(),
-            requests: ConsoleTasks::default(),
+            requests: ConsoleClientTasks::default(),
             captures_messages: false,
             lesson: None,
         })
@@ -131,7 +132,7 @@ impl ConsoleBackend for LiveBackend {
         if let Some(request) = &request.wire {
             let clock = &host.clock;
             let mut wire = host.wire.view(request, clock.now(), clock.is_paused(), &host.running_brokers());
-            if matches!(view.clock, ClockMode::Rewound { .. }) {
+            if matches!(view.clock, ViewTimeMode::Rewound { .. }) {
                 wire.rewind_to(view.at_ms * 1_000);
             }
             view.wire = Some(wire);
@@ -154,7 +155,7 @@ impl ConsoleBackend for LiveBackend {
         self.cluster.inner.host.lock_observer().observer.change_since_last_view()
     }
 
-    fn submit(&mut self, line: &str) -> CommandId {
+    fn submit(&mut self, line: &str) -> ConsoleCommandId {
         let cluster = self.cluster.clone();
         match parse_line(line) {
             Ok(command) => self.requests.spawn_command(line, move || cluster.execute(command).into_outcome()),
@@ -164,7 +165,7 @@ impl ConsoleBackend for LiveBackend {
         }
     }
 
-    fn take_replies(&mut self) -> Vec<CommandReply> {
+    fn take_replies(&mut self) -> Vec<ConsoleCommandReply> {
         self.requests.take_replies()
     }
 
@@ -190,10 +191,10 @@ impl ConsoleBackend for LiveBackend {
         complete(line, &self.cluster.inner.host.lock_observer().observer)
     }
 
-    fn command_history(&self) -> Result<CommandHistory, String> {
+    fn command_history(&self) -> Result<ClusterCommandHistory, String> {
         let inner = &self.cluster.inner;
         let topics = inner.host.lock_observer().observer.topic_create_commands();
-        Ok(CommandHistory {
+        Ok(ClusterCommandHistory {
             topics,
             brokers: inner.options.brokers,
             seed: None,
@@ -214,13 +215,13 @@ impl ConsoleBackend for LiveBackend {
         self.cluster.inner.host.lock_observer().observer.topic_summaries(containing, limit)
     }
 
-    fn produce(&mut self, draft: &ProduceFormInput) -> CommandId {
+    fn produce(&mut self, draft: &ProduceFormInput) -> ConsoleCommandId {
         let inner = &self.cluster.inner;
         let rejection = inner.host.clock.is_paused().then(|| PAUSED_ERROR.to_owned());
         self.requests.produce(&inner.workload, draft, rejection)
     }
 
-    fn open_reader(&mut self, request: &TailRequest) -> TailId {
+    fn open_reader(&mut self, request: &TopicTailRequest) -> TailId {
         self.requests.open_tail(&self.cluster.inner.workload, request)
     }
 
@@ -241,7 +242,7 @@ impl ConsoleBackend for LiveBackend {
         self.requests.take_background_reply()
     }
 
-    fn set_password(&mut self, new: &NewScramCredential) -> Option<CommandId> {
+    fn set_password(&mut self, new: &NewScramCredential) -> Option<ConsoleCommandId> {
         let (cluster, new) = (self.cluster.clone(), new.clone());
         Some(
             self.requests

@@ -7,10 +7,10 @@
 //!
 //! Not here: starting and ending brokers (`supervisor.rs`).
 
-use crate::live::ack_audit::UnackedBatches;
+use crate::live::ack_audit::LeaderUnackedBatches;
 use crate::live::connection::ClientConnection;
 use crate::live::faults::DiskFaults;
-use crate::live::history::{BrokerExitReason, HostEvent};
+use crate::live::history::{BrokerExitReason, BrokerHostEvent};
 use crate::live::host::LiveHostState;
 use crate::live::mailbox::{BrokerControlMessage, BrokerExitMode, BrokerMailbox, MailboxItem};
 use crate::live::socket_server::SocketServer;
@@ -18,7 +18,7 @@ use crate::live::status::{BrokerThreadPhase, SharedBrokerStatus};
 use crate::live::wire_capture::{CapturedRequest, CapturedResponse};
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::config::BrokerConfig;
-use kafkarium_engine::io::{BrokerSeqCounters, Ctx, Effect, Input, LogReader, RequestToken, StoreLogSummary};
+use kafkarium_engine::io::{Ctx, Effect, Input, LogReader, RequestToken, StoreLogSummary, WriteAndEventCounters};
 use kafkarium_engine::observe::{BrokerEvent, EventKind};
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::quota::image::QuotaImage;
@@ -27,7 +27,8 @@ use kafkarium_protocol::codec::{Request, RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
 use kafkarium_protocol::peer::CausalEventId;
 use kafkarium_storage::{
-    BrokerStore, CrashKind, MemoryStore, StoreError, StoreEvent, StoreEventCallback, StoreOptions, panic_message,
+    BrokerStore, CrashKind, MemoryStore, StorageThreadEvent, StoreError, StoreEventCallback, StoreOptions,
+    panic_message,
 };
 use std::collections::{HashMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -61,7 +62,7 @@ pub struct BrokerThreadSetup {
     /// Its state, for other threads.
     pub status: Arc<SharedBrokerStatus>,
     /// Its counters from before the restart.
-    pub seqs: BrokerSeqCounters,
+    pub seqs: WriteAndEventCounters,
     /// Its randomness.
     pub rng: Prng,
     /// By how much its wall clock is wrong, in milliseconds.
@@ -78,7 +79,7 @@ pub struct BrokerThreadResult {
     /// Its store, if that was in memory.
     pub memory: Option<MemoryStore>,
     /// Its counters.
-    pub seqs: BrokerSeqCounters,
+    pub seqs: WriteAndEventCounters,
     /// What is left of its logs.
     pub logs: Vec<StoreLogSummary>,
 }
@@ -103,7 +104,7 @@ pub fn run_broker(setup: BrokerThreadSetup, ready: impl FnOnce()) -> BrokerThrea
         Ok(store) => store,
         Err(error) => {
             let reason = crash_reason(&error);
-            host.emit_with_cause(HostEvent::BrokerEnded { broker: config.broker, reason: reason.clone() }, cause);
+            host.emit_with_cause(BrokerHostEvent::BrokerEnded { broker: config.broker, reason: reason.clone() }, cause);
             return BrokerThreadResult { reason, memory: None, seqs, logs: Vec::new() };
         }
     };
@@ -127,7 +128,7 @@ pub fn run_broker(setup: BrokerThreadSetup, ready: impl FnOnce()) -> BrokerThrea
         in_flight: HashMap::new(),
         blocked_produces: VecDeque::new(),
         effects: Vec::new(),
-        unacked: UnackedBatches::default(),
+        unacked: LeaderUnackedBatches::default(),
         client_counters: ClientTrafficCounters::default(),
         persisted: None,
         failure: None,
@@ -138,7 +139,7 @@ pub fn run_broker(setup: BrokerThreadSetup, ready: impl FnOnce()) -> BrokerThrea
         if let Err(reason) = thread.recover(config, cause) {
             return reason;
         }
-        thread.host.emit_with_cause(HostEvent::BrokerRunning { broker: thread.id }, cause);
+        thread.host.emit_with_cause(BrokerHostEvent::BrokerRunning { broker: thread.id }, cause);
         ready();
         let exit = thread.run();
         if matches!(exit, BrokerLoopExit::Requested(BrokerExitMode::Close)) {
@@ -175,7 +176,7 @@ enum BrokerLoopExit {
 }
 
 /// A client's request that the broker has not handled yet.
-struct QueuedClientRequest {
+struct BrokerQueuedRequest {
     token: RequestToken,
     connection: ConnectionId,
     header: RequestHeader,
@@ -188,7 +189,7 @@ struct BrokerThread {
     broker: Option<Broker>,
     /// `None` only after its end.
     store: Option<BrokerStore>,
-    seqs: BrokerSeqCounters,
+    seqs: WriteAndEventCounters,
     rng: Prng,
     host: Arc<LiveHostState>,
     mailbox: Arc<BrokerMailbox>,
@@ -197,10 +198,10 @@ struct BrokerThread {
     skew_ms: Arc<AtomicI64>,
     in_flight: HashMap<RequestToken, Arc<ClientConnection>>,
     /// Produce requests that wait until the store has capacity, in order.
-    blocked_produces: VecDeque<QueuedClientRequest>,
+    blocked_produces: VecDeque<BrokerQueuedRequest>,
     effects: Vec<Effect>,
     /// What it has written and not acknowledged yet, while the audit is enabled.
-    unacked: UnackedBatches,
+    unacked: LeaderUnackedBatches,
     /// What its clients write and read.
     client_counters: ClientTrafficCounters,
     /// Persisted at once, and reported next.
@@ -331,7 +332,7 @@ impl BrokerThread {
                     );
                 }
                 self.in_flight.insert(token, connection);
-                let pending = QueuedClientRequest { token, connection: id, header, request };
+                let pending = BrokerQueuedRequest { token, connection: id, header, request };
                 if matches!(pending.request, Request::Produce(_))
                     && !(self.blocked_produces.is_empty() && self.has_store_capacity())
                 {
@@ -359,8 +360,8 @@ impl BrokerThread {
                 self.step(message.cause, Input::Peer { from, message });
             }
             MailboxItem::LinkDown { peer, cause } => self.step(cause, Input::LinkDown { peer }),
-            MailboxItem::Store(StoreEvent::Persisted { seq }) => self.step(None, Input::Persisted { seq }),
-            MailboxItem::Store(StoreEvent::HasCapacity) => {
+            MailboxItem::Store(StorageThreadEvent::Persisted { seq }) => self.step(None, Input::Persisted { seq }),
+            MailboxItem::Store(StorageThreadEvent::HasCapacity) => {
                 self.step(None, Input::StoreHasCapacity);
                 while !self.blocked_produces.is_empty() && self.has_store_capacity() {
                     if let Some(pending) = self.blocked_produces.pop_front() {
@@ -368,7 +369,7 @@ impl BrokerThread {
                     }
                 }
             }
-            MailboxItem::Store(StoreEvent::Failed { reason }) => self.on_storage_failed(reason),
+            MailboxItem::Store(StorageThreadEvent::Failed { reason }) => self.on_storage_failed(reason),
             MailboxItem::ControlledShutdown { cause } => self.step(cause, Input::ControlledShutdown),
         }
     }
@@ -377,8 +378,8 @@ impl BrokerThread {
         self.store.as_ref().is_some_and(BrokerStore::has_client_capacity)
     }
 
-    fn handle_request(&mut self, pending: QueuedClientRequest) {
-        let QueuedClientRequest { token, connection, header, request } = pending;
+    fn handle_request(&mut self, pending: BrokerQueuedRequest) {
+        let BrokerQueuedRequest { token, connection, header, request } = pending;
         let started_at = self.broker().needs_request_times().then(Instant::now);
         self.step(None, Input::Request { token, connection, header, request });
         if let (Some(started_at), Some(broker)) = (started_at, &mut self.broker) {
@@ -532,7 +533,7 @@ impl BrokerThread {
     /// Closes the connections. If the end was requested, the caller has reported it.
     fn close_connections(&self, exit: &BrokerLoopExit) {
         let report =
-            |reason: BrokerExitReason| Some(self.host.emit(HostEvent::BrokerEnded { broker: self.id, reason }));
+            |reason: BrokerExitReason| Some(self.host.emit(BrokerHostEvent::BrokerEnded { broker: self.id, reason }));
         match exit {
             BrokerLoopExit::Requested(BrokerExitMode::PowerLoss) => self.service.stop_io(),
             BrokerLoopExit::Requested(BrokerExitMode::Kill) => self.service.shut_down(true),

@@ -11,7 +11,7 @@
 use crate::live::advertised;
 use crate::live::client_link::BrokerClientLink;
 use crate::live::extra_listener::BrokerListener;
-use crate::live::login::{self, SaslLoginState};
+use crate::live::login::{self, BrokerConnectionLoginState};
 use crate::live::quotas::ConnectionMuteDeadline;
 use crate::live::request_metrics::RequestMetrics;
 use crate::live::tls::TlsSession;
@@ -19,7 +19,7 @@ use crate::procfs::canonical_address;
 use bytes::{Buf, Bytes, BytesMut};
 use kafkarium_engine::io::RequestToken;
 use kafkarium_engine::time::Instant;
-use kafkarium_protocol::codec::{EncodeError, EncodedFrame, RequestHeader, Response, encode_response};
+use kafkarium_protocol::codec::{EncodedFrame, RequestHeader, Response, ResponseEncodeError, encode_response};
 use kafkarium_protocol::ids::ConnectionId;
 use std::collections::VecDeque;
 use std::io::{self, IoSlice};
@@ -39,7 +39,7 @@ const DIRECT_WRITE_BYTES: usize = 64 * 1024;
 /// What Linux takes in one vectored write.
 const MAX_IO_SLICES: usize = 1024;
 
-pub(super) enum ResponseState {
+pub(super) enum ResponseReadiness {
     Pending,
     Ready(Option<EncodedFrame>),
 }
@@ -53,7 +53,7 @@ pub(super) struct ResponseSlot {
     /// It is a SASL message without a header, and so is its response.
     pub(super) is_raw: bool,
     pub(super) header: Option<RequestHeader>,
-    pub(super) reply: ResponseState,
+    pub(super) reply: ResponseReadiness,
     pub(super) _bytes: Option<OwnedSemaphorePermit>,
 }
 
@@ -68,7 +68,7 @@ pub(super) struct ResponseQueue {
     /// When the last request that a faulty link has delayed arrives.
     pub(super) delayed_until: Instant,
     /// The encoding error that ended the connection.
-    pub(super) encode_error: Option<EncodeError>,
+    pub(super) encode_error: Option<ResponseEncodeError>,
 }
 
 impl ResponseQueue {
@@ -97,7 +97,7 @@ pub struct ClientConnection {
     pub(super) endpoint: Option<BrokerListener>,
     /// TLS, if the listener speaks it.
     pub(super) tls: Option<Box<TlsSession>>,
-    pub login: SaslLoginState,
+    pub login: BrokerConnectionLoginState,
     pub(super) requests: Arc<RequestMetrics>,
     pub(super) mute: ConnectionMuteDeadline,
     state: Mutex<ResponseQueue>,
@@ -130,7 +130,7 @@ impl ClientConnection {
             stream,
             link,
             tls: endpoint.as_ref().and_then(BrokerListener::new_tls_session).map(Box::new),
-            login: SaslLoginState::new(endpoint.as_ref().is_some_and(BrokerListener::uses_sasl)),
+            login: BrokerConnectionLoginState::new(endpoint.as_ref().is_some_and(BrokerListener::uses_sasl)),
             endpoint,
             requests,
             mute: ConnectionMuteDeadline::default(),
@@ -202,7 +202,7 @@ impl ClientConnection {
             false => response.zip(header).map(|(response, header)| encode_response(&header, response)).transpose(),
         };
         match encoded {
-            Ok(frame) => slot.reply = ResponseState::Ready(frame),
+            Ok(frame) => slot.reply = ResponseReadiness::Ready(frame),
             Err(error) => {
                 state.encode_error = Some(error);
                 drop(state);
@@ -217,8 +217,8 @@ impl ClientConnection {
     /// Sends the responses that are ready, in the order of the requests.
     pub(super) fn send_ready_responses(&self, mut state: MutexGuard<'_, ResponseQueue>) {
         let was_idle = state.out.is_empty();
-        while matches!(state.slots.front(), Some(ResponseSlot { reply: ResponseState::Ready(_), .. })) {
-            if let Some(ResponseSlot { reply: ResponseState::Ready(Some(frame)), .. }) = state.slots.pop_front() {
+        while matches!(state.slots.front(), Some(ResponseSlot { reply: ResponseReadiness::Ready(_), .. })) {
+            if let Some(ResponseSlot { reply: ResponseReadiness::Ready(Some(frame)), .. }) = state.slots.pop_front() {
                 if self.link.is_faulty() || !state.delayed.is_empty() {
                     let before = state.delayed.back().map_or(Instant::ZERO, |(at, _)| *at);
                     let at = self.link.response_arrival(frame.size()).max(before);

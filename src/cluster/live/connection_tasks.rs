@@ -4,8 +4,8 @@
 //! connection, and is reported with the peer and the reason. An idle connection has no buffer and no thread, and uses no CPU
 //! time until its idle timeout.
 
-use crate::live::connection::{ClientConnection, ResponseSlot, ResponseState};
-use crate::live::history::HostEvent;
+use crate::live::connection::{ClientConnection, ResponseReadiness, ResponseSlot};
+use crate::live::history::BrokerHostEvent;
 use crate::live::login::{self};
 use crate::live::mailbox::MailboxItem;
 use crate::live::socket_server::SocketServer;
@@ -42,10 +42,10 @@ pub async fn serve_connection(service: Arc<SocketServer>, connection: Arc<Client
         || service.read_gate.is_closed() || connection.link.is_faulty() || !connection.lock().slots.is_empty();
     let outcome = tokio::select! {
         outcome = reading => outcome,
-        outcome = writing => outcome.map_err(ConnectionError::from),
+        outcome = writing => outcome.map_err(ClientDisconnectReason::from),
         () = wait_idle_timeout(&service, &connection) => Ok(()),
         step = login::wait_login_timeout(login::TIMEOUT, || connection.pending_setup_step(), is_delayed) => {
-            Err(ConnectionError::InvalidInput(format!("it has not completed the {step} within {} s", login::TIMEOUT.as_secs())))
+            Err(ClientDisconnectReason::InvalidInput(format!("it has not completed the {step} within {} s", login::TIMEOUT.as_secs())))
         }
         () = connection.closed.notified() => Ok(()),
     };
@@ -60,11 +60,11 @@ pub async fn serve_connection(service: Arc<SocketServer>, connection: Arc<Client
     service.lock_connections().remove(&connection.id);
     let encode_error = connection.lock().encode_error.take().map(|error| error.to_string());
     let reason = match outcome {
-        Err(ConnectionError::InvalidInput(reason)) => Some(reason),
+        Err(ClientDisconnectReason::InvalidInput(reason)) => Some(reason),
         _ => encode_error,
     };
     if let Some(reason) = reason {
-        service.host.emit(HostEvent::ClientRefused { peer: connection.peer, reason });
+        service.host.emit(BrokerHostEvent::ClientRefused { peer: connection.peer, reason });
     }
     connection.close(false);
     let delayed_until = connection.lock().delayed_until;
@@ -94,20 +94,20 @@ async fn wait_idle_timeout(service: &SocketServer, connection: &ClientConnection
 }
 
 /// Why a connection ends before its client wants it to.
-enum ConnectionError {
+enum ClientDisconnectReason {
     /// A usual error of the network, which is not reported.
     Io,
     /// The input is invalid.
     InvalidInput(String),
 }
 
-impl From<io::Error> for ConnectionError {
-    fn from(error: io::Error) -> ConnectionError {
+impl From<io::Error> for ClientDisconnectReason {
+    fn from(error: io::Error) -> ClientDisconnectReason {
         // An error of TLS.
         if error.kind() == io::ErrorKind::InvalidData {
-            ConnectionError::InvalidInput(error.to_string())
+            ClientDisconnectReason::InvalidInput(error.to_string())
         } else {
-            ConnectionError::Io
+            ClientDisconnectReason::Io
         }
     }
 }
@@ -143,7 +143,7 @@ async fn write_loop(connection: &ClientConnection) -> io::Result<()> {
     }
 }
 
-async fn read_loop(service: &SocketServer, connection: &Arc<ClientConnection>) -> Result<(), ConnectionError> {
+async fn read_loop(service: &SocketServer, connection: &Arc<ClientConnection>) -> Result<(), ClientDisconnectReason> {
     let mut buffer = BytesMut::new();
     let mut items = Vec::new();
     let mut announced = None;
@@ -152,7 +152,7 @@ async fn read_loop(service: &SocketServer, connection: &Arc<ClientConnection>) -
         while let Some(frame) = connection
             .current_splitter(service)
             .next_frame(&mut buffer)
-            .map_err(|error| ConnectionError::InvalidInput(error.to_string()))?
+            .map_err(|error| ClientDisconnectReason::InvalidInput(error.to_string()))?
         {
             if connection.mute.is_muted() {
                 service.mailbox.push_all(&mut items, &service.host.clock);
@@ -184,7 +184,7 @@ async fn read_loop(service: &SocketServer, connection: &Arc<ClientConnection>) -
             announced = service.budget.reserve_for_frame(length).await;
         }
         let capacity = connection.current_splitter(service).next_read_size(&buffer, announced.is_some());
-        let capacity = capacity.map_err(|error| ConnectionError::InvalidInput(error.to_string()))?;
+        let capacity = capacity.map_err(|error| ClientDisconnectReason::InvalidInput(error.to_string()))?;
         if buffer.is_empty() {
             // An idle client needs no buffer.
             buffer = BytesMut::new();
@@ -218,25 +218,25 @@ async fn await_responses(
     connection: &ClientConnection,
     items: &mut Vec<MailboxItem>,
     has_to_wait: impl Fn() -> bool,
-) -> Result<(), ConnectionError> {
+) -> Result<(), ClientDisconnectReason> {
     while has_to_wait() {
         service.mailbox.push_all(items, &service.host.clock);
         connection.response_sent.notified().await;
         if connection.is_closed() {
-            return Err(ConnectionError::Io);
+            return Err(ClientDisconnectReason::Io);
         }
     }
     Ok(())
 }
 
 /// Waits until the client has sent something, with a timeout if a frame is incomplete.
-async fn wait_readable(connection: &ClientConnection, expects_data: bool) -> Result<(), ConnectionError> {
+async fn wait_readable(connection: &ClientConnection, expects_data: bool) -> Result<(), ClientDisconnectReason> {
     if !expects_data {
         return Ok(connection.stream.readable().await?);
     }
     match tokio::time::timeout(LARGE_FRAME_TIMEOUT, connection.stream.readable()).await {
         Ok(outcome) => Ok(outcome?),
-        Err(_) => Err(ConnectionError::InvalidInput(format!(
+        Err(_) => Err(ClientDisconnectReason::InvalidInput(format!(
             "nothing came of a long request for {} s",
             LARGE_FRAME_TIMEOUT.as_secs()
         ))),
@@ -249,7 +249,7 @@ fn handle_frame(
     frame: Bytes,
     bytes: Option<OwnedSemaphorePermit>,
     items: &mut Vec<MailboxItem>,
-) -> Result<(), ConnectionError> {
+) -> Result<(), ClientDisconnectReason> {
     let (token, received_at) = (service.host.next_token(), std::time::Instant::now());
     let arrival = connection.schedule_arrival(frame.len());
     let frame = if frame.len() <= COPY_BYTES { Bytes::copy_from_slice(&frame) } else { frame };
@@ -259,7 +259,7 @@ fn handle_frame(
             let header = RequestHeader { client_host: Some(connection.peer.ip()), ..header };
             service.request_metrics.record_request(header.api);
             let is_fetch = header.api == ApiKey::Fetch;
-            let (stored_header, reply) = (Some(header.clone()), ResponseState::Pending);
+            let (stored_header, reply) = (Some(header.clone()), ResponseReadiness::Pending);
             let slot =
                 ResponseSlot { token, received_at, is_fetch, is_raw, header: stored_header, reply, _bytes: bytes };
             connection.lock().slots.push_back(slot);
@@ -274,10 +274,10 @@ fn handle_frame(
             }
         }
         Err(error) => {
-            let response =
-                unsupported_version_response(&error).ok_or_else(|| ConnectionError::InvalidInput(error.to_string()))?;
+            let response = unsupported_version_response(&error)
+                .ok_or_else(|| ClientDisconnectReason::InvalidInput(error.to_string()))?;
             let mut state = connection.lock();
-            let reply = ResponseState::Ready(Some(response));
+            let reply = ResponseReadiness::Ready(Some(response));
             state.slots.push_back(ResponseSlot {
                 token,
                 received_at,
@@ -337,7 +337,7 @@ mod tests {
             is_fetch,
             is_raw: false,
             header,
-            reply: ResponseState::Pending,
+            reply: ResponseReadiness::Pending,
             _bytes: None,
         }
     }

@@ -10,7 +10,7 @@
 //! Not here: the source of events.
 
 use crate::event_json::name_and_fields;
-use crate::live::{BrokerExitReason, ClusterEvent, ClusterEventKind, FaultCategory, HostEvent, LiveCluster};
+use crate::live::{BrokerExitReason, BrokerHostEvent, ClusterEvent, ClusterEventKind, FaultCategory, LiveCluster};
 use kafkarium_engine::observe::EventKind;
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::{BrokerId, TopicId};
@@ -91,7 +91,7 @@ fn broker_event_json<'n>(
 
 /// The line of an event of the host itself. `event` is always `host`, and `fact` is the name. `what` has all in one string, for programs from before there were
 /// fields.
-pub fn host_event_json(id: CausalEventId, cause: Option<CausalEventId>, at: Instant, event: &HostEvent) -> Value {
+pub fn host_event_json(id: CausalEventId, cause: Option<CausalEventId>, at: Instant, event: &BrokerHostEvent) -> Value {
     let (name, fields) = host_event_parts(event);
     let mut line = json!({
         "at_ms": at.as_millis(), "event": "host", "fact": name, "id": event_id_json(id), "what": legacy_what_field(event),
@@ -106,13 +106,13 @@ pub fn host_event_json(id: CausalEventId, cause: Option<CausalEventId>, at: Inst
 }
 
 /// A host event's name and fields; `subject` is the broker that it is about, as in the brokers' own events.
-fn host_event_parts(event: &HostEvent) -> (&'static str, Value) {
+fn host_event_parts(event: &BrokerHostEvent) -> (&'static str, Value) {
     let millis = |time: &Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
     match event {
-        HostEvent::BrokerStarting { broker } => ("broker_starting", json!({"subject": broker})),
-        HostEvent::BrokerRunning { broker } => ("broker_running", json!({"subject": broker})),
-        HostEvent::BrokerStopping { broker } => ("broker_stopping", json!({"subject": broker})),
-        HostEvent::BrokerEnded { broker, reason: how } => {
+        BrokerHostEvent::BrokerStarting { broker } => ("broker_starting", json!({"subject": broker})),
+        BrokerHostEvent::BrokerRunning { broker } => ("broker_running", json!({"subject": broker})),
+        BrokerHostEvent::BrokerStopping { broker } => ("broker_stopping", json!({"subject": broker})),
+        BrokerHostEvent::BrokerEnded { broker, reason: how } => {
             let (how, reason) = match how {
                 BrokerExitReason::Stopped => ("stopped", None),
                 BrokerExitReason::Killed => ("killed", None),
@@ -121,31 +121,31 @@ fn host_event_parts(event: &HostEvent) -> (&'static str, Value) {
             };
             ("broker_ended", json!({"subject": broker, "how": how, "reason": reason}))
         }
-        HostEvent::Suspended { broker } => ("broker_suspended", json!({"subject": broker})),
-        HostEvent::Resumed { broker } => ("broker_resumed", json!({"subject": broker})),
-        HostEvent::Wiped { broker } => ("broker_wiped", json!({"subject": broker})),
-        HostEvent::FaultBegan { category, text, brokers } => {
+        BrokerHostEvent::Suspended { broker } => ("broker_suspended", json!({"subject": broker})),
+        BrokerHostEvent::Resumed { broker } => ("broker_resumed", json!({"subject": broker})),
+        BrokerHostEvent::Wiped { broker } => ("broker_wiped", json!({"subject": broker})),
+        BrokerHostEvent::FaultBegan { category, text, brokers } => {
             ("fault_began", json!({"sort": fault_name(*category), "text": text, "brokers": brokers}))
         }
-        HostEvent::FaultEnded { text, broker } => ("fault_ended", json!({"subject": broker, "text": text})),
-        HostEvent::MachineStalled { by } => ("machine_stalled", json!({"by_ms": millis(by)})),
-        HostEvent::Paused { is_paused } => (if *is_paused { "paused" } else { "went_on" }, json!({})),
-        HostEvent::Speed { permille } => ("speed", json!({"speed": f64::from(*permille) / 1_000.0})),
-        HostEvent::ClientRefused { peer, reason } => {
+        BrokerHostEvent::FaultEnded { text, broker } => ("fault_ended", json!({"subject": broker, "text": text})),
+        BrokerHostEvent::MachineStalled { by } => ("machine_stalled", json!({"by_ms": millis(by)})),
+        BrokerHostEvent::Paused { is_paused } => (if *is_paused { "paused" } else { "went_on" }, json!({})),
+        BrokerHostEvent::Speed { permille } => ("speed", json!({"speed": f64::from(*permille) / 1_000.0})),
+        BrokerHostEvent::ClientRefused { peer, reason } => {
             ("client_refused", json!({"peer": peer.to_string(), "reason": reason}))
         }
-        HostEvent::Warning { text } => ("warning", json!({"text": text})),
+        BrokerHostEvent::Warning { text } => ("warning", json!({"text": text})),
     }
 }
 
 /// The field `what`. It has the form of Rust's debug output, with names that do not change.
-fn legacy_what_field(event: &HostEvent) -> String {
+fn legacy_what_field(event: &BrokerHostEvent) -> String {
     let id = |broker: &BrokerId| format!("BrokerId({broker})");
     let (name, fields) = match event {
-        HostEvent::BrokerStarting { broker } => ("BrokerStarting", format!("broker: {}", id(broker))),
-        HostEvent::BrokerRunning { broker } => ("BrokerRunning", format!("broker: {}", id(broker))),
-        HostEvent::BrokerStopping { broker } => ("BrokerStopping", format!("broker: {}", id(broker))),
-        HostEvent::BrokerEnded { broker, reason: how } => {
+        BrokerHostEvent::BrokerStarting { broker } => ("BrokerStarting", format!("broker: {}", id(broker))),
+        BrokerHostEvent::BrokerRunning { broker } => ("BrokerRunning", format!("broker: {}", id(broker))),
+        BrokerHostEvent::BrokerStopping { broker } => ("BrokerStopping", format!("broker: {}", id(broker))),
+        BrokerHostEvent::BrokerEnded { broker, reason: how } => {
             let how = match how {
                 BrokerExitReason::Stopped => "Stopped".to_owned(),
                 BrokerExitReason::Killed => "Killed".to_owned(),
@@ -154,24 +154,26 @@ fn legacy_what_field(event: &HostEvent) -> String {
             };
             ("BrokerEnded", format!("broker: {}, how: {how}", id(broker)))
         }
-        HostEvent::Suspended { broker } => ("Suspended", format!("broker: {}", id(broker))),
-        HostEvent::Resumed { broker } => ("Resumed", format!("broker: {}", id(broker))),
-        HostEvent::Wiped { broker } => ("Wiped", format!("broker: {}", id(broker))),
-        HostEvent::FaultBegan { category, text, brokers } => {
+        BrokerHostEvent::Suspended { broker } => ("Suspended", format!("broker: {}", id(broker))),
+        BrokerHostEvent::Resumed { broker } => ("Resumed", format!("broker: {}", id(broker))),
+        BrokerHostEvent::Wiped { broker } => ("Wiped", format!("broker: {}", id(broker))),
+        BrokerHostEvent::FaultBegan { category, text, brokers } => {
             let capitalized = |word: &str| word[..1].to_uppercase() + &word[1..];
             let category: String = fault_name(*category).split('_').map(capitalized).collect();
             let brokers = brokers.iter().map(id).collect::<Vec<_>>().join(", ");
             ("FaultBegan", format!("sort: {category}, text: {text:?}, brokers: [{brokers}]"))
         }
-        HostEvent::FaultEnded { text, broker } => {
+        BrokerHostEvent::FaultEnded { text, broker } => {
             let broker = broker.as_ref().map_or_else(|| "None".to_owned(), |broker| format!("Some({})", id(broker)));
             ("FaultEnded", format!("text: {text:?}, broker: {broker}"))
         }
-        HostEvent::MachineStalled { by } => ("MachineStalled", format!("by: {by:?}")),
-        HostEvent::Paused { is_paused } => ("Paused", format!("is_paused: {is_paused}")),
-        HostEvent::Speed { permille } => ("Speed", format!("permille: {permille}")),
-        HostEvent::ClientRefused { peer, reason } => ("ClientRefused", format!("peer: {peer}, reason: {reason:?}")),
-        HostEvent::Warning { text } => ("Warning", format!("text: {text:?}")),
+        BrokerHostEvent::MachineStalled { by } => ("MachineStalled", format!("by: {by:?}")),
+        BrokerHostEvent::Paused { is_paused } => ("Paused", format!("is_paused: {is_paused}")),
+        BrokerHostEvent::Speed { permille } => ("Speed", format!("permille: {permille}")),
+        BrokerHostEvent::ClientRefused { peer, reason } => {
+            ("ClientRefused", format!("peer: {peer}, reason: {reason:?}"))
+        }
+        BrokerHostEvent::Warning { text } => ("Warning", format!("text: {text:?}")),
     };
     format!("{name} {{ {fields} }}")
 }
@@ -224,7 +226,7 @@ pub fn format_data_loss(event: &Value) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kafkarium_engine::observe::{GroupEvent, PartitionElectionReason};
+    use kafkarium_engine::observe::{GroupCoordinatorEvent, PartitionElectionReason};
     use kafkarium_protocol::ids::PartitionId;
     use uuid::Uuid;
 
@@ -282,7 +284,7 @@ mod tests {
     #[test]
     fn a_rebalance_has_its_cause_as_text() {
         let (group, cause) = ("billing".to_owned(), "a member joined".to_owned());
-        let kind = EventKind::Group(GroupEvent::Rebalancing { group, generation: 2, cause });
+        let kind = EventKind::Group(GroupCoordinatorEvent::Rebalancing { group, generation: 2, cause });
         assert_eq!(broker_event_json(HEAD, &kind, &|_| None).expect("a fact")["cause"], json!("a member joined"));
     }
 
@@ -294,14 +296,14 @@ mod tests {
     #[test]
     fn a_host_event_has_fields_beside_its_legacy_string() {
         let (id, at) = (CausalEventId { broker: CausalEventId::HOST, seq: 3 }, Instant::from_millis(7));
-        let line = host_event_json(id, None, at, &HostEvent::BrokerStarting { broker: BrokerId(1) });
+        let line = host_event_json(id, None, at, &BrokerHostEvent::BrokerStarting { broker: BrokerId(1) });
         let expected = json!({
             "at_ms": 7, "event": "host", "fact": "broker_starting", "id": "0:3", "subject": 1,
             "what": "BrokerStarting { broker: BrokerId(1) }",
         });
         assert_eq!(line, expected);
         let reason = BrokerExitReason::Crashed { message: "no space".to_owned() };
-        let line = host_event_json(id, Some(id), at, &HostEvent::BrokerEnded { broker: BrokerId(2), reason });
+        let line = host_event_json(id, Some(id), at, &BrokerHostEvent::BrokerEnded { broker: BrokerId(2), reason });
         assert_eq!(
             (&line["how"], &line["reason"], &line["cause"]),
             (&json!("crashed"), &json!("no space"), &json!("0:3"))
@@ -312,13 +314,13 @@ mod tests {
     fn the_field_what_keeps_its_text() {
         let (one, text) = (BrokerId(1), || "a \"b\"".to_owned());
         for (event, what) in [
-            (HostEvent::BrokerStarting { broker: one }, "BrokerStarting { broker: BrokerId(1) }"),
+            (BrokerHostEvent::BrokerStarting { broker: one }, "BrokerStarting { broker: BrokerId(1) }"),
             (
-                HostEvent::BrokerEnded { broker: one, reason: BrokerExitReason::Crashed { message: text() } },
+                BrokerHostEvent::BrokerEnded { broker: one, reason: BrokerExitReason::Crashed { message: text() } },
                 r#"BrokerEnded { broker: BrokerId(1), how: Crashed { message: "a \"b\"" } }"#,
             ),
             (
-                HostEvent::FaultBegan {
+                BrokerHostEvent::FaultBegan {
                     category: FaultCategory::LinkCut,
                     text: text(),
                     brokers: vec![one, BrokerId(2)],
@@ -326,10 +328,10 @@ mod tests {
                 r#"FaultBegan { sort: LinkCut, text: "a \"b\"", brokers: [BrokerId(1), BrokerId(2)] }"#,
             ),
             (
-                HostEvent::FaultEnded { text: text(), broker: Some(one) },
+                BrokerHostEvent::FaultEnded { text: text(), broker: Some(one) },
                 r#"FaultEnded { text: "a \"b\"", broker: Some(BrokerId(1)) }"#,
             ),
-            (HostEvent::MachineStalled { by: Duration::from_millis(1_200) }, "MachineStalled { by: 1.2s }"),
+            (BrokerHostEvent::MachineStalled { by: Duration::from_millis(1_200) }, "MachineStalled { by: 1.2s }"),
         ] {
             assert_eq!(legacy_what_field(&event), what);
         }

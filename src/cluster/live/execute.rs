@@ -17,15 +17,15 @@ use crate::options::Durability;
 use kafkarium_admin::Transport;
 use kafkarium_command::predicate::{PredicateResult, PredicateValueSource};
 use kafkarium_command::{
-    BrokerSelector, ClockRunLimit, ClusterPredicate, Command, DisplayRecord, DropMessageCommand, LinkCommand, Reply,
-    UserCommand, resolve_selector,
+    BrokerSelector, ClockRunLimit, ClusterPredicate, Command, DisplayRecord, DropMessageCommand, LinkFaultCommand,
+    Reply, UserAccountCommand, resolve_selector,
 };
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_net::scram_users::DEFAULT_ITERATIONS;
 use kafkarium_net::tcp_transport::TcpTransport;
-use kafkarium_observer::cluster_api::ReportScope;
+use kafkarium_observer::cluster_api::ClusterReportScope;
 use kafkarium_observer::command_history::CommandHistoryEntry;
-use kafkarium_observer::view::{BrokerCard, NewScramCredential, PipelineGraph, TailRequest};
+use kafkarium_observer::view::{BrokerCard, NewScramCredential, PipelineGraph, TopicTailRequest};
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
 use kafkarium_workload::commands::WorkloadClients;
 use serde_json::Value;
@@ -106,7 +106,7 @@ impl LiveCluster {
         // While the cluster is watched, the known controller is recent.
         let watching = self.inner.observer_thread.lock().unwrap_or_else(PoisonError::into_inner).upgrade();
         if watching.is_none() {
-            self.inner.refresh_scope(&ReportScope::BROKERS);
+            self.inner.refresh_scope(&ClusterReportScope::BROKERS);
         }
         let controller = self.inner.host.lock_observer().observer.controller();
         let servers = self.inner.internal_bootstrap_preferring(controller);
@@ -172,7 +172,7 @@ impl ClusterHost for LiveCluster {
         let timeout = if is_elected { ELECTION_TIMEOUT } else { Duration::ZERO };
         let ids = self.poll_until(timeout, |cluster| {
             if !matches!(selector, BrokerSelector::Ids(_)) {
-                cluster.inner.refresh_scope(&ReportScope::BROKERS);
+                cluster.inner.refresh_scope(&ClusterReportScope::BROKERS);
             }
             let found = cluster.inner.host.lock_observer().observer.resolve_brokers(selector);
             (found.is_ok() || cluster.inner.host.clock.is_paused(), found)
@@ -180,7 +180,7 @@ impl ClusterHost for LiveCluster {
         if ids.is_empty() { Err("there is no such broker now".to_owned()) } else { Ok(ids) }
     }
 
-    fn query_state<T>(&mut self, scope: &ReportScope, check: impl FnOnce(&dyn PredicateValueSource) -> T) -> T {
+    fn query_state<T>(&mut self, scope: &ClusterReportScope, check: impl FnOnce(&dyn PredicateValueSource) -> T) -> T {
         self.inner.refresh_scope(scope);
         check(&self.inner.host.lock_observer().observer)
     }
@@ -193,7 +193,7 @@ impl ClusterHost for LiveCluster {
         })
     }
 
-    fn read_records(&mut self, request: &TailRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
+    fn read_records(&mut self, request: &TopicTailRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
         if self.inner.host.clock.is_paused() {
             return Err(PAUSED_ERROR.to_owned());
         }
@@ -209,7 +209,7 @@ impl ClusterHost for LiveCluster {
     }
 
     fn metadata_image(&mut self) -> Option<Arc<MetadataImage>> {
-        self.inner.refresh_scope(&ReportScope::BROKERS);
+        self.inner.refresh_scope(&ClusterReportScope::BROKERS);
         Some(Arc::clone(self.inner.host.lock_observer().observer.image()))
     }
 
@@ -227,7 +227,7 @@ impl ClusterHost for LiveCluster {
     }
 
     fn list_brokers(&mut self) -> Vec<BrokerListEntry> {
-        self.inner.refresh_scope(&ReportScope::BROKERS);
+        self.inner.refresh_scope(&ClusterReportScope::BROKERS);
         let cards = self.inner.host.lock_observer().observer.broker_cards(1);
         let listed = |card: &BrokerCard| BrokerListEntry {
             id: card.id,
@@ -294,7 +294,7 @@ impl ClusterHost for LiveCluster {
         self.inner.remove_broker(id).map(drop).map_err(|error| error.to_string())
     }
 
-    fn apply_link_command(&mut self, command: &LinkCommand) {
+    fn apply_link_command(&mut self, command: &LinkFaultCommand) {
         self.inner.apply_link_command(command);
     }
 
@@ -335,7 +335,7 @@ impl ClusterHost for LiveCluster {
         self.inner.reissue_certificates(ids, is_expired)
     }
 
-    fn apply_user_command(&mut self, command: &UserCommand) -> Result<(), String> {
+    fn apply_user_command(&mut self, command: &UserAccountCommand) -> Result<(), String> {
         self.inner.apply_user_command(command)
     }
 

@@ -5,12 +5,12 @@
 //! Not here: starting and ending brokers (`supervisor.rs`).
 
 use crate::live::faults::DiskFaults;
-use crate::live::history::{BrokerExitReason, FaultCategory, HostEvent};
+use crate::live::history::{BrokerExitReason, BrokerHostEvent, FaultCategory};
 use crate::live::status::BrokerThreadPhase;
 use crate::live::supervisor::{Supervisor, is_alive};
 use kafkarium_command::link_faults::{CLIENTS, LinkFaults, MessageDropRule};
 use kafkarium_command::values::{LinkSelector, SkewMillis, format_duration_arg};
-use kafkarium_command::{Command, DropMessageCommand, LinkCommand, RequestOrResponse, parse_line};
+use kafkarium_command::{Command, DropMessageCommand, LinkFaultCommand, RequestOrResponse, parse_line};
 use kafkarium_engine::observe::BrokerSnapshotScope;
 use kafkarium_observer::observation::DisplayedFault;
 use kafkarium_observer::observation::active_faults::{self, FaultDescription};
@@ -23,7 +23,7 @@ use std::time::Duration;
 
 impl Supervisor {
     /// Executes a command about links.
-    pub(super) fn apply_link_command(&self, command: &LinkCommand) {
+    pub(super) fn apply_link_command(&self, command: &LinkFaultCommand) {
         for link in command.link_selector().directed_links() {
             self.host.change_link(link, |faults| command.apply_to(faults));
         }
@@ -34,17 +34,19 @@ impl Supervisor {
             service.reload_link_faults();
         }
         let category = match command {
-            LinkCommand::Cut { .. } => FaultCategory::LinkCut,
-            LinkCommand::Delay { .. } | LinkCommand::Throttle { .. } => FaultCategory::LinkSlow,
+            LinkFaultCommand::Cut { .. } => FaultCategory::LinkCut,
+            LinkFaultCommand::Delay { .. } | LinkFaultCommand::Throttle { .. } => FaultCategory::LinkSlow,
             _ => FaultCategory::LinkLossy,
         };
         let text = Command::Link(command.clone()).to_string();
         self.host.lock_observer().end_faults(|fault| self.has_fault_ended(fault));
         self.emit(match command {
-            LinkCommand::Release { .. } | LinkCommand::Heal { .. } => HostEvent::FaultEnded { text, broker: None },
+            LinkFaultCommand::Release { .. } | LinkFaultCommand::Heal { .. } => {
+                BrokerHostEvent::FaultEnded { text, broker: None }
+            }
             _ => {
                 let LinkSelector { from, to, .. } = command.link_selector();
-                HostEvent::FaultBegan { category, text, brokers: from.iter().chain(to).copied().collect() }
+                BrokerHostEvent::FaultBegan { category, text, brokers: from.iter().chain(to).copied().collect() }
             }
         });
     }
@@ -75,7 +77,7 @@ impl Supervisor {
         let api = traffic.api.to_string();
         self.host.drop_next_messages(MessageDropRule { drops_responses, api, sender: *broker, remaining: *count });
         let text = Command::Drop(command.clone()).to_string();
-        self.emit(HostEvent::FaultBegan {
+        self.emit(BrokerHostEvent::FaultBegan {
             category: FaultCategory::LinkLossy,
             text,
             brokers: broker.iter().copied().collect(),
@@ -127,11 +129,11 @@ impl Supervisor {
             store.set_disk_failing(faults.is_failing);
         }
         self.emit(match begins {
-            Some(text) => HostEvent::FaultBegan { category, text, brokers: vec![id] },
+            Some(text) => BrokerHostEvent::FaultBegan { category, text, brokers: vec![id] },
             None => {
                 let ended = ["slow", "full", "fail"].map(|fault| format!("disk {fault} {id}"));
                 self.host.lock_observer().end_faults(|fault| ended.iter().any(|ended| fault.starts_with(ended)));
-                HostEvent::FaultEnded { text: format!("disk heal {id}"), broker: Some(id) }
+                BrokerHostEvent::FaultEnded { text: format!("disk heal {id}"), broker: Some(id) }
             }
         });
     }
@@ -159,7 +161,7 @@ impl Supervisor {
             None => self.corrupt_stopped_broker(id, partition, offset)?,
         };
         let text = format!("disk corrupt {id}");
-        self.emit(HostEvent::FaultBegan { category: FaultCategory::DiskFault, text, brokers: vec![id] });
+        self.emit(BrokerHostEvent::FaultBegan { category: FaultCategory::DiskFault, text, brokers: vec![id] });
         Ok(match damaged {
             Some(CorruptedBatch { topic, partition, base_offset }) => format!(
                 "On the disk of {id} the batch of {topic}-{partition} at offset {base_offset} is damaged: its next \
@@ -230,9 +232,9 @@ impl Supervisor {
         let before = format!("clock skew {id} ");
         self.host.lock_observer().end_faults(|fault| fault.starts_with(&before));
         self.emit(if milliseconds == 0 {
-            HostEvent::FaultEnded { text, broker: Some(id) }
+            BrokerHostEvent::FaultEnded { text, broker: Some(id) }
         } else {
-            HostEvent::FaultBegan { category: FaultCategory::Clock, text, brokers: vec![id] }
+            BrokerHostEvent::FaultBegan { category: FaultCategory::Clock, text, brokers: vec![id] }
         });
     }
 
@@ -261,7 +263,7 @@ impl Supervisor {
         }
         self.renew_expired_certs();
         self.host.lock_observer().end_all_faults();
-        self.emit(HostEvent::FaultEnded { text: "everything healed".to_owned(), broker: None });
+        self.emit(BrokerHostEvent::FaultEnded { text: "everything healed".to_owned(), broker: None });
     }
 
     /// Every active fault, the newest first, with its text on the brokers' cards.

@@ -6,7 +6,7 @@
 //! Not here: the work (`supervisor.rs`), and commands (`execute.rs`).
 
 use crate::data_dir::DataDir;
-use crate::live::history::{BrokerExitReason, ClusterEvent, ClusterEventKind, HostEvent};
+use crate::live::history::{BrokerExitReason, BrokerHostEvent, ClusterEvent, ClusterEventKind};
 use crate::live::jwks;
 use crate::live::start_error::ClusterStartError;
 use crate::live::status::BrokerThreadPhase;
@@ -14,7 +14,7 @@ use crate::live::supervisor::Supervisor;
 use crate::options::ClusterOptions;
 use kafkarium_command::Command;
 use kafkarium_engine::observe::{BrokerSnapshotScope, EventKind};
-use kafkarium_net::config::SchemaRegistryConfig;
+use kafkarium_net::config::SchemaRegistryClientConfig;
 use kafkarium_observer::command_history::CommandHistoryEntry;
 use kafkarium_protocol::ids::{BrokerId, TopicId};
 use kafkarium_schemas::registry::SchemaRegistry;
@@ -72,7 +72,7 @@ impl LiveCluster {
         let inner = Supervisor::start(options, data)?;
         jwks::start_refresh(&inner.host.jwks, &inner.config, inner.host.warning_sink())?;
         if let Some(text) = inner.options.exposed_plaintext_warning() {
-            inner.host.emit(HostEvent::Warning { text });
+            inner.host.emit(BrokerHostEvent::Warning { text });
         }
         Ok(LiveCluster { inner })
     }
@@ -95,7 +95,7 @@ impl LiveCluster {
     ///
     /// # Errors
     /// If it does not answer.
-    pub fn use_schema_registry(&self, registry: SchemaRegistryConfig) -> Result<(), String> {
+    pub fn use_schema_registry(&self, registry: SchemaRegistryClientConfig) -> Result<(), String> {
         self.inner.workload.set_schema_registry(registry)
     }
 

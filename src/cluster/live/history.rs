@@ -49,7 +49,7 @@ pub enum FaultCategory {
 /// What the host itself did or saw.
 #[derive(Debug, Clone, PartialEq)]
 #[expect(missing_docs, reason = "the fields are named for what they hold")]
-pub enum HostEvent {
+pub enum BrokerHostEvent {
     /// A broker's process starts.
     BrokerStarting { broker: BrokerId },
     /// A broker takes part.
@@ -85,7 +85,7 @@ pub enum ClusterEventKind {
     /// An event of a broker.
     Broker(EventKind),
     /// An event of the host.
-    Host(HostEvent),
+    Host(BrokerHostEvent),
 }
 
 /// An event of a broker or of the host, with its id, cause and time.
@@ -109,7 +109,7 @@ impl NumberedEvent for ClusterEvent {
 }
 
 #[derive(Debug, Default)]
-struct EventHistoryState {
+struct LiveEventHistoryState {
     events: EventBuffer<ClusterEvent, EVENTS_MAX>,
     /// Rises with every event and every change that a caller may wait for.
     version: u64,
@@ -118,12 +118,12 @@ struct EventHistoryState {
 /// The recent events of all brokers and of the host, in one order.
 #[derive(Debug, Default)]
 pub struct EventHistory {
-    buffer: Mutex<EventHistoryState>,
+    buffer: Mutex<LiveEventHistoryState>,
     changed: Condvar,
 }
 
 impl EventHistory {
-    fn lock(&self) -> MutexGuard<'_, EventHistoryState> {
+    fn lock(&self) -> MutexGuard<'_, LiveEventHistoryState> {
         self.buffer.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -143,7 +143,7 @@ impl EventHistory {
     }
 
     /// Adds an event of the host, with an id that the observer gave.
-    pub fn add_host_event(&self, id: CausalEventId, at: Instant, cause: Option<CausalEventId>, event: HostEvent) {
+    pub fn add_host_event(&self, id: CausalEventId, at: Instant, cause: Option<CausalEventId>, event: BrokerHostEvent) {
         self.add(id, cause, at, ClusterEventKind::Host(event));
         self.notify_waiters();
     }
@@ -189,13 +189,13 @@ mod tests {
         let history = EventHistory::default();
         for seq in 1..=3 {
             let id = CausalEventId { broker: CausalEventId::HOST, seq };
-            history.add_host_event(id, Instant::ZERO, None, HostEvent::Paused { is_paused: true });
+            history.add_host_event(id, Instant::ZERO, None, BrokerHostEvent::Paused { is_paused: true });
         }
         let (events, has_gap) = history.events_after(1);
         assert_eq!((events.iter().map(|event| event.number).collect::<Vec<_>>(), has_gap), (vec![2, 3], false));
         for seq in 4..=3 + EVENTS_MAX as u64 {
             let id = CausalEventId { broker: CausalEventId::HOST, seq };
-            history.add_host_event(id, Instant::ZERO, None, HostEvent::Paused { is_paused: false });
+            history.add_host_event(id, Instant::ZERO, None, BrokerHostEvent::Paused { is_paused: false });
         }
         let (events, has_gap) = history.events_after(1);
         assert!(has_gap && events.len() == EVENTS_MAX);

@@ -8,7 +8,7 @@
 use crate::live::ack_audit::AckAudit;
 use crate::live::clock::LiveClock;
 use crate::live::fd_limit::{self, ConnectionLimit};
-use crate::live::history::{EventHistory, HostEvent};
+use crate::live::history::{BrokerHostEvent, EventHistory};
 use crate::live::jwks::JwksCache;
 use crate::live::mailbox::{BrokerMailbox, MailboxItem};
 use crate::live::observer_feed::LiveObserver;
@@ -61,7 +61,7 @@ impl LiveHostState {
         let host = Arc::downgrade(self);
         move |text| {
             if let Some(host) = host.upgrade() {
-                host.emit(HostEvent::Warning { text });
+                host.emit(BrokerHostEvent::Warning { text });
             }
         }
     }
@@ -94,12 +94,12 @@ impl LiveHostState {
     }
 
     /// Reports an event of the host. Returns its id, to be the cause of others.
-    pub fn emit(&self, event: HostEvent) -> CausalEventId {
+    pub fn emit(&self, event: BrokerHostEvent) -> CausalEventId {
         self.emit_with_cause(event, None)
     }
 
     /// Reports an event of the host, with its cause.
-    pub fn emit_with_cause(&self, event: HostEvent, cause: Option<CausalEventId>) -> CausalEventId {
+    pub fn emit_with_cause(&self, event: BrokerHostEvent, cause: Option<CausalEventId>) -> CausalEventId {
         let mut observer = self.lock_observer();
         observer.catch_up(&self.clock, &self.history, None);
         let id = observer.on_host_event(&event, cause);

@@ -7,7 +7,7 @@
 
 use crate::execute::ClusterHost;
 use crate::live::handle::LiveCluster;
-use crate::live::history::{ClusterEventKind, HostEvent};
+use crate::live::history::{BrokerHostEvent, ClusterEventKind};
 use crate::live::mailbox::BrokerControlMessage;
 use kafkarium_command::values::PartitionArg;
 use kafkarium_command::{Command, ElectCommand};
@@ -86,7 +86,7 @@ impl LiveCluster {
     fn poll_broker_ended(&self, last_seen: &mut u64) -> bool {
         let (events, _) = self.events_after(*last_seen);
         *last_seen = events.last().map_or(*last_seen, |event| event.number);
-        events.iter().any(|event| matches!(event.kind, ClusterEventKind::Host(HostEvent::BrokerEnded { .. })))
+        events.iter().any(|event| matches!(event.kind, ClusterEventKind::Host(BrokerHostEvent::BrokerEnded { .. })))
     }
 
     /// Asks the controller to elect them. Returns whether it was asked.

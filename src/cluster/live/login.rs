@@ -8,7 +8,7 @@ use bytes::Bytes;
 use kafka_protocol::messages::SaslAuthenticateRequest;
 use kafkarium_engine::access::random::SecureRandomKey;
 use kafkarium_protocol::api::ApiKey;
-use kafkarium_protocol::codec::{DecodeError, EncodedFrame, Request, RequestHeader, Response, decode_request};
+use kafkarium_protocol::codec::{EncodedFrame, Request, RequestDecodeError, RequestHeader, Response, decode_request};
 use ring::rand::{SystemRandom, generate};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -26,16 +26,16 @@ pub fn random_key() -> SecureRandomKey {
 
 /// The SASL login of a connection.
 #[derive(Debug)]
-pub struct SaslLoginState {
+pub struct BrokerConnectionLoginState {
     is_pending: AtomicBool,
     /// The client has sent SaslHandshake version 0, so its SASL messages have no Kafka header.
     is_raw: AtomicBool,
 }
 
-impl SaslLoginState {
+impl BrokerConnectionLoginState {
     /// The state of a new connection; `is_required`: its listener has SASL.
-    pub fn new(is_required: bool) -> SaslLoginState {
-        SaslLoginState { is_pending: AtomicBool::new(is_required), is_raw: AtomicBool::new(false) }
+    pub fn new(is_required: bool) -> BrokerConnectionLoginState {
+        BrokerConnectionLoginState { is_pending: AtomicBool::new(is_required), is_raw: AtomicBool::new(false) }
     }
 
     /// Whether the client still has to log in.
@@ -58,7 +58,7 @@ impl SaslLoginState {
     ///
     /// # Errors
     /// If the frame is no request that is served.
-    pub fn decode(&self, frame: Bytes) -> Result<(RequestHeader, Request), DecodeError> {
+    pub fn decode(&self, frame: Bytes) -> Result<(RequestHeader, Request), RequestDecodeError> {
         if self.is_raw() {
             let api = ApiKey::SaslAuthenticate;
             let header = RequestHeader { api, version: 0, correlation_id: 0, client_id: None, client_host: None };

@@ -18,7 +18,7 @@ use kafkarium_engine::time::Instant;
 use kafkarium_protocol::codec::{Request, RequestHeader};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
 use kafkarium_protocol::peer::{CausalEventId, PeerMessage, PeerMessageBody, PeerRequest, PeerResponse};
-use kafkarium_storage::{BrokerStore, StoreEvent};
+use kafkarium_storage::{BrokerStore, StorageThreadEvent};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -48,7 +48,7 @@ pub enum MailboxItem {
         cause: Option<CausalEventId>,
     },
     /// A message of the store.
-    Store(StoreEvent),
+    Store(StorageThreadEvent),
     /// Stop in an orderly way.
     ControlledShutdown {
         /// The event that asked for it.
@@ -118,7 +118,7 @@ fn is_urgent(item: &MailboxItem) -> bool {
     use PeerRequest;
     use PeerResponse;
     match item {
-        MailboxItem::Store(StoreEvent::Persisted { .. }) => true,
+        MailboxItem::Store(StorageThreadEvent::Persisted { .. }) => true,
         MailboxItem::Peer { message, .. } => matches!(
             message.body,
             Request(
@@ -140,7 +140,7 @@ fn is_urgent(item: &MailboxItem) -> bool {
 }
 
 #[derive(Default)]
-struct MailboxState {
+struct BrokerInputQueueState {
     items: Vec<MailboxItem>,
     urgent: Vec<MailboxItem>,
     delayed: BinaryHeap<Reverse<DelayedMailboxItem>>,
@@ -154,7 +154,7 @@ struct MailboxState {
     is_closed: bool,
 }
 
-impl MailboxState {
+impl BrokerInputQueueState {
     fn record_received(&mut self, from: BrokerId, message: &PeerMessage) {
         let received = self.received.entry(from).or_default();
         *received = (received.0 + 1, received.1 + estimated_size(message));
@@ -172,18 +172,18 @@ impl MailboxState {
 /// A broker's mailbox.
 #[derive(Default)]
 pub struct BrokerMailbox {
-    inner: Mutex<MailboxState>,
+    inner: Mutex<BrokerInputQueueState>,
     wake: Condvar,
     has_control: AtomicBool,
     has_urgent: AtomicBool,
 }
 
 impl BrokerMailbox {
-    fn lock(&self) -> MutexGuard<'_, MailboxState> {
+    fn lock(&self) -> MutexGuard<'_, BrokerInputQueueState> {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn notify(&self, mut inner: MutexGuard<'_, MailboxState>) {
+    fn notify(&self, mut inner: MutexGuard<'_, BrokerInputQueueState>) {
         if std::mem::take(&mut inner.is_asleep) {
             drop(inner);
             self.wake.notify_one();
@@ -199,7 +199,7 @@ impl BrokerMailbox {
         }
     }
 
-    fn enqueue(&self, inner: &mut MailboxState, item: MailboxItem) {
+    fn enqueue(&self, inner: &mut BrokerInputQueueState, item: MailboxItem) {
         if is_urgent(&item) {
             inner.urgent.push(item);
             self.has_urgent.store(true, Ordering::Release);
@@ -359,7 +359,7 @@ impl BrokerMailbox {
     /// Drops everything: the broker has ended.
     pub fn close(&self) {
         let mut inner = self.lock();
-        *inner = MailboxState { is_closed: true, ..MailboxState::default() };
+        *inner = BrokerInputQueueState { is_closed: true, ..BrokerInputQueueState::default() };
     }
 }
 

@@ -49,7 +49,7 @@ mod wire_capture;
 
 pub use backend::LiveBackend;
 pub use handle::{ClusterNotReadyError, LiveCluster};
-pub use history::{BrokerExitReason, ClusterEvent, ClusterEventKind, FaultCategory, HostEvent};
+pub use history::{BrokerExitReason, BrokerHostEvent, ClusterEvent, ClusterEventKind, FaultCategory};
 pub use lesson::{LiveLesson, LiveLessonHost};
 pub use security::HttpsConfig;
 pub use start_error::ClusterStartError;

@@ -7,7 +7,9 @@
 
 use crate::live::client_processes::ClientProcessResolver;
 use crate::live::clock::LiveClock;
-use crate::live::history::{BrokerExitReason, ClusterEvent, ClusterEventKind, EventHistory, FaultCategory, HostEvent};
+use crate::live::history::{
+    BrokerExitReason, BrokerHostEvent, ClusterEvent, ClusterEventKind, EventHistory, FaultCategory,
+};
 use crate::live::status::BrokerThreadPhase;
 use crate::live::supervisor::Supervisor;
 use crate::options::Durability;
@@ -15,11 +17,11 @@ use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::io::StoreLogSummary;
 use kafkarium_engine::observe::{BrokerEvent, BrokerSnapshotScope, EventKind as BrokerEventKind};
 use kafkarium_observer::client_counters::ConnectionTrafficReport;
-use kafkarium_observer::cluster_api::ReportScope;
+use kafkarium_observer::cluster_api::ClusterReportScope;
 use kafkarium_observer::observation::file::Recording;
-use kafkarium_observer::observation::recorder::StateRecorder;
+use kafkarium_observer::observation::recorder::ClusterStateRecorder;
 use kafkarium_observer::observation::{ClusterTime, DiskUsage, HostEventDescription, Observer, active_faults};
-use kafkarium_observer::view::{BrokerState, ClockMode, ClusterView, TimelineEventKind, ViewRequest};
+use kafkarium_observer::view::{BrokerState, ClusterView, TimelineEventKind, ViewRequest, ViewTimeMode};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::peer::CausalEventId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,7 +33,7 @@ pub struct LiveObserver {
     /// Builds every view.
     pub observer: Observer,
     /// Its earlier states, once recording has begun.
-    recorder: Option<StateRecorder>,
+    recorder: Option<ClusterStateRecorder>,
     last_event: u64,
     /// Active faults, by their text.
     active_faults: BTreeMap<String, CausalEventId>,
@@ -69,7 +71,7 @@ impl LiveObserver {
             _ => None,
         };
         past.unwrap_or_else(|| {
-            let recorded = recorder.as_mut().and_then(StateRecorder::range_until_now);
+            let recorded = recorder.as_mut().and_then(ClusterStateRecorder::range_until_now);
             ClusterView { recorded, ..observer.view(request) }
         })
     }
@@ -77,9 +79,9 @@ impl LiveObserver {
     /// Reports the time and all new broker events to the observer. `newest` is the newest known metadata: events about a topic without a name wait for it.
     pub fn catch_up(&mut self, clock: &LiveClock, history: &EventHistory, newest: Option<&Arc<MetadataImage>>) {
         let mode = if clock.is_paused() {
-            ClockMode::Paused { stale_ms: None }
+            ViewTimeMode::Paused { stale_ms: None }
         } else {
-            ClockMode::Live { speed_permille: clock.speed_permille() }
+            ViewTimeMode::Live { speed_permille: clock.speed_permille() }
         };
         let moment = ClusterTime { at_ms: clock.now().as_millis(), wall_ms: clock.wall_time(0).0, clock: mode };
         self.observer.set_time(moment);
@@ -117,22 +119,24 @@ impl LiveObserver {
     }
 
     /// Records an event of the host, and returns its id.
-    pub fn on_host_event(&mut self, event: &HostEvent, cause: Option<CausalEventId>) -> CausalEventId {
+    pub fn on_host_event(&mut self, event: &BrokerHostEvent, cause: Option<CausalEventId>) -> CausalEventId {
         let mut state = |broker: BrokerId, state: BrokerState| self.observer.set_broker_state(broker, state, cause);
         match event {
-            HostEvent::BrokerStarting { broker } => state(*broker, BrokerState::Starting),
-            HostEvent::BrokerRunning { broker } | HostEvent::Resumed { broker } => state(*broker, BrokerState::Running),
-            HostEvent::BrokerStopping { broker } => state(*broker, BrokerState::Stopping),
-            HostEvent::Suspended { broker } => state(*broker, BrokerState::Suspended),
-            HostEvent::BrokerEnded { broker, reason: how } => state(*broker, state_after_exit(how)),
-            HostEvent::Wiped { broker } => self.record_host_note(
+            BrokerHostEvent::BrokerStarting { broker } => state(*broker, BrokerState::Starting),
+            BrokerHostEvent::BrokerRunning { broker } | BrokerHostEvent::Resumed { broker } => {
+                state(*broker, BrokerState::Running)
+            }
+            BrokerHostEvent::BrokerStopping { broker } => state(*broker, BrokerState::Stopping),
+            BrokerHostEvent::Suspended { broker } => state(*broker, BrokerState::Suspended),
+            BrokerHostEvent::BrokerEnded { broker, reason: how } => state(*broker, state_after_exit(how)),
+            BrokerHostEvent::Wiped { broker } => self.record_host_note(
                 TimelineEventKind::DiskFault,
                 format!("broker {broker}'s disk replaced"),
                 Some(*broker),
                 cause,
                 false,
             ),
-            HostEvent::FaultBegan { category, text, brokers } => {
+            BrokerHostEvent::FaultBegan { category, text, brokers } => {
                 let broker = brokers.first().copied().filter(|_| brokers.len() == 1);
                 let note = HostEventDescription {
                     kind: fault_event_kind(*category),
@@ -147,31 +151,31 @@ impl LiveObserver {
                 }
                 id
             }
-            HostEvent::FaultEnded { text, broker } => {
+            BrokerHostEvent::FaultEnded { text, broker } => {
                 // The active faults show which ones are over.
                 self.record_host_note(TimelineEventKind::Healed, text.clone(), *broker, cause, false)
             }
-            HostEvent::MachineStalled { by } => {
+            BrokerHostEvent::MachineStalled { by } => {
                 let text = format!("machine stalled {:.1} s", by.as_secs_f64());
                 self.observer.set_notice(Some(text.clone()));
                 self.record_host_note(TimelineEventKind::Clock, text, None, cause, false)
             }
-            HostEvent::Paused { is_paused } => {
+            BrokerHostEvent::Paused { is_paused } => {
                 let text = if *is_paused { "time is paused" } else { "time runs" };
                 self.record_host_note(TimelineEventKind::Clock, text.to_owned(), None, cause, false)
             }
-            HostEvent::Speed { permille } => {
+            BrokerHostEvent::Speed { permille } => {
                 let text = format!("speed {}", f64::from(*permille) / 1_000.0);
                 self.record_host_note(TimelineEventKind::Clock, text, None, cause, false)
             }
-            HostEvent::ClientRefused { peer, reason } => self.record_host_note(
+            BrokerHostEvent::ClientRefused { peer, reason } => self.record_host_note(
                 TimelineEventKind::Mark,
                 format!("client {peer} refused: {reason}"),
                 None,
                 cause,
                 false,
             ),
-            HostEvent::Warning { text } => {
+            BrokerHostEvent::Warning { text } => {
                 self.record_host_note(TimelineEventKind::Mark, format!("warning: {text}"), None, cause, false)
             }
         }
@@ -243,7 +247,7 @@ impl Supervisor {
     }
 
     /// The same with everything that is to be counted.
-    pub(super) fn refresh_scope(&self, report_scope: &ReportScope) {
+    pub(super) fn refresh_scope(&self, report_scope: &ClusterReportScope) {
         let scope = self.host.lock_observer().observer.snapshot_scope_for_report(report_scope);
         self.refresh_with_scopes(|_, _| scope.clone());
         // A group may have committed offsets in further partitions, whose ends its lag needs.

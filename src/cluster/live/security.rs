@@ -5,14 +5,14 @@
 use crate::execute::NOT_SECURED_ERROR;
 use crate::live::extra_listener::ExtraListener;
 use crate::live::handle::LiveCluster;
-use crate::live::history::{FaultCategory, HostEvent};
+use crate::live::history::{BrokerHostEvent, FaultCategory};
 use crate::live::supervisor::Supervisor;
 use crate::security::cert_resolver::{CertExpiryStatus, CertResolver, SslClientAuth};
 use crate::security::{client_files, users};
-use kafkarium_command::{ClientLibrary, Command, UserCommand};
+use kafkarium_command::{ClientLibrary, Command, UserAccountCommand};
 use kafkarium_net::address::format_host_port;
 use kafkarium_net::blocking::BlockingConnection;
-use kafkarium_net::client_config::{ClientProperties, ConnectOverrides, SecurityProtocol};
+use kafkarium_net::client_config::{ClientConfigOverrides, ClientProperties, SecurityProtocol};
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_observer::observation::active_faults::FaultDescription;
 use kafkarium_observer::view::FaultKind;
@@ -78,7 +78,7 @@ impl LiveCluster {
         let (_, folder) = self.secure_servers_and_folder().ok_or(NOT_SECURED_ERROR)?;
         let settings = ClientProperties::read(&folder.join(user).join(ClientLibrary::Java.settings_file_name()))?;
         let options =
-            ConnectOverrides { servers: None, fallback_servers: None, client_id: "kafkarium", is_insecure: false };
+            ClientConfigOverrides { servers: None, fallback_servers: None, client_id: "kafkarium", is_insecure: false };
         self.inner.workload.set_connection_config(settings.connection_config(options)?);
         Ok(())
     }
@@ -105,7 +105,7 @@ impl LiveCluster {
             .and_then(|mut connection| users::provision_users(passwords, &mut connection));
         admitted.map_err(|reason| {
             let text = format!("users cannot log in: {reason}");
-            self.inner.emit(HostEvent::FaultBegan {
+            self.inner.emit(BrokerHostEvent::FaultBegan {
                 category: FaultCategory::Access,
                 text: text.clone(),
                 brokers: Vec::new(),
@@ -139,9 +139,9 @@ impl Supervisor {
             let expired = format!("cert expire {id}");
             self.host.lock_observer().end_faults(|fault| fault == expired);
             self.emit(if is_expired {
-                HostEvent::FaultBegan { category: FaultCategory::Access, text: expired, brokers: vec![*id] }
+                BrokerHostEvent::FaultBegan { category: FaultCategory::Access, text: expired, brokers: vec![*id] }
             } else {
-                HostEvent::FaultEnded { text: format!("cert renew {id}"), broker: Some(*id) }
+                BrokerHostEvent::FaultEnded { text: format!("cert renew {id}"), broker: Some(*id) }
             });
         }
         Ok(())
@@ -170,7 +170,7 @@ impl Supervisor {
     ///
     /// # Errors
     /// If there is no such user, or the brokers do not do it.
-    pub(super) fn apply_user_command(&self, command: &UserCommand) -> Result<(), String> {
+    pub(super) fn apply_user_command(&self, command: &UserAccountCommand) -> Result<(), String> {
         let name = command.name();
         let passwords = self.security.as_ref().map(|security| &security.passwords);
         let passwords = passwords.filter(|passwords| !passwords.is_empty());
@@ -179,21 +179,21 @@ impl Supervisor {
         let own = passwords.get(name).ok_or_else(|| format!("there is no user {name}, but {}", known()))?;
         let connection = &mut self.connect_plaintext()?;
         let fault = match command {
-            UserCommand::Lock { .. } => {
+            UserAccountCommand::Lock { .. } => {
                 if self.lock_faults().users.get(name) != Some(&LOCKED) {
                     users::delete_credentials(name, connection)?;
                 }
                 Some(LOCKED)
             }
-            UserCommand::Password { .. } => {
+            UserAccountCommand::Password { .. } => {
                 users::set_credentials(name, &users::generate_password(), connection)?;
                 Some("has another password")
             }
-            UserCommand::Restore { .. } => {
+            UserAccountCommand::Restore { .. } => {
                 users::set_credentials(name, own, connection)?;
                 None
             }
-            UserCommand::Scram(_) => return Err(format!("`{}` is no fault", Command::User(command.clone()))),
+            UserAccountCommand::Scram(_) => return Err(format!("`{}` is no fault", Command::User(command.clone()))),
         };
         let text = Command::User(command.clone()).to_string();
         let began = ["lock", "password"].map(|verb| format!("user {verb} {name}"));
@@ -201,11 +201,11 @@ impl Supervisor {
         match fault {
             Some(fault) => {
                 self.lock_faults().users.insert(name.to_owned(), fault);
-                self.emit(HostEvent::FaultBegan { category: FaultCategory::Access, text, brokers: Vec::new() });
+                self.emit(BrokerHostEvent::FaultBegan { category: FaultCategory::Access, text, brokers: Vec::new() });
             }
             None => {
                 self.lock_faults().users.remove(name);
-                self.emit(HostEvent::FaultEnded { text, broker: None });
+                self.emit(BrokerHostEvent::FaultEnded { text, broker: None });
             }
         }
         Ok(())
@@ -217,7 +217,7 @@ impl Supervisor {
     /// If the brokers do not do it.
     pub(super) fn restore_users(&self) -> Result<(), String> {
         let names: Vec<String> = self.lock_faults().users.keys().cloned().collect();
-        names.into_iter().try_for_each(|name| self.apply_user_command(&UserCommand::Restore { name }))
+        names.into_iter().try_for_each(|name| self.apply_user_command(&UserAccountCommand::Restore { name }))
     }
 
     /// Faults that keep clients out.

@@ -15,7 +15,7 @@ use crate::live::client_processes::ClientProcessResolver;
 use crate::live::clock::TICK_INTERVAL;
 use crate::live::extra_listener::{BrokerListener, ExtraListener};
 use crate::live::faults::LiveFaultState;
-use crate::live::history::{BrokerExitReason, HostEvent};
+use crate::live::history::{BrokerExitReason, BrokerHostEvent};
 use crate::live::host::LiveHostState;
 use crate::live::mailbox::{BrokerControlMessage, BrokerExitMode, BrokerMailbox, MailboxItem};
 use crate::live::roster::{self, ClusterManifest, ManifestBroker};
@@ -29,7 +29,7 @@ use crate::security::state::{ClusterSecrets, SECURE_DEFAULTS, add_anonymous_supe
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_engine::config::{BrokerConfig, ClusterConfig};
 use kafkarium_engine::controller::static_config::{set_static, validate_timeouts};
-use kafkarium_engine::io::{BrokerSeqCounters, StoreLogSummary};
+use kafkarium_engine::io::{StoreLogSummary, WriteAndEventCounters};
 use kafkarium_engine::observe::{BrokerSnapshot, BrokerSnapshotScope};
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
@@ -39,7 +39,7 @@ use kafkarium_observer::view::HostCapabilities;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId};
 use kafkarium_protocol::peer::CausalEventId;
 use kafkarium_storage::{MemoryStore, StoreOptions};
-use kafkarium_workload::Workload;
+use kafkarium_workload::WorkloadTasks;
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, Hasher};
 use std::io;
@@ -70,7 +70,7 @@ pub(super) struct BrokerHandle {
     thread: Option<JoinHandle<BrokerThreadResult>>,
     /// Its store while it is down, in mode `memory`.
     memory: Option<MemoryStore>,
-    seqs: BrokerSeqCounters,
+    seqs: WriteAndEventCounters,
     pub(super) skew_ms: Arc<AtomicI64>,
     /// When its state changed last.
     pub(super) since: Instant,
@@ -100,7 +100,7 @@ pub struct Supervisor {
     /// Held while a broker is added: its id is the next one.
     add_broker_lock: Mutex<()>,
     /// The cluster's own clients.
-    pub(super) workload: Workload,
+    pub(super) workload: WorkloadTasks,
     manifest: Mutex<ClusterManifest>,
     rng: Mutex<Prng>,
     runtime: tokio::runtime::Runtime,
@@ -149,7 +149,7 @@ impl Supervisor {
             external_clients: AtomicUsize::new(0),
             observer_thread: Mutex::default(),
             add_broker_lock: Mutex::default(),
-            workload: Workload::new(runtime.handle().clone(), "", min_session_timeout_ms),
+            workload: WorkloadTasks::new(runtime.handle().clone(), "", min_session_timeout_ms),
             manifest: Mutex::new(manifest),
             rng: Mutex::new(rng),
             runtime,
@@ -202,7 +202,7 @@ impl Supervisor {
                 }
                 drop(waited);
                 if let Some(by) = supervisor.host.clock.detect_stall() {
-                    supervisor.host.emit(HostEvent::MachineStalled { by });
+                    supervisor.host.emit(BrokerHostEvent::MachineStalled { by });
                 }
             }
         })?;
@@ -223,7 +223,7 @@ impl Supervisor {
             service: None,
             thread: None,
             memory: (self.options.durability == Durability::Memory).then(|| MemoryStore::new(limit)),
-            seqs: BrokerSeqCounters::default(),
+            seqs: WriteAndEventCounters::default(),
             skew_ms: Arc::default(),
             since: self.host.clock.now(),
             logs: Arc::default(),
@@ -239,7 +239,7 @@ impl Supervisor {
     /// Starts a broker's thread.
     fn spawn_broker(&self, slot: &mut BrokerHandle, ports: BrokerSockets) -> io::Result<()> {
         let id = slot.member.id;
-        let cause = self.host.emit(HostEvent::BrokerStarting { broker: id });
+        let cause = self.host.emit(BrokerHostEvent::BrokerStarting { broker: id });
         (slot.status, slot.mailbox, slot.logs) = (Arc::default(), Arc::default(), Arc::default());
         let splitter = login_splitter(&self.config);
         let link = Arc::new(BrokerClientLink::new(Arc::clone(&self.host), id));
@@ -369,7 +369,7 @@ impl Supervisor {
     fn end_broker(&self, id: BrokerId, mode: BrokerExitMode, reason: BrokerExitReason) -> bool {
         let mut slots = self.lock_brokers();
         let Some(slot) = slots.get_mut(&id).filter(|slot| is_alive(slot)) else { return false };
-        let cause = self.host.emit(HostEvent::BrokerEnded { broker: id, reason });
+        let cause = self.host.emit(BrokerHostEvent::BrokerEnded { broker: id, reason });
         if let Some(service) = &slot.service {
             match mode {
                 BrokerExitMode::Kill => service.shut_down(true),
@@ -389,7 +389,7 @@ impl Supervisor {
         let status = {
             let slots = self.lock_brokers();
             let Some(slot) = slots.get(&id).filter(|slot| is_alive(slot)) else { return false };
-            let cause = self.host.emit(HostEvent::BrokerStopping { broker: id });
+            let cause = self.host.emit(BrokerHostEvent::BrokerStopping { broker: id });
             slot.mailbox.push(MailboxItem::ControlledShutdown { cause: Some(cause) });
             Arc::clone(&slot.status)
         };
@@ -415,7 +415,7 @@ impl Supervisor {
             service.read_gate.set_closed(true);
         }
         slot.mailbox.set_suspended(true);
-        self.host.emit(HostEvent::Suspended { broker: id });
+        self.host.emit(BrokerHostEvent::Suspended { broker: id });
         true
     }
 
@@ -425,7 +425,7 @@ impl Supervisor {
         let Some(slot) = slots.get_mut(&id).filter(|slot| is_alive(slot) && slot.status.is_suspended()) else {
             return false;
         };
-        self.host.emit(HostEvent::Resumed { broker: id });
+        self.host.emit(BrokerHostEvent::Resumed { broker: id });
         slot.status.set_suspended(false);
         slot.since = self.host.clock.now();
         if let Some(service) = &slot.service {
@@ -478,7 +478,7 @@ impl Supervisor {
         }
         slot.member.directory = directory;
         slot.logs = Arc::default();
-        self.host.emit(HostEvent::Wiped { broker: id });
+        self.host.emit(BrokerHostEvent::Wiped { broker: id });
         Ok(())
     }
 
@@ -548,7 +548,7 @@ impl Supervisor {
                 service.read_gate.set_closed(is_paused);
             }
         }
-        self.host.emit(HostEvent::Paused { is_paused });
+        self.host.emit(BrokerHostEvent::Paused { is_paused });
         self.update_workload_speed();
         self.wake_all();
         true
@@ -571,7 +571,7 @@ impl Supervisor {
     /// Sets the speed of time, in thousandths.
     pub fn set_speed(&self, permille: u32) {
         self.host.clock.set_speed(permille);
-        self.host.emit(HostEvent::Speed { permille });
+        self.host.emit(BrokerHostEvent::Speed { permille });
         self.update_workload_speed();
         self.wake_all();
     }
@@ -641,7 +641,7 @@ impl Supervisor {
     }
 
     /// Reports an event of the host.
-    pub(super) fn emit(&self, event: HostEvent) -> CausalEventId {
+    pub(super) fn emit(&self, event: BrokerHostEvent) -> CausalEventId {
         self.host.emit(event)
     }
 }

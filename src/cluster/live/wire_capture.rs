@@ -14,7 +14,7 @@ use kafkarium_engine::time::Instant;
 use kafkarium_observer::messages::{
     CapturedBody, CapturedMessageHeader, InFlightMessageKey, MessageCaptureRing, RpcDirection,
 };
-use kafkarium_observer::view::{NetworkEndpoint, NetworkMessagesRequest, NetworkMessagesView};
+use kafkarium_observer::view::{CapturedMessageEndpoint, NetworkMessagesRequest, NetworkMessagesView};
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::codec::{Request, RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
@@ -30,7 +30,7 @@ const BODY_BYTES_MAX: usize = 16 * 1024;
 
 /// What happened to a message.
 enum CaptureEventKind {
-    Sent(NetworkEndpoint, NetworkEndpoint, Box<CapturedBody>),
+    Sent(CapturedMessageEndpoint, CapturedMessageEndpoint, Box<CapturedBody>),
     Held,
     Arrived,
     Lost(&'static str),
@@ -122,7 +122,11 @@ impl WireRecorder {
             0..=BODY_BYTES_MAX_U64 => CapturedBody::Peer(message.clone()),
             size => CapturedBody::Outline(CapturedMessageHeader::from_peer(message, size)),
         };
-        let kind = CaptureEventKind::Sent(NetworkEndpoint::Broker(from), NetworkEndpoint::Broker(to), Box::new(body));
+        let kind = CaptureEventKind::Sent(
+            CapturedMessageEndpoint::Broker(from),
+            CapturedMessageEndpoint::Broker(to),
+            Box::new(body),
+        );
         self.push(from, WireCaptureEvent { at, key: peer_message_key(from, to, message), kind });
     }
 
@@ -162,7 +166,7 @@ impl WireRecorder {
         };
         let kind = CaptureEventKind::Sent(
             client_endpoint(connection, header),
-            NetworkEndpoint::Broker(broker),
+            CapturedMessageEndpoint::Broker(broker),
             Box::new(body),
         );
         self.push(broker, WireCaptureEvent { at, key, kind });
@@ -186,7 +190,7 @@ impl WireRecorder {
             _ => CapturedBody::Outline(CapturedMessageHeader::from_client(header, true, bytes)),
         };
         let kind = CaptureEventKind::Sent(
-            NetworkEndpoint::Broker(broker),
+            CapturedMessageEndpoint::Broker(broker),
             client_endpoint(connection, header),
             Box::new(body),
         );
@@ -220,7 +224,9 @@ impl WireRecorder {
                 captured.unmatched.push(early);
             }
         }
-        captured.ring.drop_in_flight(now, |to| matches!(to, NetworkEndpoint::Broker(id) if !running.contains(id)));
+        captured
+            .ring
+            .drop_in_flight(now, |to| matches!(to, CapturedMessageEndpoint::Broker(id) if !running.contains(id)));
         let mut view = captured.ring.view(request, is_paused);
         (view.at_us, view.lost) = (now.0 / 1_000, captured.lost);
         view
@@ -281,8 +287,8 @@ fn client_message_key(connection: ConnectionId, header: &RequestHeader, directio
     InFlightMessageKey::Client(connection, u64::from(header.correlation_id.cast_unsigned()), direction)
 }
 
-fn client_endpoint(connection: ConnectionId, header: &RequestHeader) -> NetworkEndpoint {
-    NetworkEndpoint::Client(match header.client_id.as_deref().filter(|name| !name.is_empty()) {
+fn client_endpoint(connection: ConnectionId, header: &RequestHeader) -> CapturedMessageEndpoint {
+    CapturedMessageEndpoint::Client(match header.client_id.as_deref().filter(|name| !name.is_empty()) {
         Some(name) => name.into(),
         None => format!("client {}", connection.0).into(),
     })

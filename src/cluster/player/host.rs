@@ -9,7 +9,7 @@ use crate::sim::run::timeline::SimTimeline;
 use kafkarium_command::predicate::{PredicateResult, PredicateValueSource};
 use kafkarium_command::{ClusterPredicate, Command, Reply};
 use kafkarium_engine::controller::static_config::set_static;
-use kafkarium_observer::lesson_model::{Lesson, LessonCommand};
+use kafkarium_observer::lesson_model::{Lesson, LessonScriptLine};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -35,7 +35,7 @@ pub trait LessonHost {
         MATCH_TIMEOUT
     }
     /// Whether its output for a line agrees with that of the lesson.
-    fn output_matches(&self, _line: &LessonCommand, output: &str, expected: &str) -> bool {
+    fn output_matches(&self, _line: &LessonScriptLine, output: &str, expected: &str) -> bool {
         is_same_output(output, expected)
     }
     /// The invariant that the cluster violated, if any.

@@ -4,7 +4,7 @@ use super::{LessonPlayer, build_interactive_sim, initial_timeline};
 use crate::sim::interactive::InteractiveSim;
 use kafkarium_command::parse_line;
 use kafkarium_lessons::{BUILTIN_LESSONS, lessons, parse_builtin};
-use kafkarium_observer::view::{ClockMode, ConsoleBackend, LessonAction, LessonState, ViewRequest};
+use kafkarium_observer::view::{ConsoleBackend, LessonAction, LessonState, ViewRequest, ViewTimeMode};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -41,14 +41,14 @@ fn time_passes_only_while_a_step_runs() {
     assert_eq!(fingerprint(&sim), before);
     sim.handle_lesson_action(&LessonAction::Next);
     let view = sim.view(&ViewRequest::default());
-    assert!(matches!(view.clock, ClockMode::Live { .. }));
+    assert!(matches!(view.clock, ViewTimeMode::Live { .. }));
     let lesson = view.lesson.clone().expect("a lesson");
     assert!(matches!(lesson.state, LessonState::Running(_)) && lesson.stopped_at_ms.is_none());
     run_until_paused(&mut sim);
     let view = sim.view(&ViewRequest::default());
     let lesson = view.lesson.clone().expect("a lesson");
     assert!(lesson.is_waiting() && lesson.stopped_at_ms == Some(view.at_ms));
-    assert_eq!(view.clock, ClockMode::Paused { stale_ms: None });
+    assert_eq!(view.clock, ViewTimeMode::Paused { stale_ms: None });
 }
 
 #[test]

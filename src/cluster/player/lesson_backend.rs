@@ -5,15 +5,16 @@
 //! Not here: the text of a lesson (`sim_lesson`), and the display.
 
 use crate::player::build_interactive_sim;
-use crate::sim::backend::SimBackend;
+use crate::sim::backend::SimConsoleBackend;
 use kafkarium_command::{Command, CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceFormInput, Reply};
 use kafkarium_lessons::lessons;
-use kafkarium_observer::cluster_api::{ClusterApi, ClusterReport, EventPage, ReportScope};
-use kafkarium_observer::command_history::CommandHistory;
+use kafkarium_observer::cluster_api::{ClusterApi, ClusterReport, ClusterReportScope, EventPage};
+use kafkarium_observer::command_history::ClusterCommandHistory;
 use kafkarium_observer::lesson_model::Lesson;
 use kafkarium_observer::view::{
-    ClusterView, CommandId, CommandReply, ConsoleBackend, DeletionPreview, LessonAction, NewScramCredential,
-    PredictedEffect, SqlQueryState, TailId, TailRequest, TailUpdate, TopicSummary, ViewRequest, ViewUpdateKind,
+    ClusterView, ConsoleBackend, ConsoleCommandId, ConsoleCommandReply, DeleteCommandPreview, LessonAction,
+    NewScramCredential, PredictedEffect, SqlQueryState, TailId, TailUpdate, TopicSummary, TopicTailRequest,
+    ViewRequest, ViewUpdateKind,
 };
 use serde_json::Value;
 use std::sync::{Arc, PoisonError, RwLock};
@@ -23,10 +24,10 @@ use std::time::Duration;
 pub struct LessonBackend<P> {
     base: P,
     /// The simulated cluster of the open lesson.
-    lesson_sim: Option<SimBackend>,
+    lesson_sim: Option<SimConsoleBackend>,
     /// The console shows another cluster than before.
     has_switched: bool,
-    replies: Vec<CommandReply>,
+    replies: Vec<ConsoleCommandReply>,
     /// The API of the user's cluster, and the API that programs currently use.
     apis: Option<(Arc<dyn ClusterApi>, SwappableApi)>,
 }
@@ -34,15 +35,15 @@ pub struct LessonBackend<P> {
 type SwappableApi = Arc<RwLock<Arc<dyn ClusterApi>>>;
 
 /// Forwards API calls to the cluster that the console shows.
-struct ForwardingApi(SwappableApi);
+struct SwitchableClusterApi(SwappableApi);
 
-impl ForwardingApi {
+impl SwitchableClusterApi {
     fn current(&self) -> Arc<dyn ClusterApi> {
         Arc::clone(&self.0.read().unwrap_or_else(PoisonError::into_inner))
     }
 }
 
-impl ClusterApi for ForwardingApi {
+impl ClusterApi for SwitchableClusterApi {
     fn execute(&self, command: Command) -> Reply {
         self.current().execute(command)
     }
@@ -55,7 +56,7 @@ impl ClusterApi for ForwardingApi {
         self.current().recent_events()
     }
 
-    fn report(&self, scope: &ReportScope) -> ClusterReport {
+    fn report(&self, scope: &ClusterReportScope) -> ClusterReport {
         self.current().report(scope)
     }
 
@@ -82,7 +83,7 @@ impl<P: ConsoleBackend> LessonBackend<P> {
     pub fn install_forwarding_api(&mut self, base: Arc<dyn ClusterApi>) -> Arc<dyn ClusterApi> {
         let current = Arc::new(RwLock::new(Arc::clone(&base)));
         self.apis = Some((base, Arc::clone(&current)));
-        Arc::new(ForwardingApi(current))
+        Arc::new(SwitchableClusterApi(current))
     }
 
     fn switch_api(&self, to: Option<Arc<dyn ClusterApi>>) {
@@ -100,7 +101,7 @@ impl<P: ConsoleBackend> LessonBackend<P> {
         if allows_changes {
             sim.handle_lesson_action(&LessonAction::TryOut);
         }
-        let lesson_sim = SimBackend::open(sim)?;
+        let lesson_sim = SimConsoleBackend::open(sim)?;
         self.base.set_sql_query(None);
         self.switch_api(Some(lesson_sim.api()));
         self.lesson_sim = Some(lesson_sim);
@@ -124,7 +125,7 @@ impl<P: ConsoleBackend> LessonBackend<P> {
 
     fn push_error_reply(&mut self, line: String, reason: String) {
         let outcome = ConsoleCommandOutcome::Failed { reason, hint: String::new() };
-        self.replies.push(CommandReply { id: CommandId(0), line, outcome });
+        self.replies.push(ConsoleCommandReply { id: ConsoleCommandId(0), line, outcome });
     }
 }
 
@@ -138,11 +139,11 @@ impl<P: ConsoleBackend> ConsoleBackend for LessonBackend<P> {
         if self.has_switched { ViewUpdateKind::State } else { self.current_mut().poll_change() }
     }
 
-    fn submit(&mut self, line: &str) -> CommandId {
+    fn submit(&mut self, line: &str) -> ConsoleCommandId {
         self.current_mut().submit(line)
     }
 
-    fn take_replies(&mut self) -> Vec<CommandReply> {
+    fn take_replies(&mut self) -> Vec<ConsoleCommandReply> {
         let mut replies = std::mem::take(&mut self.replies);
         replies.extend(self.current_mut().take_replies());
         replies
@@ -162,7 +163,7 @@ impl<P: ConsoleBackend> ConsoleBackend for LessonBackend<P> {
         self.current().inverse_command(line)
     }
 
-    fn preview_deletion(&self, line: &str) -> Option<DeletionPreview> {
+    fn preview_deletion(&self, line: &str) -> Option<DeleteCommandPreview> {
         self.current().preview_deletion(line)
     }
 
@@ -178,7 +179,7 @@ impl<P: ConsoleBackend> ConsoleBackend for LessonBackend<P> {
         self.current().command_docs()
     }
 
-    fn command_history(&self) -> Result<CommandHistory, String> {
+    fn command_history(&self) -> Result<ClusterCommandHistory, String> {
         self.current().command_history()
     }
 
@@ -190,11 +191,11 @@ impl<P: ConsoleBackend> ConsoleBackend for LessonBackend<P> {
         self.current().topics(containing, limit)
     }
 
-    fn produce(&mut self, draft: &ProduceFormInput) -> CommandId {
+    fn produce(&mut self, draft: &ProduceFormInput) -> ConsoleCommandId {
         self.current_mut().produce(draft)
     }
 
-    fn open_reader(&mut self, request: &TailRequest) -> TailId {
+    fn open_reader(&mut self, request: &TopicTailRequest) -> TailId {
         self.current_mut().open_reader(request)
     }
 
@@ -214,7 +215,7 @@ impl<P: ConsoleBackend> ConsoleBackend for LessonBackend<P> {
         self.current_mut().poll_read_only_reply()
     }
 
-    fn set_password(&mut self, new: &NewScramCredential) -> Option<CommandId> {
+    fn set_password(&mut self, new: &NewScramCredential) -> Option<ConsoleCommandId> {
         self.current_mut().set_password(new)
     }
 
@@ -269,7 +270,7 @@ mod tests {
         backend.apply_lesson_action(LessonAction::Open("nothing".into()));
         assert!(matches!(
             &backend.take_replies()[..],
-            [CommandReply { outcome: ConsoleCommandOutcome::Failed { .. }, .. }]
+            [ConsoleCommandReply { outcome: ConsoleCommandOutcome::Failed { .. }, .. }]
         ));
     }
 }

@@ -43,12 +43,12 @@ mod tests {
     use crate::sim::run::SimRun;
     use kafkarium_command::{Command, TopicCommand, parse_line};
     use kafkarium_lessons::OUTPUT_PLACEHOLDER;
-    use kafkarium_observer::command_history::CommandHistory;
+    use kafkarium_observer::command_history::ClusterCommandHistory;
     use kafkarium_observer::view::ConsoleBackend;
     use std::time::Duration;
 
     /// What was done in a simulated cluster of three brokers, half a second apart.
-    fn history_of(lines: &[&str]) -> CommandHistory {
+    fn history_of(lines: &[&str]) -> ClusterCommandHistory {
         let mut sim = InteractiveSim::new(SimRun::interactive(5, 3), 5);
         for line in lines {
             let reply = sim.execute(parse_line(line).expect("a command"));

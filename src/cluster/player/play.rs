@@ -9,7 +9,8 @@
 use super::host::LessonHost;
 use kafkarium_command::{Command, Reply};
 use kafkarium_observer::lesson_model::{
-    CommandBlock, Lesson, LessonCommand, LessonCommandAction, LessonPart, Paragraph, ShownLessonPart, TextSpan,
+    Lesson, LessonCommandBlock, LessonPart, LessonScriptAction, LessonScriptLine, LessonTextSpan, Paragraph,
+    ShownLessonPart,
 };
 use std::fmt;
 use std::ops::Range;
@@ -27,7 +28,7 @@ pub enum LessonStepKind<'a> {
     /// A paragraph.
     Text,
     /// A command, or time that passes.
-    Line(&'a LessonCommand),
+    Line(&'a LessonScriptLine),
     /// Something is asked.
     Question,
     /// Nothing.
@@ -249,7 +250,7 @@ impl LessonPlayer {
         host: &mut dyn LessonHost,
     ) -> Result<ShownLessonPart, LessonMismatch> {
         for span in &paragraph.spans {
-            let TextSpan::Claim(claim, text) = span else { continue };
+            let LessonTextSpan::Claim(claim, text) = span else { continue };
             let mut result = host.check_predicate(claim);
             let end = host.elapsed() + host.output_match_timeout();
             while !result.holds && !host.is_deterministic() && host.elapsed() < end {
@@ -266,14 +267,14 @@ impl LessonPlayer {
     /// Plays a line of a block; the last one's output is compared.
     fn play_line(
         &mut self,
-        block: &CommandBlock,
+        block: &LessonCommandBlock,
         at: usize,
         host: &mut dyn LessonHost,
     ) -> Result<ShownLessonPart, LessonMismatch> {
         let line = &block.lines[at];
         let expected = block.expected.as_ref().filter(|_| at + 1 == block.lines.len());
-        let LessonCommandAction::Command(command) = &line.action else {
-            if let LessonCommandAction::Advance(time) = &line.action {
+        let LessonScriptAction::Command(command) = &line.action else {
+            if let LessonScriptAction::Advance(time) = &line.action {
                 host.advance_time(*time);
             }
             return Ok(ShownLessonPart::Command { line: line.clone(), output: String::new() });
@@ -315,8 +316,8 @@ impl LessonPlayer {
 }
 
 /// Whether a line changes nothing.
-fn is_read_only(line: &LessonCommand) -> bool {
-    matches!(&line.action, LessonCommandAction::Command(command) if command.is_query() || matches!(**command, Command::Wait { .. }))
+fn is_read_only(line: &LessonScriptLine) -> bool {
+    matches!(&line.action, LessonScriptAction::Command(command) if command.is_query() || matches!(**command, Command::Wait { .. }))
 }
 
 /// A reply's text without trailing spaces, or its reason.

@@ -8,7 +8,7 @@
 use super::host::LessonHost;
 use super::play::{LessonMismatch, LessonPlayer, LessonStepKind};
 use kafkarium_command::{BrokerSelector, Command};
-use kafkarium_observer::lesson_model::{Lesson, LessonCommand, LessonCommandAction, LessonFocus, ShownLessonPart};
+use kafkarium_observer::lesson_model::{Lesson, LessonFocus, LessonScriptAction, LessonScriptLine, ShownLessonPart};
 use kafkarium_observer::view::{LessonPage, LessonState, LessonView, PartitionName};
 use std::sync::Arc;
 
@@ -79,13 +79,13 @@ impl LessonSession {
     }
 
     /// Begins the next line, and returns it; `None` if text comes next.
-    pub fn begin_line(&mut self) -> Option<LessonCommand> {
+    pub fn begin_line(&mut self) -> Option<LessonScriptLine> {
         let LessonStepKind::Line(line) = self.player.peek_step() else { return None };
         let line = line.clone();
         match &line.action {
-            LessonCommandAction::LessonFocus(focus) => self.focus = focus.clone(),
-            LessonCommandAction::Pace(permille) => self.pace_permille = *permille,
-            LessonCommandAction::Command(_) | LessonCommandAction::Advance(_) | LessonCommandAction::Mark(_) => {}
+            LessonScriptAction::LessonFocus(focus) => self.focus = focus.clone(),
+            LessonScriptAction::Pace(permille) => self.pace_permille = *permille,
+            LessonScriptAction::Command(_) | LessonScriptAction::Advance(_) | LessonScriptAction::Mark(_) => {}
         }
         self.state = LessonState::Running(line.text.clone());
         Some(line)
@@ -175,11 +175,11 @@ impl LessonSession {
 /// The focus at the beginning: the first that the lesson sets, else the first partition that it names.
 fn initial_focus(lesson: &Lesson) -> LessonFocus {
     let explicit = lesson.command_lines().find_map(|line| match &line.action {
-        LessonCommandAction::LessonFocus(focus) => Some(focus.clone()),
+        LessonScriptAction::LessonFocus(focus) => Some(focus.clone()),
         _ => None,
     });
     let partition = lesson.command_lines().find_map(|line| {
-        let LessonCommandAction::Command(command) = &line.action else { return None };
+        let LessonScriptAction::Command(command) = &line.action else { return None };
         let partition = match &**command {
             Command::Wait { predicate, .. } | Command::Expect { predicate } => predicate.partition()?,
             Command::Kill { who: BrokerSelector::LeaderOf(partition) } => partition,

@@ -12,7 +12,7 @@ use crate::sim::run::SimPhase;
 use crate::sim::run::timeline::SimTimeline;
 use kafkarium_command::{ClusterPredicate, Command};
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::lesson_model::{Lesson, LessonCommandAction};
+use kafkarium_observer::lesson_model::{Lesson, LessonScriptAction};
 use kafkarium_observer::view::{LessonAction, LessonState, LessonView};
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ const SPEED_MAX_PERMILLE: u64 = 64_000;
 
 /// A point where the lesson waited for its reader.
 #[derive(Debug, Clone)]
-struct LessonCheckpoint {
+struct LessonRewindPoint {
     timeline: SimTimeline,
     progress: LessonSession,
 }
@@ -42,7 +42,7 @@ pub struct SimLesson {
     pending: Option<LessonWait>,
     /// When the running line began.
     line_started_at: Instant,
-    checkpoints: Vec<LessonCheckpoint>,
+    checkpoints: Vec<LessonRewindPoint>,
     /// The cluster as the lesson left it, while its reader is at another time or tries something out.
     saved_timeline: Option<Box<SimTimeline>>,
     /// Whether its reader may change the cluster at a stop.
@@ -73,7 +73,7 @@ impl SimLesson {
     }
 
     fn save_checkpoint(&mut self, timeline: &SimTimeline) {
-        self.checkpoints.push(LessonCheckpoint { timeline: timeline.clone(), progress: self.progress.clone() });
+        self.checkpoints.push(LessonRewindPoint { timeline: timeline.clone(), progress: self.progress.clone() });
     }
 
     fn restore_checkpoint(&mut self, timeline: &mut SimTimeline) {
@@ -116,17 +116,17 @@ impl SimLesson {
     fn run_lines(&mut self, timeline: &mut SimTimeline) -> bool {
         while let Some(line) = self.progress.begin_line() {
             self.pending = match &line.action {
-                LessonCommandAction::Advance(time) => Some(LessonWait::Time(timeline.now() + *time)),
-                LessonCommandAction::Command(command) if !line.must_fail => match &**command {
+                LessonScriptAction::Advance(time) => Some(LessonWait::Time(timeline.now() + *time)),
+                LessonScriptAction::Command(command) if !line.must_fail => match &**command {
                     Command::Wait { predicate, within } => {
                         Some(LessonWait::Predicate(Box::new(predicate.clone()), timeline.now() + *within))
                     }
                     _ => None,
                 },
-                LessonCommandAction::Command(_)
-                | LessonCommandAction::LessonFocus(_)
-                | LessonCommandAction::Pace(_)
-                | LessonCommandAction::Mark(_) => None,
+                LessonScriptAction::Command(_)
+                | LessonScriptAction::LessonFocus(_)
+                | LessonScriptAction::Pace(_)
+                | LessonScriptAction::Mark(_) => None,
             };
             if self.pending.is_some() {
                 self.line_started_at = timeline.now();

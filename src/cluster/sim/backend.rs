@@ -1,18 +1,18 @@
-//! [`SimBackend`]: the console's access to a simulated cluster, and the thread that advances its time.
+//! [`SimConsoleBackend`]: the console's access to a simulated cluster, and the thread that advances its time.
 //!
 //! Invariants: one thread advances time and executes commands, in their order. A view waits for one of its rounds at
-//! most. A run that panics stops, and [`SimBackend::panic_handle`] returns the reason.
+//! most. A run that panics stops, and [`SimConsoleBackend::panic_handle`] returns the reason.
 //!
 //! Not here: how much virtual time passes, and the view (`interactive`).
 
 use crate::sim::interactive::InteractiveSim;
 use kafkarium_command::{Command, CommandDoc, LineCompletion, ProduceFormInput, Reply, command_docs};
 use kafkarium_engine::panics::catch_expected;
-use kafkarium_observer::cluster_api::{ClusterApi, ClusterReport, EventPage, ReportScope};
-use kafkarium_observer::command_history::CommandHistory;
+use kafkarium_observer::cluster_api::{ClusterApi, ClusterReport, ClusterReportScope, EventPage};
+use kafkarium_observer::command_history::ClusterCommandHistory;
 use kafkarium_observer::view::{
-    ClusterView, CommandId, CommandReply, ConsoleBackend, LessonAction, PredictedEffect, TailId, TailRequest,
-    TailUpdate, TopicSummary, ViewRequest, ViewUpdateKind,
+    ClusterView, ConsoleBackend, ConsoleCommandId, ConsoleCommandReply, LessonAction, PredictedEffect, TailId,
+    TailUpdate, TopicSummary, TopicTailRequest, ViewRequest, ViewUpdateKind,
 };
 use std::any::Any;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -80,17 +80,17 @@ impl SimPanicHandle {
 }
 
 /// The console's backend for a simulated cluster, with the thread that advances its time.
-pub struct SimBackend {
+pub struct SimConsoleBackend {
     shared: Arc<SharedSim>,
     commands: Vec<CommandDoc>,
 }
 
-impl SimBackend {
+impl SimConsoleBackend {
     /// Starts the thread that advances time.
     ///
     /// # Errors
     /// If the thread cannot be started.
-    pub fn open(sim: InteractiveSim) -> std::io::Result<SimBackend> {
+    pub fn open(sim: InteractiveSim) -> std::io::Result<SimConsoleBackend> {
         let shared = Arc::new(SharedSim {
             sim: Mutex::new(sim),
             woken: Condvar::new(),
@@ -99,7 +99,7 @@ impl SimBackend {
         });
         let thread_shared = Arc::clone(&shared);
         std::thread::Builder::new().name("world".to_owned()).spawn(move || clock_loop(&thread_shared))?;
-        Ok(SimBackend { shared, commands: command_docs() })
+        Ok(SimConsoleBackend { shared, commands: command_docs() })
     }
 
     /// Access to the same cluster for other programs.
@@ -126,7 +126,7 @@ impl ClusterApi for SimClusterApi {
         Err(NO_RECORDING_ERROR.to_owned())
     }
 
-    fn report(&self, scope: &ReportScope) -> ClusterReport {
+    fn report(&self, scope: &ClusterReportScope) -> ClusterReport {
         self.0.lock_sim().report(scope)
     }
 
@@ -143,7 +143,7 @@ impl ClusterApi for SimClusterApi {
     }
 }
 
-impl Drop for SimBackend {
+impl Drop for SimConsoleBackend {
     fn drop(&mut self) {
         self.shared.is_stopped.store(true, Ordering::Relaxed);
         self.shared.woken.notify_all();
@@ -178,7 +178,7 @@ fn clock_loop(shared: &SharedSim) {
     }
 }
 
-impl ConsoleBackend for SimBackend {
+impl ConsoleBackend for SimConsoleBackend {
     fn view(&mut self, request: &ViewRequest) -> Arc<ClusterView> {
         self.shared.lock_sim().view(request)
     }
@@ -187,13 +187,13 @@ impl ConsoleBackend for SimBackend {
         self.shared.lock_sim().poll_change()
     }
 
-    fn submit(&mut self, line: &str) -> CommandId {
+    fn submit(&mut self, line: &str) -> ConsoleCommandId {
         let id = self.shared.try_with_sim(|sim| sim.submit(line));
         self.shared.woken.notify_all();
         id.unwrap_or_else(|| self.shared.lock_sim().reject(line, PANICKED_ERROR))
     }
 
-    fn take_replies(&mut self) -> Vec<CommandReply> {
+    fn take_replies(&mut self) -> Vec<ConsoleCommandReply> {
         self.shared.lock_sim().take_replies()
     }
 
@@ -209,7 +209,7 @@ impl ConsoleBackend for SimBackend {
         self.shared.lock_sim().complete_line(line)
     }
 
-    fn command_history(&self) -> Result<CommandHistory, String> {
+    fn command_history(&self) -> Result<ClusterCommandHistory, String> {
         self.shared.lock_sim().command_history()
     }
 
@@ -225,12 +225,12 @@ impl ConsoleBackend for SimBackend {
         self.shared.lock_sim().topics(containing, limit)
     }
 
-    fn produce(&mut self, draft: &ProduceFormInput) -> CommandId {
+    fn produce(&mut self, draft: &ProduceFormInput) -> ConsoleCommandId {
         let id = self.shared.try_with_sim(|sim| sim.produce(draft));
         id.unwrap_or_else(|| self.shared.lock_sim().reject("produce", PANICKED_ERROR))
     }
 
-    fn open_reader(&mut self, request: &TailRequest) -> TailId {
+    fn open_reader(&mut self, request: &TopicTailRequest) -> TailId {
         self.shared.lock_sim().open_reader(request)
     }
 

@@ -3,7 +3,7 @@
 //! Invariants: each step moves a replica from a broker to one that has at least two fewer, so the steps end. No step
 //! puts a replica into a rack that already has one of the partition, unless it comes from such a rack.
 
-use super::{ClusterPlacement, PartitionPlacement};
+use super::{ClusterReplicaPlacement, PartitionPlacement};
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -17,19 +17,19 @@ fn broker_load(load: &CountPerBroker, broker: BrokerId) -> usize {
 
 /// What is balanced.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum BalanceKind {
+enum PartitionBalanceKind {
     Replicas,
     Leaders,
 }
 
 /// The replicas or leaders on brokers: of each topic, and in total.
 #[derive(Debug, Default)]
-struct ReplicaCounts {
+struct ReplicaCountsPerBroker {
     by_topic: Vec<CountPerBroker>,
     total: CountPerBroker,
 }
 
-impl ReplicaCounts {
+impl ReplicaCountsPerBroker {
     fn add(&mut self, topic: usize, broker: BrokerId) {
         *self.by_topic[topic].entry(broker).or_default() += 1;
         *self.total.entry(broker).or_default() += 1;
@@ -49,7 +49,7 @@ impl ReplicaCounts {
 
 /// The replica assignment of partitions while it is balanced, with the replica and leader counts of each broker.
 pub(super) struct ReplicaBalancer<'a> {
-    layout: &'a ClusterPlacement,
+    layout: &'a ClusterReplicaPlacement,
     /// The brokers that may get replicas.
     pub(super) allowed: BTreeSet<BrokerId>,
     /// The replicas of each partition.
@@ -59,14 +59,14 @@ pub(super) struct ReplicaBalancer<'a> {
     /// The topic of each partition, and the partitions of each topic.
     topic_of: Vec<usize>,
     topic_partitions: Vec<Vec<usize>>,
-    replicas: ReplicaCounts,
-    leaders: ReplicaCounts,
+    replicas: ReplicaCountsPerBroker,
+    leaders: ReplicaCountsPerBroker,
 }
 
 impl<'a> ReplicaBalancer<'a> {
     /// The present assignment, sorted by topic.
     pub(super) fn new(
-        layout: &'a ClusterPlacement,
+        layout: &'a ClusterReplicaPlacement,
         current: &[&PartitionPlacement],
         allowed: BTreeSet<BrokerId>,
     ) -> ReplicaBalancer<'a> {
@@ -78,7 +78,7 @@ impl<'a> ReplicaBalancer<'a> {
             topic_of.push(topic_partitions.len() - 1);
             topic_partitions.last_mut().expect("just begun").push(index);
         }
-        let shares = || ReplicaCounts {
+        let shares = || ReplicaCountsPerBroker {
             by_topic: vec![CountPerBroker::new(); topic_partitions.len()],
             total: CountPerBroker::new(),
         };
@@ -101,7 +101,7 @@ impl<'a> ReplicaBalancer<'a> {
 
     fn recount(&mut self) {
         for shares in [&mut self.replicas, &mut self.leaders] {
-            *shares = ReplicaCounts {
+            *shares = ReplicaCountsPerBroker {
                 by_topic: vec![CountPerBroker::new(); self.topic_partitions.len()],
                 total: CountPerBroker::new(),
             };
@@ -235,7 +235,7 @@ impl<'a> ReplicaBalancer<'a> {
 
     /// Balances the replicas, and then the leaders: of each topic, and then of all topics together.
     pub(super) fn balance(&mut self) {
-        for target in [BalanceKind::Replicas, BalanceKind::Leaders] {
+        for target in [PartitionBalanceKind::Replicas, PartitionBalanceKind::Leaders] {
             for topic in 0..self.topic_partitions.len() {
                 while self.balance_topic(target, topic) {}
             }
@@ -243,10 +243,10 @@ impl<'a> ReplicaBalancer<'a> {
         }
     }
 
-    fn counts_of_kind(&self, target: BalanceKind) -> &ReplicaCounts {
+    fn counts_of_kind(&self, target: PartitionBalanceKind) -> &ReplicaCountsPerBroker {
         match target {
-            BalanceKind::Replicas => &self.replicas,
-            BalanceKind::Leaders => &self.leaders,
+            PartitionBalanceKind::Replicas => &self.replicas,
+            PartitionBalanceKind::Leaders => &self.leaders,
         }
     }
 
@@ -278,7 +278,7 @@ impl<'a> ReplicaBalancer<'a> {
     }
 
     /// A step for a topic. Whether one was possible.
-    fn balance_topic(&mut self, target: BalanceKind, topic: usize) -> bool {
+    fn balance_topic(&mut self, target: PartitionBalanceKind, topic: usize) -> bool {
         [true, false].into_iter().any(|only_first| {
             let pairs =
                 self.unbalanced_pairs(|broker| self.counts_of_kind(target).topic_and_total(topic, broker), only_first);
@@ -287,7 +287,7 @@ impl<'a> ReplicaBalancer<'a> {
     }
 
     /// Steps between two unequal brokers that keep the balance of every topic. Whether one was possible.
-    fn balance_totals(&mut self, target: BalanceKind) -> bool {
+    fn balance_totals(&mut self, target: PartitionBalanceKind) -> bool {
         [true, false].into_iter().any(|only_first| {
             let pairs = self
                 .unbalanced_pairs(|broker| (broker_load(&self.counts_of_kind(target).total, broker), 0), only_first);
@@ -295,7 +295,7 @@ impl<'a> ReplicaBalancer<'a> {
         })
     }
 
-    fn balance_pair(&mut self, target: BalanceKind, from: BrokerId, to: BrokerId) -> bool {
+    fn balance_pair(&mut self, target: PartitionBalanceKind, from: BrokerId, to: BrokerId) -> bool {
         let mut has_stepped = false;
         for topic in 0..self.topic_partitions.len() {
             let shares = self.counts_of_kind(target);
@@ -309,10 +309,16 @@ impl<'a> ReplicaBalancer<'a> {
     }
 
     /// Moves a replica or a leader of a topic between two brokers, if possible. Followers move before leaders.
-    fn move_replica_or_leader(&mut self, target: BalanceKind, topic: usize, from: BrokerId, to: BrokerId) -> bool {
+    fn move_replica_or_leader(
+        &mut self,
+        target: PartitionBalanceKind,
+        topic: usize,
+        from: BrokerId,
+        to: BrokerId,
+    ) -> bool {
         let members = &self.topic_partitions[topic];
         match target {
-            BalanceKind::Replicas => {
+            PartitionBalanceKind::Replicas => {
                 let may_go = |index: &&usize| {
                     let replicas = &self.assignments[**index];
                     let crowds = || self.is_rack_taken(**index, to, Some(from));
@@ -324,7 +330,7 @@ impl<'a> ReplicaBalancer<'a> {
                 let Some(index) = found.copied() else { return false };
                 self.move_replica(index, from, to);
             }
-            BalanceKind::Leaders => {
+            PartitionBalanceKind::Leaders => {
                 let Some(path) = self.find_leader_handovers(topic, from, to) else { return false };
                 for (index, leader) in path {
                     let replicas = &mut self.assignments[index];

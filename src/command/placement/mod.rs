@@ -33,7 +33,7 @@ pub struct PartitionPlacement {
 
 /// The running brokers and the current replica assignment, from which moves are planned.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct ClusterPlacement {
+pub struct ClusterReplicaPlacement {
     /// The running brokers, and their racks.
     pub brokers: BTreeMap<BrokerId, Option<String>>,
     /// Every partition, ordered by name.
@@ -89,7 +89,7 @@ impl ReassignmentGoal<'_> {
     }
 }
 
-impl ClusterPlacement {
+impl ClusterReplicaPlacement {
     fn topic_partitions(&self, name: &str) -> Result<Vec<&PartitionPlacement>, String> {
         let current: Vec<&PartitionPlacement> =
             self.partitions.iter().filter(|placed| placed.partition.topic == name).collect();

@@ -3,7 +3,7 @@
 //!
 //! Not here: the plan itself (`placement`), and its execution (`admin::moves`).
 
-use super::{ClusterPlacement, PartitionPlacement};
+use super::{ClusterReplicaPlacement, PartitionPlacement};
 use crate::values::{format_counted_noun, join_ids};
 use crate::{PartitionArg, ReassignOptions};
 use kafkarium_engine::time::format_duration;
@@ -72,7 +72,7 @@ impl ReassignmentPlan {
     }
 
     /// The same plan with its obstacles: new replicas on brokers that are down, and partitions without a leader.
-    pub fn detect_obstacles(self, layout: &ClusterPlacement) -> ReassignmentPlan {
+    pub fn detect_obstacles(self, layout: &ClusterReplicaPlacement) -> ReassignmentPlan {
         let mut absent = BTreeMap::<BrokerId, usize>::new();
         for broker in self
             .moves

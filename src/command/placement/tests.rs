@@ -16,19 +16,19 @@ fn placed(topic: &str, number: i32, replicas: &[i32], in_sync: &[i32]) -> Partit
 }
 
 /// Brokers from 1 on, each in the rack of its letter; a blank means none.
-fn layout(racks: &str, partitions: Vec<PartitionPlacement>) -> ClusterPlacement {
+fn layout(racks: &str, partitions: Vec<PartitionPlacement>) -> ClusterReplicaPlacement {
     let racks = racks.chars().zip(1..);
     let brokers = racks.map(|(rack, id)| (BrokerId(id), Some(rack.to_string()).filter(|rack| rack != " ")));
-    ClusterPlacement { brokers: brokers.collect(), partitions }
+    ClusterReplicaPlacement { brokers: brokers.collect(), partitions }
 }
 
-fn plan(layout: &ClusterPlacement, line: &str) -> Result<Vec<PartitionMove>, String> {
+fn plan(layout: &ClusterReplicaPlacement, line: &str) -> Result<Vec<PartitionMove>, String> {
     let command = parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}"));
     layout.plan_moves(&ReassignmentGoal::from_command(&command).expect("it moves").0)
 }
 
 /// The cluster after these moves.
-fn apply_moves(layout: &ClusterPlacement, moves: &[PartitionMove]) -> ClusterPlacement {
+fn apply_moves(layout: &ClusterReplicaPlacement, moves: &[PartitionMove]) -> ClusterReplicaPlacement {
     let mut layout = layout.clone();
     for planned in moves {
         let place = layout.partitions.iter_mut().find(|placed| placed.partition == planned.current.partition);
@@ -40,7 +40,7 @@ fn apply_moves(layout: &ClusterPlacement, moves: &[PartitionMove]) -> ClusterPla
 }
 
 /// The replicas and leaders on each broker.
-fn broker_counts(layout: &ClusterPlacement, topic: &str) -> (Vec<usize>, Vec<usize>) {
+fn broker_counts(layout: &ClusterReplicaPlacement, topic: &str) -> (Vec<usize>, Vec<usize>) {
     let of_topic = || layout.partitions.iter().filter(|placed| placed.partition.topic.starts_with(topic));
     let all = layout.brokers.keys();
     let copies = |broker: &BrokerId| of_topic().filter(|placed| placed.replicas.contains(broker)).count();
@@ -115,8 +115,8 @@ fn a_partly_executed_plan_is_continued_not_restarted() {
 
 #[test]
 fn replicas_are_in_racks_of_their_own_while_there_are_enough() {
-    let rack = |layout: &ClusterPlacement, broker: &BrokerId| layout.brokers[broker].clone();
-    let racks = |layout: &ClusterPlacement, placed: &PartitionPlacement| {
+    let rack = |layout: &ClusterReplicaPlacement, broker: &BrokerId| layout.brokers[broker].clone();
+    let racks = |layout: &ClusterReplicaPlacement, placed: &PartitionPlacement| {
         placed.replicas.iter().map(|broker| rack(layout, broker)).collect::<BTreeSet<_>>().len()
     };
     // 1, 2, 3 are in one rack, 4 and 5 in two others.

@@ -24,20 +24,20 @@ pub use parse::{parse, parse_time};
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct RecordFilter {
     /// True if all tests of one of these are. Empty: true.
-    alternatives: Vec<Vec<FilterClause>>,
+    alternatives: Vec<Vec<RecordFilterClause>>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct FilterClause {
+struct RecordFilterClause {
     is_negated: bool,
-    part: FilterField,
+    part: FilteredRecordPart,
     operator: FilterOperator,
     operand: FilterOperand,
 }
 
 /// The part of a record that a test compares.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum FilterField {
+enum FilteredRecordPart {
     /// The key or the value, whichever contains the text.
     Anywhere,
     Key(Vec<JsonPathStep>),
@@ -95,23 +95,23 @@ impl RecordFilter {
     }
 }
 
-impl FilterClause {
+impl RecordFilterClause {
     fn matches(&self, record: &DisplayRecord) -> bool {
         let found = match &self.part {
-            FilterField::Anywhere => {
+            FilteredRecordPart::Anywhere => {
                 let FilterOperand::Text(text) = &self.operand else { return false };
                 let has = |field: &Option<String>| field.as_ref().is_some_and(|field| field.contains(text.as_str()));
                 return (has(&record.key) || has(&record.value)) != self.is_negated;
             }
-            FilterField::Key(path) => value_at_path(record.key.as_deref(), path),
-            FilterField::Value(path) => value_at_path(record.value.as_deref(), path),
-            FilterField::Header(name) => {
+            FilteredRecordPart::Key(path) => value_at_path(record.key.as_deref(), path),
+            FilteredRecordPart::Value(path) => value_at_path(record.value.as_deref(), path),
+            FilteredRecordPart::Header(name) => {
                 let header = record.headers.iter().find(|(key, _)| key == name);
                 header.map_or(FilterFieldValue::Missing, |(_, value)| FilterFieldValue::Text(value.clone()))
             }
-            FilterField::Partition => FilterFieldValue::Number(i64::from(record.partition).into()),
-            FilterField::Offset => FilterFieldValue::Number(record.offset.into()),
-            FilterField::Time => FilterFieldValue::Number(record.timestamp_ms.into()),
+            FilteredRecordPart::Partition => FilterFieldValue::Number(i64::from(record.partition).into()),
+            FilteredRecordPart::Offset => FilterFieldValue::Number(record.offset.into()),
+            FilteredRecordPart::Time => FilterFieldValue::Number(record.timestamp_ms.into()),
         };
         self.matches_value(&found) != self.is_negated
     }

@@ -4,7 +4,7 @@
 //!
 //! Not here: the evaluation (`query`).
 
-use super::{FilterClause, FilterField, FilterOperand, FilterOperator, JsonPathStep, RecordFilter};
+use super::{FilterOperand, FilterOperator, FilteredRecordPart, JsonPathStep, RecordFilter, RecordFilterClause};
 use crate::decimal::Decimal;
 use crate::values::parse_duration;
 use jiff::civil::Time;
@@ -99,7 +99,7 @@ fn parse_clause(
     tokens: &[FilterToken],
     now_ms: i64,
     utc_offset_s: i32,
-) -> Result<(FilterClause, &[FilterToken]), String> {
+) -> Result<(RecordFilterClause, &[FilterToken]), String> {
     let (is_negated, tokens) = match tokens {
         [first, rest @ ..] if first.is_word("not") && !rest.is_empty() => (true, rest),
         _ => (false, tokens),
@@ -112,12 +112,17 @@ fn parse_clause(
                 return Err(format!("`{operand}` after `{word}`"));
             }
             let operand = parse_operand(&part, operand, now_ms, utc_offset_s)?;
-            Ok((FilterClause { is_negated, part, operator: *operator, operand }, rest))
+            Ok((RecordFilterClause { is_negated, part, operator: *operator, operand }, rest))
         }
         [FilterToken::Word(text) | FilterToken::Quoted(text), rest @ ..] => {
             let operand = FilterOperand::Text(text.clone());
             Ok((
-                FilterClause { is_negated, part: FilterField::Anywhere, operator: FilterOperator::Contains, operand },
+                RecordFilterClause {
+                    is_negated,
+                    part: FilteredRecordPart::Anywhere,
+                    operator: FilterOperator::Contains,
+                    operand,
+                },
                 rest,
             ))
         }
@@ -126,19 +131,19 @@ fn parse_clause(
     }
 }
 
-fn parse_field(name: &str) -> Result<FilterField, String> {
+fn parse_field(name: &str) -> Result<FilteredRecordPart, String> {
     let end = name.find(['.', '[']).unwrap_or(name.len());
     let (root, path) = name.split_at(end);
     match (root, path) {
-        ("key", path) => Ok(FilterField::Key(parse_json_path(path)?)),
-        ("value", path) => Ok(FilterField::Value(parse_json_path(path)?)),
+        ("key", path) => Ok(FilteredRecordPart::Key(parse_json_path(path)?)),
+        ("value", path) => Ok(FilteredRecordPart::Value(parse_json_path(path)?)),
         ("header" | "headers", path) => match path.strip_prefix('.').filter(|name| !name.is_empty()) {
-            Some(name) => Ok(FilterField::Header(name.to_owned())),
+            Some(name) => Ok(FilteredRecordPart::Header(name.to_owned())),
             None => Err("which header? header.NAME".to_owned()),
         },
-        ("partition", "") => Ok(FilterField::Partition),
-        ("offset", "") => Ok(FilterField::Offset),
-        ("time", "") => Ok(FilterField::Time),
+        ("partition", "") => Ok(FilteredRecordPart::Partition),
+        ("offset", "") => Ok(FilteredRecordPart::Offset),
+        ("time", "") => Ok(FilteredRecordPart::Time),
         _ => Err(format!("{name}: write key, value.PATH, header.NAME, partition, offset or time")),
     }
 }
@@ -169,15 +174,17 @@ fn parse_json_path(path: &str) -> Result<Vec<JsonPathStep>, String> {
 }
 
 fn parse_operand(
-    part: &FilterField,
+    part: &FilteredRecordPart,
     token: &FilterToken,
     now_ms: i64,
     utc_offset_s: i32,
 ) -> Result<FilterOperand, String> {
     let text = token.text();
     match (part, token) {
-        (FilterField::Time, _) => parse_time(text, now_ms, utc_offset_s).map(|ms| FilterOperand::Number(ms.into())),
-        (FilterField::Partition | FilterField::Offset, _) => {
+        (FilteredRecordPart::Time, _) => {
+            parse_time(text, now_ms, utc_offset_s).map(|ms| FilterOperand::Number(ms.into()))
+        }
+        (FilteredRecordPart::Partition | FilteredRecordPart::Offset, _) => {
             let number = text.replace(',', "").parse::<i64>().map_err(|_| format!("`{text}` is no number"))?;
             Ok(FilterOperand::Number(number.into()))
         }

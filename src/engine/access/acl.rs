@@ -171,7 +171,7 @@ impl Acl {
 
     /// Whether it applies to a client and an operation. Some operations imply others, but only in `Allow`: a client
     /// that is denied Read may still have Describe.
-    fn matches(&self, subject: AclSubject, operation: Operation) -> bool {
+    fn matches(&self, subject: AclPrincipalAndHost, operation: Operation) -> bool {
         let matches_principal = self.principal == subject.principal || self.principal == "User:*";
         matches_principal
             && (self.operation == Operation::All || self.operation == operation || self.implies(operation))
@@ -198,7 +198,7 @@ fn is_same_host(host: &str, other: &str) -> bool {
 
 /// A client, as ACLs identify it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct AclSubject<'a> {
+pub struct AclPrincipalAndHost<'a> {
     /// Its principal, such as `User:app`.
     pub principal: &'a str,
     /// Its address, as text.
@@ -208,7 +208,7 @@ pub struct AclSubject<'a> {
 /// The settings of logins and rights.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct AccessConfig {
+pub struct BrokerAuthConfig {
     /// `super.users`: principals with all rights.
     pub super_users: BTreeSet<String>,
     /// `allow.everyone.if.no.acl.found`: whether all clients may access a resource without ACLs.
@@ -217,7 +217,7 @@ pub struct AccessConfig {
     pub connections_max_reauth_ms: u64,
 }
 
-impl AccessConfig {
+impl BrokerAuthConfig {
     /// Reads `super.users`: principals separated by semicolons.
     ///
     /// # Errors
@@ -324,8 +324,8 @@ impl AclIndex {
     /// Decides whether a client may perform an operation on a resource.
     pub fn authorize(
         &self,
-        config: &AccessConfig,
-        subject: AclSubject,
+        config: &BrokerAuthConfig,
+        subject: AclPrincipalAndHost,
         operation: Operation,
         resource: (ResourceType, &str),
     ) -> AclDecision<'_> {
@@ -354,8 +354,8 @@ impl AclIndex {
     /// (`Authorizer.authorizeByResourceType`).
     pub fn authorize_by_resource_type(
         &self,
-        config: &AccessConfig,
-        subject: AclSubject,
+        config: &BrokerAuthConfig,
+        subject: AclPrincipalAndHost,
         operation: Operation,
         resource: ResourceType,
     ) -> bool {
@@ -440,12 +440,12 @@ mod tests {
         text.split(';').map(str::trim).filter(|one| !one.is_empty()).map(acl).collect()
     }
 
-    fn config(allow_everyone: bool) -> AccessConfig {
-        let super_users = AccessConfig::parse_super_users("User:admin; User:root").expect("principals");
-        AccessConfig { super_users, allow_everyone_if_no_acl_found: allow_everyone, ..AccessConfig::default() }
+    fn config(allow_everyone: bool) -> BrokerAuthConfig {
+        let super_users = BrokerAuthConfig::parse_super_users("User:admin; User:root").expect("principals");
+        BrokerAuthConfig { super_users, allow_everyone_if_no_acl_found: allow_everyone, ..BrokerAuthConfig::default() }
     }
 
-    const APP: AclSubject<'_> = AclSubject { principal: "User:app", host: "10.0.0.7" };
+    const APP: AclPrincipalAndHost<'_> = AclPrincipalAndHost { principal: "User:app", host: "10.0.0.7" };
 
     fn is_allowed(acls: &AclIndex, operation: Operation, name: &str) -> bool {
         acls.authorize(&config(false), APP, operation, (TOPIC, name)).is_allowed()
@@ -515,8 +515,12 @@ mod tests {
             ("no:address", "", false),
         ] {
             let acls = acls(&format!("allow User:app Read topic:*; deny User:app Read topic:*@{host}"));
-            let decision =
-                acls.authorize(&config(false), AclSubject { host: client, ..APP }, Operation::Read, (TOPIC, "orders"));
+            let decision = acls.authorize(
+                &config(false),
+                AclPrincipalAndHost { host: client, ..APP },
+                Operation::Read,
+                (TOPIC, "orders"),
+            );
             assert_eq!(!decision.is_allowed(), is_denied, "{host} {client}");
         }
     }
@@ -524,7 +528,7 @@ mod tests {
     #[test]
     fn super_users_are_always_allowed_and_a_setting_decides_without_acls() {
         let acls = acls("deny User:* All topic:*; allow User:app Read group:billing");
-        let admin = AclSubject { principal: "User:admin", host: "10.0.0.7" };
+        let admin = AclPrincipalAndHost { principal: "User:admin", host: "10.0.0.7" };
         let decide = |subject, allow_everyone, resource| {
             acls.authorize(&config(allow_everyone), subject, Operation::Write, resource)
         };
@@ -536,7 +540,7 @@ mod tests {
             let verdict = decide(APP, allows, (ResourceType::Group, "shipping"));
             assert_eq!((verdict, verdict.is_allowed()), (AclDecision::NoAclFound { allows }, allows));
         }
-        assert!(AccessConfig::parse_super_users("admin").is_err());
+        assert!(BrokerAuthConfig::parse_super_users("admin").is_err());
     }
 
     #[test]

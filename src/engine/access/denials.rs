@@ -2,7 +2,7 @@
 //! in a while.
 
 use crate::access::acl::{Operation, ResourceType};
-use crate::access::login::ClientIdentity;
+use crate::access::login::ClientPrincipalAndHost;
 use crate::observe::EventKind;
 use crate::time::Instant;
 use std::collections::BTreeMap;
@@ -33,7 +33,7 @@ impl DenialEventLimiter {
     pub fn event_unless_recent(
         &mut self,
         now: Instant,
-        client: &ClientIdentity,
+        client: &ClientPrincipalAndHost,
         denial: AccessDenial,
     ) -> Option<EventKind> {
         let is_recent = |at: &Instant| now < at.plus_millis(REPORT_INTERVAL_MS);
@@ -59,7 +59,7 @@ mod tests {
     #[test]
     fn a_denial_is_reported_once_a_minute_and_reports_are_bounded() {
         let mut reporter = DenialEventLimiter::default();
-        let client = ClientIdentity::anonymous(None);
+        let client = ClientPrincipalAndHost::anonymous(None);
         let denial = |name: usize| AccessDenial {
             operation: Operation::Write,
             resource: ResourceType::Topic,

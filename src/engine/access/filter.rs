@@ -11,7 +11,7 @@ const MATCH: i8 = 2;
 
 /// How a filter compares its name with an ACL's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum AclPatternFilter {
+enum AclNameMatchMode {
     /// The names are equal.
     Any,
     /// The ACL's pattern matches a resource with this name.
@@ -25,7 +25,7 @@ enum AclPatternFilter {
 pub(crate) struct AclBindingFilter<'a> {
     resource: Option<ResourceType>,
     name: Option<&'a str>,
-    pattern: AclPatternFilter,
+    pattern: AclNameMatchMode,
     principal: Option<&'a str>,
     host: Option<&'a str>,
     operation: Option<Operation>,
@@ -43,9 +43,9 @@ macro_rules! define_constructors {
             /// Reads a filter; `None` if it has an unknown value.
             pub fn $function(request: &'a $request) -> Option<AclBindingFilter<'a>> {
                 let names = match request.pattern_type_filter {
-                    ANY => AclPatternFilter::Any,
-                    MATCH => AclPatternFilter::Match,
-                    code => AclPatternFilter::Exact(PatternType::from_code(code)?),
+                    ANY => AclNameMatchMode::Any,
+                    MATCH => AclNameMatchMode::Match,
+                    code => AclNameMatchMode::Exact(PatternType::from_code(code)?),
                 };
                 Some(AclBindingFilter {
                     resource: parse_code(request.resource_type_filter, ResourceType::from_code)?,
@@ -70,15 +70,15 @@ impl<'a> AclBindingFilter<'a> {
     /// Whether the filter matches an ACL.
     pub fn matches(&self, acl: &Acl) -> bool {
         let is_named = self.name.is_none_or(|name| match self.pattern {
-            AclPatternFilter::Match => match acl.pattern {
+            AclNameMatchMode::Match => match acl.pattern {
                 PatternType::Literal => acl.name == name || acl.name == WILDCARD,
                 PatternType::Prefixed => name.starts_with(&acl.name),
             },
-            AclPatternFilter::Any | AclPatternFilter::Exact(_) => acl.name == name,
+            AclNameMatchMode::Any | AclNameMatchMode::Exact(_) => acl.name == name,
         });
         let is_pattern = match self.pattern {
-            AclPatternFilter::Exact(expected) => acl.pattern == expected,
-            AclPatternFilter::Any | AclPatternFilter::Match => true,
+            AclNameMatchMode::Exact(expected) => acl.pattern == expected,
+            AclNameMatchMode::Any | AclNameMatchMode::Match => true,
         };
         is_named
             && is_pattern

@@ -13,10 +13,10 @@
 //!
 //! Not here: the frames without headers that follow SaslHandshake version 0. The host passes them as SaslAuthenticate.
 
-use crate::access::acl::AclSubject;
+use crate::access::acl::AclPrincipalAndHost;
 use crate::access::failure::{LoginError, LoginFailure};
-use crate::access::sasl_exchange::{self, CredentialSources, SaslServerState, SaslStepResult};
-use crate::access::{CredentialKind, ListenerAuth, SecuredConnectionInfo, oauthbearer, principal_mapping};
+use crate::access::sasl_exchange::{self, SaslServerState, SaslStepResult, SaslVerificationSources};
+use crate::access::{ListenerAuth, LoginCredentialKind, SecuredConnectionInfo, oauthbearer, principal_mapping};
 use crate::observe::EventKind;
 use crate::time::Instant;
 use bytes::Bytes;
@@ -38,25 +38,25 @@ const LIFETIME_MAX_MS: u64 = 100 * 365 * 86_400_000;
 
 /// A client, as ACLs and quotas identify it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ClientIdentity {
+pub struct ClientPrincipalAndHost {
     /// Its principal, such as `User:app`.
     pub principal: String,
     /// Its address, as text.
     pub host: String,
     /// The type of its credentials.
-    pub credential_kind: CredentialKind,
+    pub credential_kind: LoginCredentialKind,
 }
 
-impl ClientIdentity {
+impl ClientPrincipalAndHost {
     /// A client of a listener without a login. If the host does not know its address, that is empty.
-    pub fn anonymous(host: Option<IpAddr>) -> ClientIdentity {
+    pub fn anonymous(host: Option<IpAddr>) -> ClientPrincipalAndHost {
         let host = host.map(format_address).unwrap_or_default();
-        ClientIdentity { principal: ANONYMOUS.to_owned(), host, credential_kind: CredentialKind::None }
+        ClientPrincipalAndHost { principal: ANONYMOUS.to_owned(), host, credential_kind: LoginCredentialKind::None }
     }
 
     /// The client, as ACLs identify it.
-    pub fn as_acl_client(&self) -> AclSubject<'_> {
-        AclSubject { principal: &self.principal, host: &self.host }
+    pub fn as_acl_client(&self) -> AclPrincipalAndHost<'_> {
+        AclPrincipalAndHost { principal: &self.principal, host: &self.host }
     }
 }
 
@@ -83,9 +83,9 @@ enum AuthState {
 
 /// The result for a request.
 #[derive(Debug)]
-pub(super) enum RequestAuthDecision {
+pub(super) enum SaslRequestDecision {
     /// The request is handled for this client.
-    Serve(Arc<ClientIdentity>),
+    Serve(Arc<ClientPrincipalAndHost>),
     /// The request is part of the login, with this response.
     Respond(Response),
     /// The same, but the connection is closed after the response.
@@ -100,7 +100,7 @@ pub(super) struct AuthContext<'a> {
     pub now: Instant,
     /// Wall time, in milliseconds.
     pub wall_ms: i64,
-    pub credentials: CredentialSources<'a>,
+    pub credentials: SaslVerificationSources<'a>,
     /// `connections.max.reauth.ms`; 0: a login is valid for as long as the connection.
     pub max_reauth_ms: u64,
     /// Creates an unpredictable nonce.
@@ -111,7 +111,7 @@ pub(super) struct AuthContext<'a> {
 #[derive(Debug, Clone)]
 pub(super) struct AuthSession {
     info: Arc<SecuredConnectionInfo>,
-    client: Arc<ClientIdentity>,
+    client: Arc<ClientPrincipalAndHost>,
     state: AuthState,
     /// The mechanism of its login.
     mechanism: Option<SaslMechanism>,
@@ -126,13 +126,13 @@ pub(super) struct AuthSession {
 impl AuthSession {
     /// A new connection. `mapping_rules` determine the principal of its certificate.
     pub fn new(info: Arc<SecuredConnectionInfo>, mapping_rules: &str) -> AuthSession {
-        let mut client = ClientIdentity::anonymous(Some(info.host));
+        let mut client = ClientPrincipalAndHost::anonymous(Some(info.host));
         let (mut state, mut failure) = (AuthState::Authenticated, None);
         match (&info.auth, &info.certificate) {
             (ListenerAuth::Sasl { .. }, _) => state = AuthState::New { has_versions: false },
             (ListenerAuth::None, Some(subject)) => match principal_mapping::principal_name(subject, mapping_rules) {
                 Some(name) => {
-                    (client.principal, client.credential_kind) = (format!("User:{name}"), CredentialKind::Own)
+                    (client.principal, client.credential_kind) = (format!("User:{name}"), LoginCredentialKind::Own)
                 }
                 None => (state, failure) = (AuthState::Closing, Some((None, LoginError::UnmappedCertificate.into()))),
             },
@@ -174,14 +174,14 @@ impl AuthSession {
     }
 
     /// Checks a request before any other part of the broker.
-    pub fn on_request(&mut self, context: &mut AuthContext, version: i16, request: &Request) -> RequestAuthDecision {
+    pub fn on_request(&mut self, context: &mut AuthContext, version: i16, request: &Request) -> SaslRequestDecision {
         match (request, std::mem::replace(&mut self.state, AuthState::Closing)) {
-            (_, AuthState::Closing) => RequestAuthDecision::Close,
+            (_, AuthState::Closing) => SaslRequestDecision::Close,
             (Request::SaslHandshake(handshake), state) => self.on_handshake(context, &handshake.mechanism, state),
             (_, AuthState::Authenticated) => self.serve_unless_expired(context.now),
             (Request::ApiVersions(_), AuthState::New { has_versions: false }) => {
                 self.state = AuthState::New { has_versions: true };
-                RequestAuthDecision::Serve(Arc::clone(&self.client))
+                SaslRequestDecision::Serve(Arc::clone(&self.client))
             }
             (Request::SaslAuthenticate(message), AuthState::Exchange(mechanism, exchange)) => {
                 self.on_authenticate(context, version, &message.auth_bytes, mechanism, exchange)
@@ -196,25 +196,25 @@ impl AuthSession {
             (Request::SaslAuthenticate(_), AuthState::Rejected) => {
                 reject_login(oauthbearer::INVALID_TOKEN_RESPONSE.to_owned())
             }
-            (_, AuthState::Rejected) => RequestAuthDecision::Close,
+            (_, AuthState::Rejected) => SaslRequestDecision::Close,
             _ => {
                 self.record_failure(None, LoginError::UnexpectedRequest);
-                RequestAuthDecision::Close
+                SaslRequestDecision::Close
             }
         }
     }
 
-    fn serve_unless_expired(&mut self, now: Instant) -> RequestAuthDecision {
+    fn serve_unless_expired(&mut self, now: Instant) -> SaslRequestDecision {
         if self.expires_at.is_some_and(|end| end < now) {
             self.record_failure(self.mechanism, LoginError::SessionExpired);
-            return RequestAuthDecision::Close;
+            return SaslRequestDecision::Close;
         }
         self.state = AuthState::Authenticated;
-        RequestAuthDecision::Serve(Arc::clone(&self.client))
+        SaslRequestDecision::Serve(Arc::clone(&self.client))
     }
 
     /// Handles SaslHandshake, which selects a mechanism.
-    fn on_handshake(&mut self, context: &AuthContext, requested: &str, state: AuthState) -> RequestAuthDecision {
+    fn on_handshake(&mut self, context: &AuthContext, requested: &str, state: AuthState) -> SaslRequestDecision {
         let is_reauth = matches!(state, AuthState::Authenticated);
         let ListenerAuth::Sasl { mechanisms } = &self.info.auth else { return self.serve_unless_expired(context.now) };
         let response = |error: ErrorCode, mechanisms: &[SaslMechanism]| {
@@ -234,7 +234,7 @@ impl AuthSession {
             AuthState::New { .. } => {}
             _ => {
                 self.record_failure(None, LoginError::UnexpectedRequest);
-                return RequestAuthDecision::RespondAndClose(response(ErrorCode::IllegalSaslState, &[]));
+                return SaslRequestDecision::RespondAndClose(response(ErrorCode::IllegalSaslState, &[]));
             }
         }
         let supported: Vec<SaslMechanism> =
@@ -242,13 +242,13 @@ impl AuthSession {
         let found = supported.iter().copied().find(|mechanism| mechanism.name() == requested);
         let Some((mechanism, exchange)) = found.and_then(|found| Some((found, SaslServerState::new(found)?))) else {
             self.record_failure(requested.parse().ok(), LoginError::UnsupportedMechanism);
-            return RequestAuthDecision::RespondAndClose(response(ErrorCode::UnsupportedSaslMechanism, &supported));
+            return SaslRequestDecision::RespondAndClose(response(ErrorCode::UnsupportedSaslMechanism, &supported));
         };
         self.state = match is_reauth && self.mechanism != Some(mechanism) {
             true => AuthState::MechanismMismatch(mechanism),
             false => AuthState::Exchange(mechanism, exchange),
         };
-        RequestAuthDecision::Respond(response(ErrorCode::None, &supported))
+        SaslRequestDecision::Respond(response(ErrorCode::None, &supported))
     }
 
     /// Handles SaslAuthenticate, which continues the exchange.
@@ -259,13 +259,13 @@ impl AuthSession {
         auth_bytes: &[u8],
         mechanism: SaslMechanism,
         exchange: SaslServerState,
-    ) -> RequestAuthDecision {
+    ) -> SaslRequestDecision {
         let response = |bytes: Vec<u8>| SaslAuthenticateResponse::default().with_auth_bytes(Bytes::from(bytes));
         let (user, final_message, until_ms, credential_kind) =
             match exchange.handle_message(auth_bytes, &context.credentials, &(context.nonce)(), context.wall_ms) {
                 Ok(SaslStepResult::Challenge(challenge, exchange)) => {
                     self.state = AuthState::Exchange(mechanism, exchange);
-                    return RequestAuthDecision::Respond(response(challenge).into());
+                    return SaslRequestDecision::Respond(response(challenge).into());
                 }
                 Ok(SaslStepResult::Authenticated { user, final_message, until_ms, credential_kind }) => {
                     (user, final_message, until_ms, credential_kind)
@@ -274,7 +274,7 @@ impl AuthSession {
                 Err(failure) if mechanism == SaslMechanism::OauthBearer => {
                     self.record_failure(Some(mechanism), failure);
                     self.state = AuthState::Rejected;
-                    return RequestAuthDecision::Respond(response(oauthbearer::INVALID_TOKEN_RESPONSE.into()).into());
+                    return SaslRequestDecision::Respond(response(oauthbearer::INVALID_TOKEN_RESPONSE.into()).into());
                 }
                 Err(failure) => {
                     let message = sasl_exchange::error_message(mechanism, failure.error, self.mechanism.is_some());
@@ -289,7 +289,7 @@ impl AuthSession {
             let (was, is) = (name(&self.client.principal), name(&principal));
             return reject_login(format!("Cannot change principals during re-authentication from {was}: {is}"));
         }
-        self.client = Arc::new(ClientIdentity { principal, host: self.client.host.clone(), credential_kind });
+        self.client = Arc::new(ClientPrincipalAndHost { principal, host: self.client.host.clone(), credential_kind });
         self.mechanism = Some(mechanism);
         let credential_ms = until_ms.map(|until_ms| u64::try_from(until_ms - context.wall_ms).unwrap_or(0));
         let max_reauth_ms = Some(context.max_reauth_ms).filter(|max_ms| *max_ms > 0);
@@ -300,11 +300,11 @@ impl AuthSession {
         if version >= 1 {
             response.session_lifetime_ms = i64::try_from(lifetime_ms.unwrap_or(0)).unwrap_or(i64::MAX);
         }
-        RequestAuthDecision::Respond(response.into())
+        SaslRequestDecision::Respond(response.into())
     }
 }
 
-fn reject_login(reason: String) -> RequestAuthDecision {
+fn reject_login(reason: String) -> SaslRequestDecision {
     let response = SaslAuthenticateResponse::default().with_error_code(ErrorCode::SaslAuthenticationFailed.code());
-    RequestAuthDecision::RespondAndClose(response.with_error_message(Some(StrBytes::from_string(reason))).into())
+    SaslRequestDecision::RespondAndClose(response.with_error_message(Some(StrBytes::from_string(reason))).into())
 }

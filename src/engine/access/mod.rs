@@ -36,9 +36,9 @@ pub mod scram;
 
 use crate::access::acl::{Operation, ResourceType};
 use crate::access::denials::{AccessDenial, DenialEventLimiter};
-use crate::access::login::{AuthContext, AuthSession, ClientIdentity, RequestAuthDecision};
+use crate::access::login::{AuthContext, AuthSession, ClientPrincipalAndHost, SaslRequestDecision};
 use crate::access::rules::{Authorizer, AuthzResult};
-use crate::access::sasl_exchange::CredentialSources;
+use crate::access::sasl_exchange::SaslVerificationSources;
 use crate::api::RequestContext;
 use crate::config::ClusterConfig;
 use crate::controller::image::MetadataImage;
@@ -54,7 +54,7 @@ use std::sync::Arc;
 
 /// The type of a client's credentials.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum CredentialKind {
+pub enum LoginCredentialKind {
     /// None: it is `User:ANONYMOUS`.
     None,
     /// Its own password, certificate or identity provider's token.
@@ -66,7 +66,7 @@ pub enum CredentialKind {
 /// The authentication and authorization state of a broker: the sessions of its connections, and the requests whose
 /// responses have to be filtered.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct AccessControl {
+pub(crate) struct BrokerAuthState {
     /// Connections to secured listeners.
     sessions: BTreeMap<ConnectionId, AuthSession>,
     /// Admitted requests whose responses are checked before they are sent.
@@ -78,14 +78,14 @@ pub(crate) struct AccessControl {
 #[derive(Debug, Clone)]
 struct ResponseAuthzContext {
     connection: ConnectionId,
-    client: Arc<ClientIdentity>,
+    client: Arc<ClientPrincipalAndHost>,
     /// The version of request and response.
     version: i16,
     /// The errors of the request's removed parts.
     denied_parts: Option<Response>,
 }
 
-impl AccessControl {
+impl BrokerAuthState {
     /// Adds a connection to a secured listener.
     pub fn on_connection_opened(
         &mut self,
@@ -127,12 +127,12 @@ impl AccessControl {
             None if !config.has_authorizer || config.access.super_users.contains(login::ANONYMOUS) => {
                 return Some((caller, request));
             }
-            None => Arc::new(ClientIdentity::anonymous(caller.header.client_host)),
+            None => Arc::new(ClientPrincipalAndHost::anonymous(caller.header.client_host)),
             Some(session) => {
                 let (now, wall_ms) = (cx.now, cx.wall.0);
                 let tokens = config.clients.tokens.key.as_ref().map(|key| (&image.access.tokens, key));
                 let jwt_validator = config.clients.jwt_validator.as_deref();
-                let credentials = CredentialSources { users: &image.access.users, tokens, jwt_validator };
+                let credentials = SaslVerificationSources { users: &image.access.users, tokens, jwt_validator };
                 let max_reauth_ms = config.access.connections_max_reauth_ms;
                 let random_nonce = &mut || config.clients.random_key.generate_nonce(cx.rng);
                 let auth_context = session.on_request(
@@ -142,17 +142,17 @@ impl AccessControl {
                 );
                 session.take_failure().into_iter().for_each(|event| cx.emit(event));
                 match auth_context {
-                    RequestAuthDecision::Serve(client) => client,
-                    RequestAuthDecision::Respond(response) => {
+                    SaslRequestDecision::Serve(client) => client,
+                    SaslRequestDecision::Respond(response) => {
                         cx.respond(token, response);
                         return None;
                     }
-                    RequestAuthDecision::RespondAndClose(response) => {
+                    SaslRequestDecision::RespondAndClose(response) => {
                         cx.respond(token, response);
                         cx.push_effect(Effect::CloseConnection(connection));
                         return None;
                     }
-                    RequestAuthDecision::Close => {
+                    SaslRequestDecision::Close => {
                         cx.push_effect(Effect::CloseConnection(connection));
                         return None;
                     }

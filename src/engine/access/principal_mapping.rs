@@ -10,11 +10,11 @@ enum PrincipalMappingRule<'a> {
     /// The complete distinguished name.
     Default,
     /// The result of a replacement.
-    Replace { pattern: &'a str, replacement: &'a str, case: CaseConversion },
+    Replace { pattern: &'a str, replacement: &'a str, case: PrincipalCaseConversion },
 }
 
 #[derive(Clone, Copy)]
-enum CaseConversion {
+enum PrincipalCaseConversion {
     Unchanged,
     Lower,
     Upper,
@@ -42,9 +42,9 @@ pub fn principal_name(distinguished_name: &str, rules: &str) -> Option<String> {
             let found = pattern.captures(distinguished_name)?;
             let name = expand_captures(replacement, &found);
             Some(match case {
-                CaseConversion::Unchanged => name,
-                CaseConversion::Lower => name.to_lowercase(),
-                CaseConversion::Upper => name.to_uppercase(),
+                PrincipalCaseConversion::Unchanged => name,
+                PrincipalCaseConversion::Lower => name.to_lowercase(),
+                PrincipalCaseConversion::Upper => name.to_uppercase(),
             })
         }
     })
@@ -79,9 +79,9 @@ fn parse_replacement(text: &str) -> Option<(PrincipalMappingRule<'_>, &str)> {
     let (pattern, rest) = split_at_slash(text)?;
     let (replacement, rest) = split_at_slash(rest)?;
     let (case, rest) = match rest.as_bytes().first() {
-        Some(b'L') => (CaseConversion::Lower, &rest[1..]),
-        Some(b'U') => (CaseConversion::Upper, &rest[1..]),
-        _ => (CaseConversion::Unchanged, rest),
+        Some(b'L') => (PrincipalCaseConversion::Lower, &rest[1..]),
+        Some(b'U') => (PrincipalCaseConversion::Upper, &rest[1..]),
+        _ => (PrincipalCaseConversion::Unchanged, rest),
     };
     Some((PrincipalMappingRule::Replace { pattern, replacement, case }, rest))
 }

@@ -13,14 +13,14 @@ use crate::access::delegation::{DelegationSecretKey, DelegationTokens};
 use crate::access::failure::{LoginError, LoginFailure};
 use crate::access::jwt::{JwtValidator, OauthIdentity};
 use crate::access::scram::{ScramCredential, ScramUsers};
-use crate::access::{CredentialKind, oauthbearer};
+use crate::access::{LoginCredentialKind, oauthbearer};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use kafkarium_protocol::sasl::{SaslMechanism, ScramHash, scram_field};
 
 /// The credentials that a login is checked with.
 #[derive(Clone, Copy)]
-pub(super) struct CredentialSources<'a> {
+pub(super) struct SaslVerificationSources<'a> {
     /// Users with passwords.
     pub users: &'a ScramUsers,
     /// Delegation tokens; `None` if they are disabled.
@@ -70,7 +70,7 @@ pub(super) enum SaslStepResult {
         /// When the credentials expire, in milliseconds of wall time, if they do.
         until_ms: Option<i64>,
         /// The type of its credentials.
-        credential_kind: CredentialKind,
+        credential_kind: LoginCredentialKind,
     },
 }
 
@@ -113,7 +113,7 @@ impl SaslServerState {
     pub fn handle_message(
         self,
         message: &[u8],
-        store: &CredentialSources,
+        store: &SaslVerificationSources,
         nonce: &str,
         now_ms: i64,
     ) -> Result<SaslStepResult, LoginFailure> {
@@ -144,14 +144,14 @@ impl SaslServerState {
                     user,
                     final_message: Vec::new(),
                     until_ms: Some(until_ms),
-                    credential_kind: CredentialKind::Own,
+                    credential_kind: LoginCredentialKind::Own,
                 })
             }
         }
     }
 }
 
-impl CredentialSources<'_> {
+impl SaslVerificationSources<'_> {
     /// The owner of a delegation token, the credential for its HMAC, and its expiry.
     fn token_credential(
         &self,
@@ -189,7 +189,7 @@ fn authenticate_plain(message: &[u8], users: &ScramUsers) -> Result<SaslStepResu
         user: user.to_owned(),
         final_message: Vec::new(),
         until_ms: None,
-        credential_kind: CredentialKind::Own,
+        credential_kind: LoginCredentialKind::Own,
     })
 }
 
@@ -247,7 +247,8 @@ impl ScramProofVerifier {
         }
         let signature = self.credential.server_signature(self.hash, &messages);
         let final_message = format!("v={}", BASE64_STANDARD.encode(signature)).into_bytes();
-        let credential_kind = if self.until_ms.is_some() { CredentialKind::Delegated } else { CredentialKind::Own };
+        let credential_kind =
+            if self.until_ms.is_some() { LoginCredentialKind::Delegated } else { LoginCredentialKind::Own };
         Ok(SaslStepResult::Authenticated { user: self.user, final_message, until_ms: self.until_ms, credential_kind })
     }
 }
@@ -302,7 +303,7 @@ pub(super) mod tests {
     fn send_client_first(first: &str) -> Result<(Vec<u8>, SaslServerState), LoginFailure> {
         match begin(SaslMechanism::ScramSha256).handle_message(
             first.as_bytes(),
-            &CredentialSources { users: &users(), tokens: None, jwt_validator: None },
+            &SaslVerificationSources { users: &users(), tokens: None, jwt_validator: None },
             NONCE,
             0,
         )? {
@@ -321,7 +322,7 @@ pub(super) mod tests {
         let next = exchange
             .handle_message(
                 PROOF.as_bytes(),
-                &CredentialSources { users: &users(), tokens: None, jwt_validator: None },
+                &SaslVerificationSources { users: &users(), tokens: None, jwt_validator: None },
                 "",
                 0,
             )
@@ -343,7 +344,7 @@ pub(super) mod tests {
         assert!(message.starts_with("c=biws,r=abcabc%"), "{message}");
         let next = exchange.handle_message(
             message.as_bytes(),
-            &CredentialSources { users: &users(), tokens: None, jwt_validator: None },
+            &SaslVerificationSources { users: &users(), tokens: None, jwt_validator: None },
             "",
             0,
         );
@@ -358,7 +359,7 @@ pub(super) mod tests {
                 .clone()
                 .handle_message(
                     proof.as_bytes(),
-                    &CredentialSources { users: &users(), tokens: None, jwt_validator: None },
+                    &SaslVerificationSources { users: &users(), tokens: None, jwt_validator: None },
                     "",
                     0,
                 )
@@ -401,7 +402,7 @@ pub(super) mod tests {
             max_ms: 2_000,
         };
         let (users, tokens) = (users(), BTreeMap::from([(token.id.clone(), token)]));
-        let store = CredentialSources { users: &users, tokens: Some((&tokens, &key)), jwt_validator: None };
+        let store = SaslVerificationSources { users: &users, tokens: Some((&tokens, &key)), jwt_validator: None };
         let first = |name, now_ms| {
             let message = format!("n,,n={name},r=abc,tokenauth=true");
             begin(SaslMechanism::ScramSha512).handle_message(message.as_bytes(), &store, NONCE, now_ms)
@@ -414,7 +415,7 @@ pub(super) mod tests {
         let SaslStepResult::Authenticated { user, until_ms, credential_kind, .. } = step else {
             panic!("the exchange is complete")
         };
-        assert_eq!((user.as_str(), until_ms, credential_kind), ("app", Some(1_000), CredentialKind::Delegated));
+        assert_eq!((user.as_str(), until_ms, credential_kind), ("app", Some(1_000), LoginCredentialKind::Delegated));
     }
 
     #[test]
@@ -422,7 +423,7 @@ pub(super) mod tests {
         let evaluate = |said: &str| {
             begin(SaslMechanism::Plain).handle_message(
                 said.as_bytes(),
-                &CredentialSources { users: &users(), tokens: None, jwt_validator: None },
+                &SaslVerificationSources { users: &users(), tokens: None, jwt_validator: None },
                 "",
                 0,
             )

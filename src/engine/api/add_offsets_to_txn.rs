@@ -4,7 +4,7 @@
 //! That partition follows from the number of partitions, so it can be added before the topic exists (as in Kafka's
 //! `KafkaApis.handleAddOffsetsToTxnRequest`): clients can look for the group's coordinator afterwards.
 
-use crate::api::{BrokerHandler, RequestContext};
+use crate::api::{BrokerWideRequestHandler, RequestContext};
 use crate::broker::Broker;
 use crate::group::{self, OFFSETS_TOPIC};
 use crate::io::Ctx;
@@ -16,7 +16,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Adds a group's partition.
-impl BrokerHandler for AddOffsetsToTxnRequest {
+impl BrokerWideRequestHandler for AddOffsetsToTxnRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, RequestContext { token, header, .. }: RequestContext, request: Self) {
         let version = header.version;
         let partition = match group::partition_of(&broker.image, &request.group_id) {

@@ -2,7 +2,7 @@
 //! version 3 a client names the partitions of one transaction. From version 4 on a broker names those of several, or
 //! asks whether they were added (KIP-890).
 
-use crate::api::{RequestContext, TransactionHandler};
+use crate::api::{RequestContext, TransactionCoordinatorRequest};
 use crate::broker::Broker;
 use crate::controller::image::MetadataImage;
 use crate::coordinator::CoordinatorContext;
@@ -30,7 +30,7 @@ use std::sync::Arc;
 const BROKERS_FROM: i16 = 4;
 
 /// Adds partitions for a client, or for a broker that uses the public API.
-impl TransactionHandler for AddPartitionsToTxnRequest {
+impl TransactionCoordinatorRequest for AddPartitionsToTxnRequest {
     fn handle(
         txns: &mut TransactionCoordinators,
         cx: &mut Ctx,

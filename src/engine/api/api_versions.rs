@@ -1,7 +1,7 @@
 //! ApiVersions (key 18), v0 to v4: the supported APIs, and the finalized features. A version that is too high is
 //! answered with a v0 body and error 35 (KIP-511).
 
-use crate::api::{BrokerHandler, MetadataView, RequestContext};
+use crate::api::{BrokerWideRequestHandler, MetadataView, RequestContext};
 use crate::broker::Broker;
 use crate::controller::features::FEATURES;
 use crate::io::Ctx;
@@ -10,7 +10,7 @@ use kafkarium_protocol::codec::{RequestHeader, Response};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::versions::{FinalizedFeatures, SupportedFeature, api_versions_response};
 
-impl BrokerHandler for ApiVersionsRequest {
+impl BrokerWideRequestHandler for ApiVersionsRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
         broker.telemetry.on_api_versions(caller.connection, &request);
         cx.respond(caller.token, build_response(&broker.metadata_view(), &caller.header, &request));

@@ -1,7 +1,7 @@
 //! ConsumerGroupDescribe (key 69, versions 0 and 1, KIP-848): the committed state, epochs and members of a consumer
 //! group. Classic groups are not found.
 
-use crate::api::{GroupHandler, RequestContext, visible};
+use crate::api::{GroupRequestHandler, RequestContext, visible};
 use crate::controller::image::MetadataImage;
 use crate::coordinator::CoordinatorContext;
 use crate::group::consumer::image::ConsumerGroupImage;
@@ -21,7 +21,7 @@ use std::sync::Arc;
 /// The first version with a member's protocol.
 const MEMBER_TYPE_FROM: i16 = 1;
 
-impl GroupHandler for ConsumerGroupDescribeRequest {
+impl GroupRequestHandler for ConsumerGroupDescribeRequest {
     fn handle(
         groups: &mut GroupCoordinators,
         cx: &mut Ctx,

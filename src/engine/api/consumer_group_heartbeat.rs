@@ -2,16 +2,16 @@
 //! gets its assignment, and leaves. From version 1 on clients choose their member ids, and can subscribe with a regular
 //! expression.
 
-use crate::api::{GroupHandler, RequestContext};
+use crate::api::{GroupRequestHandler, RequestContext};
 use crate::controller::features::GROUP_VERSION;
 use crate::coordinator::CoordinatorContext;
 use crate::group::GroupCoordinators;
-use crate::group::consumer::assignor::Assignor;
+use crate::group::consumer::assignor::ServerSideAssignor;
 use crate::group::consumer::handlers::heartbeat_error_response;
 use crate::group::consumer::heartbeat::LEAVE_EPOCH;
 use crate::group::consumer::image::STATIC_LEAVE_EPOCH;
 use crate::group::consumer::record::PartitionSet;
-use crate::group::consumer::update::{ConsumerHeartbeat, GroupError};
+use crate::group::consumer::update::{ConsumerHeartbeat, GroupCoordinatorError};
 use crate::group::responses::client_host;
 use crate::io::Ctx;
 use crate::pattern;
@@ -25,7 +25,7 @@ use std::sync::Arc;
 const CLIENT_MEMBER_ID_FROM: i16 = 1;
 
 /// Passes a member's heartbeat to its group.
-impl GroupHandler for ConsumerGroupHeartbeatRequest {
+impl GroupRequestHandler for ConsumerGroupHeartbeatRequest {
     fn handle(
         groups: &mut GroupCoordinators,
         cx: &mut Ctx,
@@ -34,7 +34,7 @@ impl GroupHandler for ConsumerGroupHeartbeatRequest {
         request: &Self,
     ) {
         let api_error = if context.env.image.feature_level(GROUP_VERSION) < 1 {
-            Some(GroupError::new(ErrorCode::UnsupportedVersion, ""))
+            Some(GroupCoordinatorError::new(ErrorCode::UnsupportedVersion, ""))
         } else {
             validate_request(context, header.version, request).err()
         };
@@ -46,7 +46,7 @@ impl GroupHandler for ConsumerGroupHeartbeatRequest {
             shard.handle_consumer_heartbeat(cx, context, group, &heartbeat, token);
         });
         if let Err(error) = found {
-            cx.respond(token, heartbeat_error_response(&GroupError::new(error, "")));
+            cx.respond(token, heartbeat_error_response(&GroupCoordinatorError::new(error, "")));
         }
     }
 }
@@ -56,8 +56,8 @@ fn validate_request(
     context: &CoordinatorContext,
     version: i16,
     request: &ConsumerGroupHeartbeatRequest,
-) -> Result<(), GroupError> {
-    let invalid = |message: &str| Err(GroupError::new(ErrorCode::InvalidRequest, message));
+) -> Result<(), GroupCoordinatorError> {
+    let invalid = |message: &str| Err(GroupCoordinatorError::new(ErrorCode::InvalidRequest, message));
     let is_blank =
         |text: &Option<kafka_protocol::protocol::StrBytes>| text.as_ref().is_some_and(|text| text.trim().is_empty());
     if request.group_id.trim().is_empty() {
@@ -94,20 +94,20 @@ fn validate_request(
 fn validate_assignor_and_regex(
     context: &CoordinatorContext,
     request: &ConsumerGroupHeartbeatRequest,
-) -> Result<(), GroupError> {
+) -> Result<(), GroupCoordinatorError> {
     let supported = &context.env.config.group_consumer_assignors;
     if let Some(requested) = &request.server_assignor
-        && Assignor::from_name(requested).is_none_or(|requested| !supported.contains(&requested))
+        && ServerSideAssignor::from_name(requested).is_none_or(|requested| !supported.contains(&requested))
     {
         let names: Vec<&str> = supported.iter().map(|assignor| assignor.name()).collect();
         let message =
             format!("ServerAssignor {requested} is not supported. Supported assignors: {}.", names.join(", "));
-        return Err(GroupError::new(ErrorCode::UnsupportedAssignor, message));
+        return Err(GroupCoordinatorError::new(ErrorCode::UnsupportedAssignor, message));
     }
     if let Some(expression) = &request.subscribed_topic_regex {
         pattern::compile(expression).map_err(|reason| {
             let message = format!("SubscribedTopicRegex `{expression}` is not a valid regular expression: {reason}");
-            GroupError::new(ErrorCode::InvalidRegularExpression, message)
+            GroupCoordinatorError::new(ErrorCode::InvalidRegularExpression, message)
         })?;
     }
     Ok(())

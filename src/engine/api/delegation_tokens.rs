@@ -8,12 +8,12 @@
 //! Deviation: without `delegation.token.secret.key` every listener returns that reason. On a listener without a login,
 //! Kafka returns that the request is not allowed there.
 
-use crate::access::CredentialKind;
+use crate::access::LoginCredentialKind;
 use crate::access::acl::{Operation, ResourceType};
 use crate::access::delegation::{DelegationSecretKey, DelegationToken, split_principal};
-use crate::access::login::ClientIdentity;
+use crate::access::login::ClientPrincipalAndHost;
 use crate::access::rules::Authorizer;
-use crate::api::{BrokerHandler, MetadataView, RequestContext};
+use crate::api::{BrokerWideRequestHandler, MetadataView, RequestContext};
 use crate::broker::Broker;
 use crate::io::Ctx;
 use bytes::Bytes;
@@ -34,9 +34,9 @@ const REQUESTER_FROM: i16 = 3;
 pub(crate) fn check_token_requester<'a>(
     view: &MetadataView<'a>,
     caller: &'a RequestContext,
-) -> Result<(&'a DelegationSecretKey, &'a ClientIdentity), ErrorCode> {
+) -> Result<(&'a DelegationSecretKey, &'a ClientPrincipalAndHost), ErrorCode> {
     let key = view.config.clients.tokens.key.as_ref().ok_or(ErrorCode::DelegationTokenAuthDisabled)?;
-    let client = caller.login.as_deref().filter(|client| client.credential_kind == CredentialKind::Own);
+    let client = caller.login.as_deref().filter(|client| client.credential_kind == LoginCredentialKind::Own);
     Ok((key, client.ok_or(ErrorCode::DelegationTokenRequestNotAllowed)?))
 }
 
@@ -45,7 +45,7 @@ pub(crate) fn authorizer_for<'a>(view: &MetadataView<'a>, caller: &'a RequestCon
     Authorizer::for_client(view.image, view.config, caller.client.as_deref())
 }
 
-impl BrokerHandler for DescribeDelegationTokenRequest {
+impl BrokerWideRequestHandler for DescribeDelegationTokenRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
         let response = describe_tokens(&broker.metadata_view(), &caller, &request);
         let response =

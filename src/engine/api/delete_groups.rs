@@ -1,7 +1,7 @@
 //! DeleteGroups (key 42, versions 0 to 2, KIP-229): deletes groups without members, with their offsets. The response is
 //! sent when all deletions are committed.
 
-use crate::api::{GroupHandler, RequestContext};
+use crate::api::{GroupRequestHandler, RequestContext};
 use crate::coordinator::CoordinatorContext;
 use crate::group::GroupCoordinators;
 use crate::io::Ctx;
@@ -10,7 +10,7 @@ use kafka_protocol::messages::{DeleteGroupsRequest, DeleteGroupsResponse, GroupI
 use kafkarium_protocol::codec::Response;
 use std::collections::BTreeSet;
 
-impl GroupHandler for DeleteGroupsRequest {
+impl GroupRequestHandler for DeleteGroupsRequest {
     fn handle(
         groups: &mut GroupCoordinators,
         cx: &mut Ctx,

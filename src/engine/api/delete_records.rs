@@ -5,7 +5,7 @@
 
 use crate::api::{ReplicaHandler, RequestContext};
 use crate::io::Ctx;
-use crate::replica::purgatory::{ParkedPartition, ParkedResponse, PurgatoryCondition};
+use crate::replica::purgatory::{DelayedOperationResponse, ParkedRequestPartition, PurgatoryCondition};
 use crate::replica::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, resolve_topic_id};
 use kafka_protocol::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
 use kafka_protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
@@ -44,7 +44,7 @@ impl ReplicaHandler for DeleteRecordsRequest {
                     .with_partition_index(requested.partition_index)
                     .with_low_watermark(-1);
                 match outcome {
-                    Ok((partition, offset)) => parked.push(ParkedPartition {
+                    Ok((partition, offset)) => parked.push(ParkedRequestPartition {
                         at: (topic_at, partition_at),
                         partition,
                         offset,
@@ -62,7 +62,14 @@ impl ReplicaHandler for DeleteRecordsRequest {
         let deadline = cx.now.plus_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
         let waits: Vec<PartitionId> = parked.iter().map(|entry| entry.partition).collect();
         if replicas
-            .park_client_request(cx, token, connection, Some(deadline), ParkedResponse::DeleteRecords(response), parked)
+            .park_client_request(
+                cx,
+                token,
+                connection,
+                Some(deadline),
+                DelayedOperationResponse::DeleteRecords(response),
+                parked,
+            )
             .is_some()
         {
             for id in waits {

@@ -1,7 +1,7 @@
 //! DescribeGroups (key 15, versions 0 to 6): the state and members of a group. Subscriptions and assignments are
 //! returned only for a stable group.
 
-use crate::api::{GroupHandler, RequestContext, visible};
+use crate::api::{GroupRequestHandler, RequestContext, visible};
 use crate::coordinator::CoordinatorContext;
 use crate::group::GroupCoordinators;
 use crate::group::classic::{ClassicGroup, ClassicGroupState};
@@ -20,7 +20,7 @@ const DEAD: &str = "Dead";
 /// From here on such a group is an error (KIP-1043).
 const NOT_FOUND_FROM: i16 = 6;
 
-impl GroupHandler for DescribeGroupsRequest {
+impl GroupRequestHandler for DescribeGroupsRequest {
     fn handle(
         groups: &mut GroupCoordinators,
         cx: &mut Ctx,

@@ -1,7 +1,7 @@
 //! DescribeQuorum (key 55), answered by the active controller: the epoch, the high watermark, and the log end offset of
 //! each voter and observer (KIP-595, KIP-836, KIP-853).
 
-use crate::api::QuorumHandler;
+use crate::api::QuorumAdminRequestHandler;
 use crate::controller::image::MetadataImage;
 use crate::io::Ctx;
 use crate::quorum::Quorum;
@@ -20,7 +20,7 @@ const TOPIC: &str = "__cluster_metadata";
 const DIRECTORIES_FROM: i16 = 2;
 
 /// Responds with the leader's state of the quorum.
-impl QuorumHandler for DescribeQuorumRequest {
+impl QuorumAdminRequestHandler for DescribeQuorumRequest {
     fn handle(quorum: &Quorum, image: &MetadataImage, cx: &Ctx, version: i16, request: &Self) -> Response {
         let is_log = |topic: &RequestedTopic, number: i32| topic.topic_name.0.as_str() == TOPIC && number == 0;
         let is_described =

@@ -15,13 +15,15 @@ use crate::io::Ctx;
 use crate::mutant::Mutant;
 use crate::replica::partition::Replica;
 use crate::replica::session::{
-    CachedFetchPartition, FetchContext, FetchParams, FetchPartitionSet, ParkedClientFetch, PartitionWatcher,
+    CachedFetchPartition, FetchContext, FetchParams, FetchPartitionSet, ParkedClientFetch, PartitionChangeSubscriber,
 };
 use crate::replica::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, leader_hint, resolve_topic_id};
 use kafka_protocol::messages::FetchRequest;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::fetch::{AbortedTransaction, FetchReply, FetchReplyPartition, FetchReplyTopic, NodeEndpoint};
+use kafkarium_protocol::fetch::{
+    AbortedTransaction, ClientFetchResponse, FetchReplyPartition, FetchReplyTopic, NodeEndpoint,
+};
 use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
 use std::collections::BTreeMap;
 
@@ -43,7 +45,7 @@ impl ReplicaHandler for FetchRequest {
         let source = match replicas.new_fetch_context(cx, env, header.version, client.as_ref(), request) {
             Ok(source) => source,
             Err(error) => {
-                let reply = FetchReply::from_error(error);
+                let reply = ClientFetchResponse::from_error(error);
                 cx.respond(token, Response::Fetch(reply));
                 return;
             }
@@ -66,13 +68,13 @@ impl ReplicaHandler for FetchRequest {
 }
 
 /// A response with the same error for the request and for each partition, because old versions only have the latter.
-fn error_response(request: &FetchRequest, error: ErrorCode) -> FetchReply {
+fn error_response(request: &FetchRequest, error: ErrorCode) -> ClientFetchResponse {
     let topics = request.topics.iter().map(|topic| FetchReplyTopic {
         name: topic.topic.to_string(),
         id: TopicId(topic.topic_id),
         partitions: topic.partitions.iter().map(|one| FetchReplyPartition::from_error(one.partition, error)).collect(),
     });
-    FetchReply { topics: topics.collect(), ..FetchReply::from_error(error) }
+    ClientFetchResponse { topics: topics.collect(), ..ClientFetchResponse::from_error(error) }
 }
 
 /// The result of reading one partition for a fetch.
@@ -112,7 +114,7 @@ impl ReplicaManager {
                 Some(session) => (*id, *is_full, std::mem::take(&mut session.set)),
                 None => {
                     let error = ErrorCode::FetchSessionIdNotFound;
-                    let reply = FetchReply::from_error(error);
+                    let reply = ClientFetchResponse::from_error(error);
                     cx.respond(fetch.token, Response::Fetch(reply));
                     return;
                 }
@@ -166,7 +168,7 @@ impl ReplicaManager {
             // Only `watched` finds the reader again. One that stays behind would mark a slot that no longer exists.
             let unwatched = std::mem::replace(&mut slot.watched, watched).filter(|before| Some(*before) != watched);
             if let Some(replica) = unwatched.and_then(|id| self.replica_mut(id)) {
-                replica.readers.remove(&PartitionWatcher::Session(session_id, index));
+                replica.readers.remove(&PartitionChangeSubscriber::Session(session_id, index));
             }
             if let (Some(preferred), Some(id)) = (result.preferred_read_replica, watched) {
                 self.mark_preferred_read_replica(cx.now, id, preferred);
@@ -174,7 +176,7 @@ impl ReplicaManager {
             if session_id != 0
                 && let Some(replica) = watched.and_then(|id| self.replica_mut(id))
             {
-                replica.readers.insert(PartitionWatcher::Session(session_id, index));
+                replica.readers.insert(PartitionChangeSubscriber::Session(session_id, index));
             }
             let exceeds_limit = result.records_size() > left && results.bytes > 0;
             if exceeds_limit {
@@ -361,8 +363,8 @@ fn build_response(
     results: FetchReadResults,
     session_id: i32,
     is_full: bool,
-) -> (FetchReply, usize) {
-    let mut reply = FetchReply { session_id, ..FetchReply::from_error(ErrorCode::None) };
+) -> (ClientFetchResponse, usize) {
+    let mut reply = ClientFetchResponse { session_id, ..ClientFetchResponse::from_error(ErrorCode::None) };
     let mut topic_indexes: BTreeMap<(String, TopicId), usize> = BTreeMap::new();
     set.next_slot = results.next_start;
     for PartitionFetchResult { slot: index, result, has_more } in results.reads {
@@ -392,7 +394,7 @@ fn build_response(
 }
 
 /// Adds a leader's address, once (KIP-951).
-fn add_node_endpoint(reply: &mut FetchReply, image: &MetadataImage, leader: Option<BrokerId>) {
+fn add_node_endpoint(reply: &mut ClientFetchResponse, image: &MetadataImage, leader: Option<BrokerId>) {
     let Some(broker) = leader else { return };
     let Some(found) = image.brokers.get(&broker) else { return };
     if reply.node_endpoints.iter().all(|endpoint| endpoint.broker != broker) {

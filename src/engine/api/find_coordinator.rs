@@ -4,7 +4,7 @@
 //! The internal topic is created at the first request. Until then there is no coordinator, and clients repeat the
 //! request. The key of a share partition is `group:topic id:partition` (from version 6 on, KIP-932).
 
-use crate::api::{BrokerHandler, RequestContext, visible};
+use crate::api::{BrokerWideRequestHandler, RequestContext, visible};
 use crate::broker::Broker;
 use crate::controller::image::MetadataImage;
 use crate::group::{self, OFFSETS_TOPIC};
@@ -28,7 +28,7 @@ pub(crate) const SHARE_KEY: i8 = 2;
 pub(crate) const BATCHED_KEYS_FROM: i16 = 4;
 
 /// Responds, and requests the creation of a missing internal topic.
-impl BrokerHandler for FindCoordinatorRequest {
+impl BrokerWideRequestHandler for FindCoordinatorRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, RequestContext { token, header, .. }: RequestContext, request: Self) {
         // Versions before 1 only support groups.
         let kind = if header.version >= 1 { request.key_type } else { GROUP_KEY };

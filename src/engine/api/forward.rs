@@ -6,7 +6,7 @@ use crate::active_controller::ControllerRequestOrigin;
 use crate::api::forward_queue::ForwardedRequest;
 use crate::api::{RequestContext, ToErrorResponse};
 use crate::broker::Broker;
-use crate::controller::admin::AdminRequester;
+use crate::controller::admin::AdminRequestOrigin;
 use crate::io::{Ctx, RequestToken};
 use crate::rpc::{RpcFailure, RpcPurpose, RpcTracker};
 use kafkarium_protocol::api::for_each_admin_api;
@@ -56,7 +56,7 @@ impl Broker {
         forward: &ForwardRequest,
     ) {
         if self.controller.is_some() {
-            self.answer_as_controller(cx, origin, AdminRequester::from_forward(forward), &forward.request);
+            self.answer_as_controller(cx, origin, AdminRequestOrigin::from_forward(forward), &forward.request);
         } else if let ControllerRequestOrigin::PeerForward { broker, correlation_id } = origin {
             let response = ForwardResponse { error: ErrorCode::NotController, response: None };
             RpcTracker::send_response(cx, broker, correlation_id, PeerResponse::Forward(response));
@@ -109,17 +109,17 @@ impl Broker {
 /// A function for each part in the API table that is on the controller's broker.
 mod dispatch {
     use crate::active_controller::ControllerRequestOrigin;
-    use crate::api::raft_voters::VoterChangeHandler;
-    use crate::api::{ControllerHandler, QuorumHandler};
+    use crate::api::raft_voters::VoterChangeApiRequest;
+    use crate::api::{ControllerHandler, QuorumAdminRequestHandler};
     use crate::broker::Broker;
-    use crate::controller::admin::AdminRequester;
+    use crate::controller::admin::AdminRequestOrigin;
     use crate::io::Ctx;
 
     pub fn controller(
         broker: &mut Broker,
         cx: &mut Ctx,
         origin: ControllerRequestOrigin,
-        requester: AdminRequester,
+        requester: AdminRequestOrigin,
         request: &dyn ControllerHandler,
     ) {
         if let Some(controller) = &mut broker.controller {
@@ -127,22 +127,22 @@ mod dispatch {
         }
     }
 
-    pub fn quorum<R: QuorumHandler>(
+    pub fn quorum<R: QuorumAdminRequestHandler>(
         broker: &mut Broker,
         cx: &mut Ctx,
         origin: ControllerRequestOrigin,
-        requester: AdminRequester,
+        requester: AdminRequestOrigin,
         request: &R,
     ) {
         let response = R::handle(&broker.quorum, &broker.image, cx, requester.version, request);
         broker.send_admin_response(cx, origin, response);
     }
 
-    pub fn voters<R: VoterChangeHandler>(
+    pub fn voters<R: VoterChangeApiRequest>(
         broker: &mut Broker,
         cx: &mut Ctx,
         origin: ControllerRequestOrigin,
-        _requester: AdminRequester,
+        _requester: AdminRequestOrigin,
         request: &R,
     ) {
         broker.change_voters(cx, origin, request);
@@ -152,7 +152,7 @@ mod dispatch {
 macro_rules! define_admin_routes {
     ($($name:ident, $by:ident, $request:ident;)*) => {
         impl Broker {
-            fn answer_as_controller(&mut self, cx: &mut Ctx, origin: ControllerRequestOrigin, dispatch: AdminRequester, request: &AdminRequest) {
+            fn answer_as_controller(&mut self, cx: &mut Ctx, origin: ControllerRequestOrigin, dispatch: AdminRequestOrigin, request: &AdminRequest) {
                 match request { $(AdminRequest::$name(request) => dispatch::$by(self, cx, origin, dispatch, request),)* }
             }
         }

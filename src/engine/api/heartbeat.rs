@@ -1,6 +1,6 @@
 //! Heartbeat (key 12, versions 0 to 4): the response tells a member whether it has to join again.
 
-use crate::api::{GroupHandler, RequestContext};
+use crate::api::{GroupRequestHandler, RequestContext};
 use crate::coordinator::CoordinatorContext;
 use crate::group::GroupCoordinators;
 use crate::io::Ctx;
@@ -9,7 +9,7 @@ use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
 use std::sync::Arc;
 
-impl GroupHandler for HeartbeatRequest {
+impl GroupRequestHandler for HeartbeatRequest {
     fn handle(
         groups: &mut GroupCoordinators,
         cx: &mut Ctx,

@@ -1,6 +1,6 @@
 //! JoinGroup (key 11, versions 0 to 9). The response is sent when the new generation starts.
 
-use crate::api::{GroupHandler, RequestContext};
+use crate::api::{GroupRequestHandler, RequestContext};
 use crate::coordinator::CoordinatorContext;
 use crate::group::GroupCoordinators;
 use crate::group::member::{JoinGroupParams, WaitingGroupRequest};
@@ -13,7 +13,7 @@ use kafkarium_protocol::error::ErrorCode;
 use std::sync::Arc;
 
 /// Passes a client's JoinGroup to its group.
-impl GroupHandler for JoinGroupRequest {
+impl GroupRequestHandler for JoinGroupRequest {
     fn handle(
         groups: &mut GroupCoordinators,
         cx: &mut Ctx,

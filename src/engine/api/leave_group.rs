@@ -1,6 +1,6 @@
 //! LeaveGroup (key 13, versions 0 to 5): removes one member, or from version 3 on several, also by `group.instance.id`.
 
-use crate::api::{GroupHandler, RequestContext};
+use crate::api::{GroupRequestHandler, RequestContext};
 use crate::coordinator::CoordinatorContext;
 use crate::group::{GroupCoordinators, GroupWriteFollowUp};
 use crate::io::Ctx;
@@ -14,7 +14,7 @@ use std::sync::Arc;
 const BATCHED_MEMBERS_FROM: i16 = 3;
 
 /// Removes members, and responds when the change is committed, if there is one.
-impl GroupHandler for LeaveGroupRequest {
+impl GroupRequestHandler for LeaveGroupRequest {
     fn handle(
         groups: &mut GroupCoordinators,
         cx: &mut Ctx,

@@ -1,6 +1,6 @@
 //! ListGroups (key 16, versions 0 to 5): the groups that this broker coordinates. Clients ask every broker.
 
-use crate::api::{GroupHandler, RequestContext};
+use crate::api::{GroupRequestHandler, RequestContext};
 use crate::coordinator::CoordinatorContext;
 use crate::group::GroupCoordinators;
 use crate::group::classic::ClassicGroup;
@@ -19,7 +19,7 @@ const CLASSIC: &str = "classic";
 /// The group type of the consumer protocol (KIP-848), and the protocol type of consumers.
 const CONSUMER: &str = "consumer";
 
-impl GroupHandler for ListGroupsRequest {
+impl GroupRequestHandler for ListGroupsRequest {
     fn handle(
         groups: &mut GroupCoordinators,
         cx: &mut Ctx,

@@ -64,7 +64,7 @@ pub mod write_txn_markers;
 
 use crate::broker::Broker;
 use crate::config::ClusterConfig;
-use crate::controller::admin_context::AdminContext;
+use crate::controller::admin_context::ControllerRequestContext;
 use crate::controller::image::MetadataImage;
 use crate::controller::secrets;
 use crate::coordinator::CoordinatorContext;
@@ -119,7 +119,7 @@ impl ReplicaManager {
 }
 
 /// A request that group coordinators handle, at once or later.
-pub(crate) trait GroupHandler {
+pub(crate) trait GroupRequestHandler {
     fn handle(
         groups: &mut GroupCoordinators,
         cx: &mut Ctx,
@@ -130,7 +130,7 @@ pub(crate) trait GroupHandler {
 }
 
 /// A request that transaction coordinators handle, at once or later.
-pub(crate) trait TransactionHandler {
+pub(crate) trait TransactionCoordinatorRequest {
     fn handle(
         txns: &mut TransactionCoordinators,
         cx: &mut Ctx,
@@ -152,7 +152,7 @@ pub(crate) trait SharePartitionHandler {
 }
 
 /// A request that needs several parts of a broker.
-pub(crate) trait BrokerHandler {
+pub(crate) trait BrokerWideRequestHandler {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self);
 }
 
@@ -170,21 +170,21 @@ pub(crate) trait ControllerHandler: ToErrorResponse {
         None
     }
     /// Decides the request. The response waits until the records are committed.
-    fn decide(&self, context: &mut AdminContext) -> Response;
+    fn decide(&self, context: &mut ControllerRequestContext) -> Response;
 }
 
 /// An admin request that the leader of the metadata quorum handles at once.
-pub(crate) trait QuorumHandler: ToErrorResponse {
+pub(crate) trait QuorumAdminRequestHandler: ToErrorResponse {
     fn handle(quorum: &Quorum, image: &MetadataImage, cx: &Ctx, version: i16, request: &Self) -> Response;
 }
 
 /// One function for each part in the API table.
 mod dispatch {
     use super::{
-        BrokerHandler, ControllerHandler, GroupHandler, MetadataHandler, QuorumHandler, ReplicaHandler, RequestContext,
-        SharePartitionHandler, TransactionHandler,
+        BrokerWideRequestHandler, ControllerHandler, GroupRequestHandler, MetadataHandler, QuorumAdminRequestHandler,
+        ReplicaHandler, RequestContext, SharePartitionHandler, TransactionCoordinatorRequest,
     };
-    use crate::api::raft_voters::VoterChangeHandler;
+    use crate::api::raft_voters::VoterChangeApiRequest;
     use crate::broker::Broker;
     use crate::io::Ctx;
     use kafkarium_protocol::codec::AdminRequest;
@@ -200,11 +200,16 @@ mod dispatch {
         });
     }
 
-    pub fn groups<R: GroupHandler>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {
+    pub fn groups<R: GroupRequestHandler>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {
         broker.with_groups(cx, |groups, cx, context| R::handle(groups, cx, context, &caller, &request));
     }
 
-    pub fn transactions<R: TransactionHandler>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {
+    pub fn transactions<R: TransactionCoordinatorRequest>(
+        broker: &mut Broker,
+        cx: &mut Ctx,
+        caller: RequestContext,
+        request: R,
+    ) {
         broker.with_txns(cx, |txns, cx, context| R::handle(txns, cx, context, &caller, &request));
     }
 
@@ -212,7 +217,7 @@ mod dispatch {
         broker.with_share_partitions(cx, |shares, cx, context| R::handle(shares, cx, context, &caller, &request));
     }
 
-    pub fn broker<R: BrokerHandler>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {
+    pub fn broker<R: BrokerWideRequestHandler>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {
         R::handle(broker, cx, caller, request);
     }
 
@@ -228,7 +233,7 @@ mod dispatch {
         }
     }
 
-    pub fn quorum<R: QuorumHandler + Into<AdminRequest>>(
+    pub fn quorum<R: QuorumAdminRequestHandler + Into<AdminRequest>>(
         broker: &mut Broker,
         cx: &mut Ctx,
         caller: RequestContext,
@@ -237,7 +242,7 @@ mod dispatch {
         broker.forward_to_controller(cx, caller, request.into());
     }
 
-    pub fn voters<R: VoterChangeHandler + Into<AdminRequest>>(
+    pub fn voters<R: VoterChangeApiRequest + Into<AdminRequest>>(
         broker: &mut Broker,
         cx: &mut Ctx,
         caller: RequestContext,

@@ -2,7 +2,7 @@
 //! replica has them. From version 10 on topics are identified by id.
 
 use crate::api::visible::resolve_offsets_topic;
-use crate::api::{GroupHandler, RequestContext};
+use crate::api::{GroupRequestHandler, RequestContext};
 use crate::controller::image::{MetadataImage, TopicImage};
 use crate::coordinator::CoordinatorContext;
 use crate::group::classic::ClassicGroupState;
@@ -20,7 +20,7 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::TopicId;
 use std::sync::Arc;
 
-impl GroupHandler for OffsetCommitRequest {
+impl GroupRequestHandler for OffsetCommitRequest {
     fn handle(
         groups: &mut GroupCoordinators,
         cx: &mut Ctx,

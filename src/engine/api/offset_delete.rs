@@ -1,7 +1,7 @@
 //! OffsetDelete (key 47, version 0, KIP-496): deletes the committed offsets of topics that no member of the group
 //! subscribes to.
 
-use crate::api::{GroupHandler, RequestContext};
+use crate::api::{GroupRequestHandler, RequestContext};
 use crate::coordinator::CoordinatorContext;
 use crate::group::offsets::{offset_tombstone, validate_offset_delete};
 use crate::group::shard::GroupShard;
@@ -13,7 +13,7 @@ use kafkarium_protocol::error::ErrorCode;
 use std::sync::Arc;
 
 /// Deletes offsets, and responds when that is committed.
-impl GroupHandler for OffsetDeleteRequest {
+impl GroupRequestHandler for OffsetDeleteRequest {
     fn handle(
         groups: &mut GroupCoordinators,
         cx: &mut Ctx,

@@ -7,11 +7,11 @@
 //! offsets of deleted topics cannot be returned then.
 
 use crate::api::visible::resolve_offsets_topic;
-use crate::api::{GroupHandler, RequestContext};
+use crate::api::{GroupRequestHandler, RequestContext};
 use crate::controller::image::MetadataImage;
 use crate::coordinator::CoordinatorContext;
 use crate::group::GroupCoordinators;
-use crate::group::image::GroupImage;
+use crate::group::image::CoordinatorGroupImage;
 use crate::group::offsets::{has_mismatched_topic_id, validate_fetch};
 use crate::group::record::CommittedOffset;
 use crate::io::Ctx;
@@ -36,7 +36,7 @@ const INVALID_OFFSET: i64 = -1;
 /// The requested partitions by topic; `None` for all.
 type OffsetFetchTopics = Option<Vec<(TopicName, Vec<i32>)>>;
 
-impl GroupHandler for OffsetFetchRequest {
+impl GroupRequestHandler for OffsetFetchRequest {
     fn handle(
         groups: &mut GroupCoordinators,
         cx: &mut Ctx,
@@ -168,7 +168,7 @@ fn fetch_group_offsets(
 /// The committed offsets, without those of deleted topics whose names other topics have now.
 fn committed_offsets(
     metadata: &MetadataImage,
-    image: Option<&GroupImage>,
+    image: Option<&CoordinatorGroupImage>,
     requested: OffsetFetchTopics,
 ) -> Vec<OffsetFetchResponseTopics> {
     let Some(requested) = requested else {

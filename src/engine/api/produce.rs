@@ -9,16 +9,18 @@
 //! regardless of its timeout. A batch that follows a batch of the same producer that was just refused with a retriable
 //! error gets the same error, instead of OUT_OF_ORDER_SEQUENCE_NUMBER (`replica/rejected_batches.rs`).
 
-use crate::api::{BrokerHandler, RequestContext};
+use crate::api::{BrokerWideRequestHandler, RequestContext};
 use crate::broker::Broker;
 use crate::io::{Ctx, Effect};
 use crate::log::InvalidRecordError;
 use crate::mutant::Mutant;
-use crate::replica::append::{ProduceError, ProduceParams, ProducedBatchInfo};
-use crate::replica::purgatory::{ParkedPartition, ParkedResponse, PurgatoryCondition, set_partition_error};
+use crate::replica::append::{ProduceAppendError, ProduceAppendResult, ProduceRequestFields};
+use crate::replica::purgatory::{
+    DelayedOperationResponse, ParkedRequestPartition, PurgatoryCondition, set_partition_error,
+};
 use crate::replica::verification::TxnVerificationResults;
 use crate::replica::{ReplicaEnv, ReplicaManager, resolve_topic_id};
-use crate::txn::verification::{DeferredTxnRequest, TxnWriteRequest};
+use crate::txn::verification::{DeferredTxnRequest, TransactionalClientWrite};
 use kafka_protocol::messages::produce_response::{
     BatchIndexAndErrorMessage, PartitionProduceResponse, TopicProduceResponse,
 };
@@ -30,9 +32,10 @@ use kafkarium_protocol::ids::{PartitionId, TopicId};
 /// The first version with topic ids.
 const IDS_FROM: i16 = 13;
 
-impl BrokerHandler for ProduceRequest {
+impl BrokerWideRequestHandler for ProduceRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
-        broker.verify_and_execute(cx, DeferredTxnRequest { caller, request: TxnWriteRequest::Produce(request) });
+        broker
+            .verify_and_execute(cx, DeferredTxnRequest { caller, request: TransactionalClientWrite::Produce(request) });
     }
 }
 
@@ -59,9 +62,12 @@ pub(crate) fn append_records(
     verified: &TxnVerificationResults,
 ) {
     let acks = request.acks;
-    let params =
-        ProduceParams { acks, version: header.version, has_transactional_id: request.transactional_id.is_some() };
-    let mut pending = ParkedResponse::Produce(ProduceResponse::default());
+    let params = ProduceRequestFields {
+        acks,
+        version: header.version,
+        has_transactional_id: request.transactional_id.is_some(),
+    };
+    let mut pending = DelayedOperationResponse::Produce(ProduceResponse::default());
     let mut parked = Vec::new();
     let mut has_failed = false;
     for (topic_at, topic) in request.topic_data.into_iter().enumerate() {
@@ -73,7 +79,7 @@ pub(crate) fn append_records(
         for (partition_at, data) in topic.partition_data.into_iter().enumerate() {
             let at = (topic_at, partition_at);
             let id = PartitionId::new(found.unwrap_or(TopicId::NONE), data.index);
-            let outcome = found.map_err(ProduceError::from_code).and_then(|_| {
+            let outcome = found.map_err(ProduceAppendError::from_code).and_then(|_| {
                 let guard = verified.get(&id).copied().transpose();
                 replicas.append_from_client(cx, env, id, data.records.as_ref(), params, guard)
             });
@@ -91,7 +97,7 @@ pub(crate) fn append_records(
         return;
     }
     let deadline = (acks != 1).then(|| cx.now.plus_millis(u64::try_from(request.timeout_ms).unwrap_or(0)));
-    let waits: Vec<PartitionId> = parked.iter().map(|waiting: &ParkedPartition| waiting.partition).collect();
+    let waits: Vec<PartitionId> = parked.iter().map(|waiting: &ParkedRequestPartition| waiting.partition).collect();
     if replicas.park_client_request(cx, token, connection, deadline, pending, parked).is_some() {
         for id in waits {
             // The records may already be persisted, if they are duplicates.
@@ -107,21 +113,21 @@ fn invalid_record_to_wire(error: InvalidRecordError) -> BatchIndexAndErrorMessag
         .with_batch_index_error_message(Some(StrBytes::from_string(error.message)))
 }
 
-fn add_topic_response(pending: &mut ParkedResponse, topic: TopicProduceResponse) {
-    if let ParkedResponse::Produce(response) = pending {
+fn add_topic_response(pending: &mut DelayedOperationResponse, topic: TopicProduceResponse) {
+    if let DelayedOperationResponse::Produce(response) = pending {
         response.responses.push(topic);
     }
 }
 
 /// Stores a partition's result. Returns what it waits for, if it waits.
 fn add_partition_result(
-    pending: &mut ParkedResponse,
+    pending: &mut DelayedOperationResponse,
     at: (usize, usize),
     env: &ReplicaEnv,
     id: PartitionId,
     acks: i16,
-    outcome: Result<ProducedBatchInfo, ProduceError>,
-) -> Result<Option<ParkedPartition>, ()> {
+    outcome: Result<ProduceAppendResult, ProduceAppendError>,
+) -> Result<Option<ParkedRequestPartition>, ()> {
     let mut result = PartitionProduceResponse::default()
         .with_index(id.partition)
         .with_base_offset(-1)
@@ -138,7 +144,7 @@ fn add_partition_result(
             let wait_for =
                 if is_leader_enough { PurgatoryCondition::Persisted } else { PurgatoryCondition::Replicated };
             let waits = !(written.is_duplicate && env.config.has_mutant(Mutant::DuplicateAckedAtOnce));
-            waiting = (acks != 0 && waits).then_some(ParkedPartition {
+            waiting = (acks != 0 && waits).then_some(ParkedRequestPartition {
                 at,
                 partition: id,
                 offset: written.next_offset,
@@ -153,7 +159,7 @@ fn add_partition_result(
             error_code = Some(error.code);
         }
     }
-    if let ParkedResponse::Produce(response) = pending {
+    if let DelayedOperationResponse::Produce(response) = pending {
         response.responses[at.0].partition_responses.push(result);
     }
     match error_code {

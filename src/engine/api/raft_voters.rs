@@ -21,7 +21,7 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId};
 
 /// A change of the voters.
-pub(crate) trait VoterChangeHandler: ToErrorResponse {
+pub(crate) trait VoterChangeApiRequest: ToErrorResponse {
     /// The cluster id in the request, if there is one.
     fn cluster_id(&self) -> Option<&str>;
     /// Starts the change, and returns the offset of its record.
@@ -33,7 +33,7 @@ pub(crate) trait VoterChangeHandler: ToErrorResponse {
     fn build_response(error: ErrorCode, message: Option<StrBytes>) -> Response;
 }
 
-impl VoterChangeHandler for AddRaftVoterRequest {
+impl VoterChangeApiRequest for AddRaftVoterRequest {
     fn cluster_id(&self) -> Option<&str> {
         self.cluster_id.as_deref()
     }
@@ -47,7 +47,7 @@ impl VoterChangeHandler for AddRaftVoterRequest {
     }
 }
 
-impl VoterChangeHandler for RemoveRaftVoterRequest {
+impl VoterChangeApiRequest for RemoveRaftVoterRequest {
     fn cluster_id(&self) -> Option<&str> {
         self.cluster_id.as_deref()
     }
@@ -78,7 +78,7 @@ fn error_code(error: VoterChangeError) -> ErrorCode {
 
 impl Broker {
     /// Changes the voters, as the leader of the quorum.
-    pub(super) fn change_voters<R: VoterChangeHandler>(
+    pub(super) fn change_voters<R: VoterChangeApiRequest>(
         &mut self,
         cx: &mut Ctx,
         origin: ControllerRequestOrigin,

@@ -1,6 +1,6 @@
 //! What a handler knows about a client's request, apart from its content.
 
-use crate::access::login::ClientIdentity;
+use crate::access::login::ClientPrincipalAndHost;
 use crate::io::RequestToken;
 use kafkarium_protocol::codec::RequestHeader;
 use kafkarium_protocol::ids::ConnectionId;
@@ -14,7 +14,7 @@ pub(crate) struct RequestContext {
     pub connection: ConnectionId,
     pub header: RequestHeader,
     /// The client, if its access is limited.
-    pub client: Option<Arc<ClientIdentity>>,
+    pub client: Option<Arc<ClientPrincipalAndHost>>,
     /// The client, if it uses a secured listener, whatever its rights are.
-    pub login: Option<Arc<ClientIdentity>>,
+    pub login: Option<Arc<ClientPrincipalAndHost>>,
 }

@@ -1,7 +1,7 @@
 //! ShareGroupDescribe (key 77, version 1, KIP-932): the committed state, epochs and members of a share group. Groups of
 //! other types are not found.
 
-use crate::api::{GroupHandler, RequestContext, visible};
+use crate::api::{GroupRequestHandler, RequestContext, visible};
 use crate::controller::image::MetadataImage;
 use crate::coordinator::CoordinatorContext;
 use crate::group::share::assignor;
@@ -17,7 +17,7 @@ use kafkarium_protocol::messages::to_str_bytes;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-impl GroupHandler for ShareGroupDescribeRequest {
+impl GroupRequestHandler for ShareGroupDescribeRequest {
     fn handle(
         groups: &mut GroupCoordinators,
         cx: &mut Ctx,

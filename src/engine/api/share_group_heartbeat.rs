@@ -1,12 +1,12 @@
 //! ShareGroupHeartbeat (key 76, version 1, KIP-932): a member of a share group joins, sends heartbeats, gets its
 //! partitions, and leaves. Clients choose their member ids.
 
-use crate::api::{GroupHandler, RequestContext};
+use crate::api::{GroupRequestHandler, RequestContext};
 use crate::controller::features::SHARE_VERSION;
 use crate::coordinator::CoordinatorContext;
 use crate::group::GroupCoordinators;
 use crate::group::consumer::heartbeat::LEAVE_EPOCH;
-use crate::group::consumer::update::GroupError;
+use crate::group::consumer::update::GroupCoordinatorError;
 use crate::group::responses::client_host;
 use crate::group::share::handlers::heartbeat_error_response;
 use crate::group::share::update::ShareHeartbeat;
@@ -16,7 +16,7 @@ use kafkarium_protocol::error::ErrorCode;
 use std::sync::Arc;
 
 /// Passes a member's heartbeat to its group.
-impl GroupHandler for ShareGroupHeartbeatRequest {
+impl GroupRequestHandler for ShareGroupHeartbeatRequest {
     fn handle(
         groups: &mut GroupCoordinators,
         cx: &mut Ctx,
@@ -25,7 +25,7 @@ impl GroupHandler for ShareGroupHeartbeatRequest {
         request: &Self,
     ) {
         let api_error = match context.env.image.feature_level(SHARE_VERSION) {
-            ..1 => Some(GroupError::new(ErrorCode::UnsupportedVersion, "")),
+            ..1 => Some(GroupCoordinatorError::new(ErrorCode::UnsupportedVersion, "")),
             _ => validate_request(request).err(),
         };
         if let Some(api_error) = api_error {
@@ -44,14 +44,14 @@ impl GroupHandler for ShareGroupHeartbeatRequest {
             shard.handle_share_heartbeat(cx, context, group, &heartbeat, token);
         });
         if let Err(error) = found {
-            cx.respond(token, heartbeat_error_response(&GroupError::new(error, "")));
+            cx.respond(token, heartbeat_error_response(&GroupCoordinatorError::new(error, "")));
         }
     }
 }
 
 /// Checks that do not depend on the group (`GroupCoordinatorService.throwIfShareGroupHeartbeatRequestIsInvalid`).
-fn validate_request(request: &ShareGroupHeartbeatRequest) -> Result<(), GroupError> {
-    let invalid = |message: &str| Err(GroupError::new(ErrorCode::InvalidRequest, message));
+fn validate_request(request: &ShareGroupHeartbeatRequest) -> Result<(), GroupCoordinatorError> {
+    let invalid = |message: &str| Err(GroupCoordinatorError::new(ErrorCode::InvalidRequest, message));
     if request.group_id.trim().is_empty() {
         return invalid("GroupId can't be empty.");
     }

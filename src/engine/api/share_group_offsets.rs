@@ -5,12 +5,14 @@
 //!
 //! Deviation from Kafka: the lag is returned only for partitions with a replica on this broker.
 
-use crate::api::{BrokerHandler, RequestContext};
+use crate::api::{BrokerWideRequestHandler, RequestContext};
 use crate::broker::Broker;
 use crate::coordinator::CoordinatorContext;
 use crate::group::GroupCoordinators;
 use crate::io::Ctx;
-use crate::share::state_client::{MultiShareStateOp, MultiShareStateOpKind, ShareOffsetsQuery, ShareStateExchange};
+use crate::share::state_client::{
+    MultiShareStateOp, ShareOffsetsQuery, ShareStateExchange, ShareStateOperationPurpose,
+};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::{
     alter_share_group_offsets_response as altered, delete_share_group_offsets_response as deleted,
@@ -32,7 +34,7 @@ fn error_message(error: ErrorCode) -> Option<StrBytes> {
     (!error.is_none()).then(|| StrBytes::from_static_str(error.name()))
 }
 
-impl BrokerHandler for m::DescribeShareGroupOffsetsRequest {
+impl BrokerWideRequestHandler for m::DescribeShareGroupOffsetsRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
         let groups = broker.with_groups(cx, |groups, _, context| {
             request
@@ -51,7 +53,7 @@ impl BrokerHandler for m::DescribeShareGroupOffsetsRequest {
                 op: ShareStateOperation::Summary,
             }));
         }
-        let kind = MultiShareStateOpKind::Describe { token: caller.token, version: caller.header.version, groups };
+        let kind = ShareStateOperationPurpose::Describe { token: caller.token, version: caller.header.version, groups };
         broker.begin_share_operation(cx, MultiShareStateOp { kind, requests });
     }
 }
@@ -149,7 +151,7 @@ fn share_lag(broker: &Broker, partition_id: PartitionId, state: &ShareStateRespo
     is_known.then(|| (end - state.start_offset - i64::from(state.complete_count)).max(0))
 }
 
-impl BrokerHandler for m::AlterShareGroupOffsetsRequest {
+impl BrokerWideRequestHandler for m::AlterShareGroupOffsetsRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
         let mut response = m::AlterShareGroupOffsetsResponse::default();
         let mut offsets = Vec::new();
@@ -181,7 +183,7 @@ impl BrokerHandler for m::AlterShareGroupOffsetsRequest {
         let started = broker.with_groups(cx, |groups, cx, context| {
             let started = groups.with_shard(cx, context, &request.group_id, |shard, cx, context, id| {
                 shard.check_share_offsets_alterable(id)?;
-                let kind = MultiShareStateOpKind::Alter { token: caller.token, group: Arc::clone(id), response };
+                let kind = ShareStateOperationPurpose::Alter { token: caller.token, group: Arc::clone(id), response };
                 shard.set_share_offsets(cx, context, id, &offsets, kind);
                 Ok(())
             });
@@ -211,7 +213,7 @@ pub(crate) fn finish_alter_response(
     response
 }
 
-impl BrokerHandler for m::DeleteShareGroupOffsetsRequest {
+impl BrokerWideRequestHandler for m::DeleteShareGroupOffsetsRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
         let mut response = m::DeleteShareGroupOffsetsResponse::default();
         let mut topic_ids = BTreeSet::new();
@@ -230,7 +232,7 @@ impl BrokerHandler for m::DeleteShareGroupOffsetsRequest {
         let started = broker.with_groups(cx, |groups, cx, context| {
             let started = groups.with_shard(cx, context, &request.group_id, |shard, cx, context, id| {
                 shard.check_share_group_empty(id)?;
-                let kind = MultiShareStateOpKind::Delete { token: caller.token, group: Arc::clone(id), response };
+                let kind = ShareStateOperationPurpose::Delete { token: caller.token, group: Arc::clone(id), response };
                 shard.delete_share_states(cx, context, id, |topic| topic_ids.contains(&topic), kind);
                 Ok(())
             });

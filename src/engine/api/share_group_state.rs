@@ -2,10 +2,10 @@
 //! (84), WriteShareGroupState (85), DeleteShareGroupState (86) and ReadShareGroupStateSummary (87). The brokers of this
 //! program use messages of their own (`protocol/share_state.rs`); these are for other programs.
 
-use crate::api::{BrokerHandler, RequestContext};
+use crate::api::{BrokerWideRequestHandler, RequestContext};
 use crate::broker::Broker;
 use crate::io::Ctx;
-use crate::share::state_client::{MultiShareStateOp, MultiShareStateOpKind, ShareStateExchange};
+use crate::share::state_client::{MultiShareStateOp, ShareStateExchange, ShareStateOperationPurpose};
 use kafka_protocol::messages as m;
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::api::ApiKey;
@@ -45,9 +45,9 @@ macro_rules! define_state_apis {
             }
         }
 
-        impl BrokerHandler for m::$request {
+        impl BrokerWideRequestHandler for m::$request {
             fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
-                let kind = MultiShareStateOpKind::State { token: caller.token, api: Self::API };
+                let kind = ShareStateOperationPurpose::State { token: caller.token, api: Self::API };
                 broker.begin_share_operation(cx, MultiShareStateOp { kind, requests: request.partition_requests() });
             }
         })*

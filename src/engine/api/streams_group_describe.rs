@@ -1,7 +1,7 @@
 //! StreamsGroupDescribe (key 89, version 0, KIP-1071): the committed state, epochs, topology and members of a Streams
 //! group, with their tasks.
 
-use crate::api::{GroupHandler, RequestContext, visible};
+use crate::api::{GroupRequestHandler, RequestContext, visible};
 use crate::coordinator::CoordinatorContext;
 use crate::group::streams::handlers::tasks_to_wire;
 use crate::group::streams::image::StreamsGroupImage;
@@ -17,7 +17,7 @@ use kafkarium_protocol::messages::{StreamsGroupDescribeRequest, StreamsGroupDesc
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-impl GroupHandler for StreamsGroupDescribeRequest {
+impl GroupRequestHandler for StreamsGroupDescribeRequest {
     fn handle(
         groups: &mut GroupCoordinators,
         cx: &mut Ctx,

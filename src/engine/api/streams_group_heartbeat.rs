@@ -2,10 +2,10 @@
 //! heartbeats, gets its tasks, and leaves. Missing internal topics of the application are created, with the rights of
 //! the member.
 
-use crate::api::{BrokerHandler, RequestContext};
+use crate::api::{BrokerWideRequestHandler, RequestContext};
 use crate::broker::Broker;
 use crate::controller::features::STREAMS_VERSION;
-use crate::group::consumer::update::GroupError;
+use crate::group::consumer::update::GroupCoordinatorError;
 use crate::group::responses::client_host;
 use crate::group::streams::handlers::heartbeat_error_response;
 use crate::group::streams::record::{SubtopologyTasks, TasksByRole};
@@ -24,10 +24,10 @@ use std::sync::Arc;
 const STATIC_LEAVE_EPOCH: i32 = -2;
 
 /// Passes a member's heartbeat to its group.
-impl BrokerHandler for StreamsGroupHeartbeatRequest {
+impl BrokerWideRequestHandler for StreamsGroupHeartbeatRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
         let api_error = match broker.metadata_view().image.feature_level(STREAMS_VERSION) {
-            ..1 => Some(GroupError::new(ErrorCode::UnsupportedVersion, "")),
+            ..1 => Some(GroupCoordinatorError::new(ErrorCode::UnsupportedVersion, "")),
             _ => request
                 .topology
                 .as_ref()
@@ -46,14 +46,14 @@ impl BrokerHandler for StreamsGroupHeartbeatRequest {
         });
         match found {
             Ok(missing) => broker.create_streams_topics(cx, &caller.header, missing),
-            Err(error) => cx.respond(caller.token, heartbeat_error_response(&GroupError::new(error, ""))),
+            Err(error) => cx.respond(caller.token, heartbeat_error_response(&GroupCoordinatorError::new(error, ""))),
         }
     }
 }
 
 /// Checks that do not depend on the group (`GroupCoordinatorService.throwIfStreamsGroupHeartbeatRequestIsInvalid`).
-fn validate_request(request: &StreamsGroupHeartbeatRequest) -> Result<(), GroupError> {
-    let invalid = |message: &str| Err(GroupError::new(ErrorCode::InvalidRequest, message));
+fn validate_request(request: &StreamsGroupHeartbeatRequest) -> Result<(), GroupCoordinatorError> {
+    let invalid = |message: &str| Err(GroupCoordinatorError::new(ErrorCode::InvalidRequest, message));
     let is_blank = |text: &Option<StrBytes>| text.as_ref().is_some_and(|text| text.trim().is_empty());
     let subtopologies = request.topology.iter().flat_map(|topology| &topology.subtopologies);
     let has_warmup_tasks = request.warmup_tasks.as_ref().is_some_and(|tasks| !tasks.is_empty());
@@ -104,7 +104,7 @@ fn validate_request(request: &StreamsGroupHeartbeatRequest) -> Result<(), GroupE
                     info.name.as_str(),
                     info.partitions
                 );
-                return Err(GroupError::new(ErrorCode::StreamsInvalidTopology, message));
+                return Err(GroupCoordinatorError::new(ErrorCode::StreamsInvalidTopology, message));
             }
         }
         // Static members, which there are not, leave for a while with it.

@@ -1,7 +1,7 @@
 //! SyncGroup (key 14, versions 0 to 5): the group's leader sends the assignments, and every member gets its own when
 //! they are committed.
 
-use crate::api::{GroupHandler, RequestContext};
+use crate::api::{GroupRequestHandler, RequestContext};
 use crate::coordinator::CoordinatorContext;
 use crate::group::GroupCoordinators;
 use crate::group::consumer::handlers::sync_error_response;
@@ -18,7 +18,7 @@ use std::sync::Arc;
 const PROTOCOLS_FROM: i16 = 5;
 
 /// Passes a member's SyncGroup to its group.
-impl GroupHandler for SyncGroupRequest {
+impl GroupRequestHandler for SyncGroupRequest {
     fn handle(
         groups: &mut GroupCoordinators,
         cx: &mut Ctx,

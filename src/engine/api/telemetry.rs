@@ -1,11 +1,11 @@
 //! GetTelemetrySubscriptions (key 71) and PushTelemetry (72), which `telemetry/` decides (KIP-714).
 
-use crate::api::{BrokerHandler, RequestContext};
+use crate::api::{BrokerWideRequestHandler, RequestContext};
 use crate::broker::Broker;
 use crate::io::Ctx;
 use kafka_protocol::messages::{GetTelemetrySubscriptionsRequest, PushTelemetryRequest, PushTelemetryResponse};
 
-impl BrokerHandler for GetTelemetrySubscriptionsRequest {
+impl BrokerWideRequestHandler for GetTelemetrySubscriptionsRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
         let max_bytes = broker.config.cluster.clients.telemetry_max_bytes;
         let response = broker.telemetry.handle_get_subscriptions(cx, &broker.image, max_bytes, &caller, &request);
@@ -13,7 +13,7 @@ impl BrokerHandler for GetTelemetrySubscriptionsRequest {
     }
 }
 
-impl BrokerHandler for PushTelemetryRequest {
+impl BrokerWideRequestHandler for PushTelemetryRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
         let max_bytes = broker.config.cluster.clients.telemetry_max_bytes;
         let error = broker.telemetry.handle_push(cx.now, &broker.image, max_bytes, &caller, &request);

@@ -1,7 +1,7 @@
 //! TxnOffsetCommit (key 28, versions 0 to 5): offsets of a group that become valid when the transaction commits. From
 //! version 5 on this request also adds the group's partition to the transaction (KIP-890).
 
-use crate::api::{BrokerHandler, RequestContext};
+use crate::api::{BrokerWideRequestHandler, RequestContext};
 use crate::broker::Broker;
 use crate::coordinator::CoordinatorContext;
 use crate::group::offsets::CommittingMember;
@@ -11,7 +11,7 @@ use crate::group::{self, GroupOperationResult, GroupWriteFollowUp};
 use crate::io::Ctx;
 use crate::mutant::Mutant;
 use crate::replica::verification::{TxnVerificationRequest, TxnVerificationResults, VerificationGuard, is_enabled};
-use crate::txn::verification::{DeferredTxnRequest, TxnWriteRequest};
+use crate::txn::verification::{DeferredTxnRequest, TransactionalClientWrite};
 use kafka_protocol::messages::txn_offset_commit_request::TxnOffsetCommitRequestPartition;
 use kafka_protocol::messages::txn_offset_commit_response::{
     TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
@@ -35,10 +35,12 @@ fn to_legacy_error(error: ErrorCode) -> ErrorCode {
     }
 }
 
-impl BrokerHandler for TxnOffsetCommitRequest {
+impl BrokerWideRequestHandler for TxnOffsetCommitRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
-        broker
-            .verify_and_execute(cx, DeferredTxnRequest { caller, request: TxnWriteRequest::TxnOffsetCommit(request) });
+        broker.verify_and_execute(
+            cx,
+            DeferredTxnRequest { caller, request: TransactionalClientWrite::TxnOffsetCommit(request) },
+        );
     }
 }
 

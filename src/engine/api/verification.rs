@@ -7,7 +7,7 @@ use crate::io::Ctx;
 use crate::replica::resolve_topic_id;
 use crate::replica::verification::{TxnVerificationRequest, TxnVerificationResults};
 use crate::rpc::RpcPurpose;
-use crate::txn::verification::{DeferredTxnRequest, PendingTxnVerification, TxnWriteRequest};
+use crate::txn::verification::{DeferredTxnRequest, PendingTxnVerification, TransactionalClientWrite};
 use crate::txn::{AddPartitionsRequester, coordinator_of};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::PartitionId;
@@ -29,10 +29,10 @@ impl Broker {
         }
         let version = deferred.caller.header.version;
         let verification = match &deferred.request {
-            TxnWriteRequest::Produce(request) => self.call_replica_manager(cx, |replicas, _, _, env| {
+            TransactionalClientWrite::Produce(request) => self.call_replica_manager(cx, |replicas, _, _, env| {
                 replicas.begin_produce_verification(env, version, request)
             }),
-            TxnWriteRequest::TxnOffsetCommit(request) => {
+            TransactionalClientWrite::TxnOffsetCommit(request) => {
                 txn_offset_commit::build_verification_request(self, cx, version, request)
             }
         };
@@ -49,8 +49,10 @@ impl Broker {
         verified: &TxnVerificationResults,
     ) {
         match request {
-            TxnWriteRequest::Produce(request) => produce::append_verified(self, cx, &caller, request, verified),
-            TxnWriteRequest::TxnOffsetCommit(request) => {
+            TransactionalClientWrite::Produce(request) => {
+                produce::append_verified(self, cx, &caller, request, verified)
+            }
+            TransactionalClientWrite::TxnOffsetCommit(request) => {
                 txn_offset_commit::commit_verified(self, cx, &caller, &request, verified);
             }
         }

@@ -2,7 +2,7 @@
 //! administrators who end a hanging transaction that no coordinator knows (KIP-664). The markers of both
 //! are written here; `txn/markers.rs` has the requests in progress and the invariant.
 
-use crate::api::{BrokerHandler, RequestContext};
+use crate::api::{BrokerWideRequestHandler, RequestContext};
 use crate::broker::Broker;
 use crate::group::OFFSETS_TOPIC;
 use crate::io::Ctx;
@@ -23,7 +23,7 @@ use kafkarium_protocol::newer_versions::MARKER_VERSION;
 use kafkarium_protocol::peer::{PeerResponse, TxnMarker, WriteTxnMarkersResponse};
 use std::sync::Arc;
 
-impl BrokerHandler for WriteTxnMarkersRequest {
+impl BrokerWideRequestHandler for WriteTxnMarkersRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, RequestContext { token, .. }: RequestContext, request: Self) {
         let topic = |topic: &WritableTxnMarkerTopic| {
             let name: Arc<str> = Arc::from(topic.name.as_str());

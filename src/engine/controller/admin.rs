@@ -3,7 +3,7 @@
 
 use crate::access::login::ANONYMOUS;
 use crate::api::{ControllerHandler, ToErrorResponse};
-use crate::controller::admin_context::AdminContext;
+use crate::controller::admin_context::ControllerRequestContext;
 use crate::controller::{alter_configs, brokers, elections, features, reassign, topics};
 use kafka_protocol::messages as m;
 use kafka_protocol::protocol::StrBytes;
@@ -13,7 +13,7 @@ use kafkarium_protocol::peer::ForwardRequest;
 
 /// The sender of a request, and the version.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct AdminRequester<'a> {
+pub(crate) struct AdminRequestOrigin<'a> {
     /// The version of request and response.
     pub version: i16,
     pub principal: &'a str,
@@ -22,11 +22,11 @@ pub(crate) struct AdminRequester<'a> {
     pub client_id: &'a str,
 }
 
-impl AdminRequester<'_> {
+impl AdminRequestOrigin<'_> {
     /// The sender of a forwarded request.
-    pub fn from_forward(forward: &ForwardRequest) -> AdminRequester<'_> {
+    pub fn from_forward(forward: &ForwardRequest) -> AdminRequestOrigin<'_> {
         let principal = forward.principal.as_deref();
-        AdminRequester {
+        AdminRequestOrigin {
             version: forward.header.version,
             principal: principal.unwrap_or(ANONYMOUS),
             user: principal.map_or("", |principal| principal.split_once(':').map_or(principal, |(_, name)| name)),
@@ -40,7 +40,7 @@ fn error_message(error: ErrorCode) -> Option<StrBytes> {
 }
 
 impl ControllerHandler for m::CreateTopicsRequest {
-    fn decide(&self, context: &mut AdminContext) -> Response {
+    fn decide(&self, context: &mut ControllerRequestContext) -> Response {
         Response::CreateTopics(topics::create_topics(context, self))
     }
 }
@@ -59,7 +59,7 @@ impl ToErrorResponse for m::CreateTopicsRequest {
 }
 
 impl ControllerHandler for m::DeleteTopicsRequest {
-    fn decide(&self, context: &mut AdminContext) -> Response {
+    fn decide(&self, context: &mut ControllerRequestContext) -> Response {
         Response::DeleteTopics(topics::delete_topics(context, self))
     }
 }
@@ -77,7 +77,7 @@ impl ToErrorResponse for m::DeleteTopicsRequest {
 }
 
 impl ControllerHandler for m::CreatePartitionsRequest {
-    fn decide(&self, context: &mut AdminContext) -> Response {
+    fn decide(&self, context: &mut ControllerRequestContext) -> Response {
         Response::CreatePartitions(topics::create_partitions(context, self))
     }
 }
@@ -96,7 +96,7 @@ impl ToErrorResponse for m::CreatePartitionsRequest {
 }
 
 impl ControllerHandler for m::AlterConfigsRequest {
-    fn decide(&self, context: &mut AdminContext) -> Response {
+    fn decide(&self, context: &mut ControllerRequestContext) -> Response {
         Response::AlterConfigs(alter_configs::alter_legacy(context.draft, self))
     }
 }
@@ -116,7 +116,7 @@ impl ToErrorResponse for m::AlterConfigsRequest {
 }
 
 impl ControllerHandler for m::IncrementalAlterConfigsRequest {
-    fn decide(&self, context: &mut AdminContext) -> Response {
+    fn decide(&self, context: &mut ControllerRequestContext) -> Response {
         Response::IncrementalAlterConfigs(alter_configs::alter_incremental(context.draft, self))
     }
 }
@@ -136,7 +136,7 @@ impl ToErrorResponse for m::IncrementalAlterConfigsRequest {
 }
 
 impl ControllerHandler for m::ElectLeadersRequest {
-    fn decide(&self, context: &mut AdminContext) -> Response {
+    fn decide(&self, context: &mut ControllerRequestContext) -> Response {
         Response::ElectLeaders(elections::elect_leaders(context.draft, context.version, self))
     }
 }
@@ -184,25 +184,25 @@ impl_top_level_error! {
 }
 
 impl ControllerHandler for m::AlterPartitionReassignmentsRequest {
-    fn decide(&self, context: &mut AdminContext) -> Response {
+    fn decide(&self, context: &mut ControllerRequestContext) -> Response {
         Response::AlterPartitionReassignments(reassign::alter_reassignments(context.draft, context.version, self))
     }
 }
 
 impl ControllerHandler for m::ListPartitionReassignmentsRequest {
-    fn decide(&self, context: &mut AdminContext) -> Response {
+    fn decide(&self, context: &mut ControllerRequestContext) -> Response {
         Response::ListPartitionReassignments(reassign::list_reassignments(context.draft.image, self))
     }
 }
 
 impl ControllerHandler for m::UnregisterBrokerRequest {
-    fn decide(&self, context: &mut AdminContext) -> Response {
+    fn decide(&self, context: &mut ControllerRequestContext) -> Response {
         Response::UnregisterBroker(brokers::unregister(context.sessions, context.draft, self))
     }
 }
 
 impl ControllerHandler for m::UpdateFeaturesRequest {
-    fn decide(&self, context: &mut AdminContext) -> Response {
+    fn decide(&self, context: &mut ControllerRequestContext) -> Response {
         Response::UpdateFeatures(features::update_features(context.draft, context.version, self))
     }
 }

@@ -1,7 +1,7 @@
 //! The values that a configuration may have: by type, range and words, as in [`super::config_table`]. Conditions between
 //! configurations are checked in [`super::configs`].
 
-use crate::access::acl::AccessConfig;
+use crate::access::acl::BrokerAuthConfig;
 use crate::access::principal_mapping;
 use crate::controller::config_def::ConfigValidator::{
     self, AnyOf, AtLeast, Between, Level, ListOf, MappingRules, OneOf, Principals, Ratio, Replicas,
@@ -82,7 +82,7 @@ impl ConfigDef {
             ConfigValidator::ShareReset if ShareOffsetReset::parse(value).is_none() => {
                 invalid("Must be earliest, latest, or by_duration: and a duration as ISO 8601 has it".to_owned())
             }
-            Principals => AccessConfig::parse_super_users(value).map(drop).or_else(invalid),
+            Principals => BrokerAuthConfig::parse_super_users(value).map(drop).or_else(invalid),
             MappingRules => principal_mapping::validate_rules(value).or_else(invalid),
             _ => Ok(()),
         }

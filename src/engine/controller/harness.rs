@@ -2,11 +2,13 @@
 
 use crate::api::ControllerHandler;
 use crate::config::{ClusterConfig, Timing};
-use crate::controller::admin::AdminRequester;
+use crate::controller::admin::AdminRequestOrigin;
 use crate::controller::damaged::OrphanLog;
 use crate::controller::image::{BrokerImage, MetadataDelta, MetadataImage};
 use crate::controller::record::{MetadataRecord, PartitionState, decode, encode};
-use crate::controller::{Controller, ControllerDecision, ControllerEnv, ControllerReply, ControllerRequest};
+use crate::controller::{
+    Controller, ControllerDecision, ControllerDecisionContext, ControllerReply, ControllerRequest,
+};
 use crate::prng::Prng;
 use crate::time::Instant;
 use kafka_protocol::messages::CreateTopicsRequest;
@@ -62,7 +64,7 @@ impl ControllerHarness {
     pub fn new(brokers: usize) -> ControllerHarness {
         let config = ClusterConfig::for_timing(Timing::Lab, "test", brokers);
         let (mut rng, now) = (Prng::new(7), Instant::from_millis(1));
-        let mut env = ControllerEnv {
+        let mut env = ControllerDecisionContext {
             now,
             wall_ms: 0,
             next_offset: 0,
@@ -97,9 +99,9 @@ impl ControllerHarness {
         harness
     }
 
-    fn decide(&mut self, decide: impl FnOnce(&mut Controller, &mut ControllerEnv) -> ControllerDecision) {
+    fn decide(&mut self, decide: impl FnOnce(&mut Controller, &mut ControllerDecisionContext) -> ControllerDecision) {
         let next_offset = self.end_offset();
-        let mut env = ControllerEnv {
+        let mut env = ControllerDecisionContext {
             now: self.now,
             wall_ms: i64::try_from(self.now.as_millis()).expect("a short time"),
             next_offset,
@@ -153,7 +155,7 @@ impl ControllerHarness {
         let principal = self.principal.clone();
         let user = principal.trim_start_matches("User:");
         let client_id = header.client_id.as_deref().unwrap_or_default();
-        let requester = AdminRequester { version: header.version, principal: &principal, user, client_id };
+        let requester = AdminRequestOrigin { version: header.version, principal: &principal, user, client_id };
         self.decide(|controller, env| controller.handle_admin_request(env, requester, request));
         match self.last_decision.reply.clone() {
             Some(ControllerReply::Client(response)) => response,

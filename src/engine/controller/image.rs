@@ -267,7 +267,7 @@ impl MetadataImage {
     ///
     /// # Errors
     /// If the bytes are no image that this release knows.
-    pub fn from_bytes(bytes: &[u8]) -> Result<MetadataImage, SnapshotDecodeError> {
+    pub fn from_bytes(bytes: &[u8]) -> Result<MetadataImage, MetadataSnapshotDecodeError> {
         Ok(serde_json::from_slice(bytes)?)
     }
 
@@ -305,7 +305,7 @@ impl MetadataImage {
 /// A snapshot that cannot be read: of a newer release, or damaged.
 #[derive(Debug, thiserror::Error)]
 #[error("unreadable metadata snapshot: {0}")]
-pub struct SnapshotDecodeError(#[from] serde_json::Error);
+pub struct MetadataSnapshotDecodeError(#[from] serde_json::Error);
 
 /// The keys whose values are not the same in both maps.
 fn differing_keys<K: Ord + Clone, V: PartialEq>(a: &BTreeMap<K, V>, b: &BTreeMap<K, V>) -> BTreeSet<K> {

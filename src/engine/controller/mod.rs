@@ -45,8 +45,8 @@ mod model_tests;
 
 use crate::api::ControllerHandler;
 use crate::config::ClusterConfig;
-use crate::controller::admin::AdminRequester;
-use crate::controller::admin_context::AdminContext;
+use crate::controller::admin::AdminRequestOrigin;
+use crate::controller::admin_context::ControllerRequestContext;
 pub(crate) use crate::controller::broker_request::ControllerRequest;
 use crate::controller::brokers::BrokerSessions;
 use crate::controller::decision_builder::{ControllerDecisionBuilder, IsrSweepCause, LeaderAndIsrSweep};
@@ -63,7 +63,7 @@ use kafkarium_protocol::peer::PeerResponse;
 use std::collections::VecDeque;
 
 /// What the controller can use when it decides.
-pub struct ControllerEnv<'a> {
+pub struct ControllerDecisionContext<'a> {
     /// Monotonic time.
     pub now: Instant,
     /// Wall time, in milliseconds.
@@ -132,7 +132,7 @@ pub struct Controller {
 impl Controller {
     /// Starts a controller with an image of the complete log. The first controller of a new cluster writes its features
     /// and initial configuration.
-    pub fn activate(image: MetadataImage, env: &mut ControllerEnv) -> (Controller, ControllerDecision) {
+    pub fn activate(image: MetadataImage, env: &mut ControllerDecisionContext) -> (Controller, ControllerDecision) {
         let no_sweeps = VecDeque::new();
         let mut draft = ControllerDecisionBuilder::new(&image, &no_sweeps, env.config, env.next_offset);
         if image.features.is_empty() {
@@ -173,7 +173,7 @@ impl Controller {
     /// Decides a broker's request.
     pub(crate) fn handle_broker_request(
         &mut self,
-        env: &mut ControllerEnv,
+        env: &mut ControllerDecisionContext,
         request: &ControllerRequest,
     ) -> ControllerDecision {
         let mut draft = ControllerDecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
@@ -204,7 +204,7 @@ impl Controller {
     /// Recreates the topics of logs that the metadata has lost.
     pub(crate) fn restore_topics(
         &mut self,
-        env: &mut ControllerEnv,
+        env: &mut ControllerDecisionContext,
         broker: BrokerId,
         orphans: &[damaged::OrphanLog],
     ) -> ControllerDecision {
@@ -217,8 +217,8 @@ impl Controller {
     /// Decides a client's admin request.
     pub(crate) fn handle_admin_request(
         &mut self,
-        env: &mut ControllerEnv,
-        requester: AdminRequester,
+        env: &mut ControllerDecisionContext,
+        requester: AdminRequestOrigin,
         request: &dyn ControllerHandler,
     ) -> ControllerDecision {
         let mut draft = ControllerDecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
@@ -230,9 +230,16 @@ impl Controller {
             windows,
             env.now,
         );
-        let AdminRequester { version, principal, .. } = requester;
-        let mut context =
-            AdminContext { draft: &mut draft, sessions, rng: env.rng, permits, version, principal, wall_ms };
+        let AdminRequestOrigin { version, principal, .. } = requester;
+        let mut context = ControllerRequestContext {
+            draft: &mut draft,
+            sessions,
+            rng: env.rng,
+            permits,
+            version,
+            principal,
+            wall_ms,
+        };
         let mut response = request.decide(&mut context);
         let throttle_ms = i32::try_from(context.permits.throttle_ms).unwrap_or(i32::MAX);
         if let Some(field) = response.throttle_ms().filter(|_| throttle_ms > 0) {
@@ -261,7 +268,7 @@ impl Controller {
 
     /// Decides what is due: continues a sweep, fences brokers with expired sessions, restores preferred leaders, elects unclean leaders where allowed, and
     /// removes expired tokens.
-    pub fn tick(&mut self, env: &mut ControllerEnv) -> ControllerDecision {
+    pub fn tick(&mut self, env: &mut ControllerDecisionContext) -> ControllerDecision {
         let is_sweep_due = self.next_sweep_at <= env.now;
         let sweep = if is_sweep_due { self.sweeps.pop_front() } else { None };
         let mut draft = ControllerDecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
@@ -317,7 +324,7 @@ impl Controller {
     }
 }
 
-fn next_balance_at(env: &ControllerEnv) -> Option<Instant> {
+fn next_balance_at(env: &ControllerDecisionContext) -> Option<Instant> {
     let is_on = env.config.auto_leader_rebalance_enable;
     is_on.then(|| env.now.plus_millis(env.config.leader_imbalance_check_interval_ms))
 }

@@ -5,7 +5,7 @@
 //! Deviation: an address has to be literal. Kafka resolves host names.
 
 use crate::api::{ControllerHandler, ToErrorResponse};
-use crate::controller::admin_context::AdminContext;
+use crate::controller::admin_context::ControllerRequestContext;
 use crate::controller::alter_configs::ApiError;
 use crate::controller::record::MetadataRecord;
 use crate::quota::image::QuotaImage;
@@ -28,7 +28,7 @@ impl ToErrorResponse for AlterClientQuotasRequest {
 }
 
 impl ControllerHandler for AlterClientQuotasRequest {
-    fn decide(&self, context: &mut AdminContext) -> Response {
+    fn decide(&self, context: &mut ControllerRequestContext) -> Response {
         let mut seen = BTreeSet::new();
         let mut records = Vec::new();
         let response = build_response(self.entries.iter().map(|entry| {

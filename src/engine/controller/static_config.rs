@@ -5,14 +5,14 @@
 //!
 //! Not here: values of a single broker (its id, address, rack), which the cluster assigns.
 
-use crate::access::acl::AccessConfig;
+use crate::access::acl::BrokerAuthConfig;
 use crate::access::delegation::DelegationSecretKey;
 use crate::config::{ClusterConfig, GroupMigrationPolicy};
 use crate::controller::config_def::{ConfigDef, ConfigScope, ConfigType};
 use crate::controller::config_ignored::IGNORED_CONFIGS;
 use crate::controller::config_table::{self, AUTHORIZER, BROKER_CONFIGS, RACK_SELECTOR};
 use crate::controller::secrets::HIDDEN_VALUE;
-use crate::group::consumer::assignor::Assignor;
+use crate::group::consumer::assignor::ServerSideAssignor;
 
 /// Why a setting was refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -56,7 +56,7 @@ const RESERVED_NAMES: &[&str] = &[
 ];
 
 /// A name that has a field of its own.
-struct NumberConfigField {
+struct NumericBrokerConfigAccessor {
     name: &'static str,
     get: fn(&ClusterConfig) -> i64,
     set: fn(&mut ClusterConfig, i64),
@@ -64,7 +64,7 @@ struct NumberConfigField {
 
 macro_rules! number_fields {
     ($($name:literal => $($field:ident).+;)*) => {
-        &[$(NumberConfigField {
+        &[$(NumericBrokerConfigAccessor {
             name: $name,
             get: |config| i64::try_from(config.$($field).+).unwrap_or(i64::MAX),
             // The table's range check comes first, so the value fits.
@@ -73,7 +73,7 @@ macro_rules! number_fields {
     };
 }
 
-static NUMBER_FIELDS: &[NumberConfigField] = number_fields! {
+static NUMBER_FIELDS: &[NumericBrokerConfigAccessor] = number_fields! {
     "broker.heartbeat.interval.ms" => broker_heartbeat_interval_ms;
     "broker.session.timeout.ms" => broker_session_timeout_ms;
     "connections.max.reauth.ms" => access.connections_max_reauth_ms;
@@ -158,8 +158,8 @@ static NUMBER_FIELDS: &[NumberConfigField] = number_fields! {
 };
 
 /// Fields that need a conversion: booleans, other units, or two fields for one name.
-static CONVERTED_FIELDS: &[NumberConfigField] = &[
-    NumberConfigField {
+static CONVERTED_FIELDS: &[NumericBrokerConfigAccessor] = &[
+    NumericBrokerConfigAccessor {
         name: "log.retention.check.interval.ms",
         get: |config| i64::try_from(config.retention_check_interval_ms).unwrap_or(i64::MAX),
         set: |config, value| {
@@ -169,27 +169,27 @@ static CONVERTED_FIELDS: &[NumberConfigField] = &[
             config.own_retention_check_interval_ms = interval_ms;
         },
     },
-    NumberConfigField {
+    NumericBrokerConfigAccessor {
         name: "log.cleaner.enable",
         get: |config| i64::from(config.cleaner_enabled),
         set: |config, value| config.cleaner_enabled = value == 1,
     },
-    NumberConfigField {
+    NumericBrokerConfigAccessor {
         name: "allow.everyone.if.no.acl.found",
         get: |config| i64::from(config.access.allow_everyone_if_no_acl_found),
         set: |config, value| config.access.allow_everyone_if_no_acl_found = value == 1,
     },
-    NumberConfigField {
+    NumericBrokerConfigAccessor {
         name: "auto.create.topics.enable",
         get: |config| i64::from(config.auto_create_topics_enable),
         set: |config, value| config.auto_create_topics_enable = value == 1,
     },
-    NumberConfigField {
+    NumericBrokerConfigAccessor {
         name: "auto.leader.rebalance.enable",
         get: |config| i64::from(config.auto_leader_rebalance_enable),
         set: |config, value| config.auto_leader_rebalance_enable = value == 1,
     },
-    NumberConfigField {
+    NumericBrokerConfigAccessor {
         name: "leader.imbalance.check.interval.seconds",
         get: |config| i64::try_from(config.leader_imbalance_check_interval_ms / 1_000).unwrap_or(i64::MAX),
         set: |config, value| {
@@ -200,62 +200,62 @@ static CONVERTED_FIELDS: &[NumberConfigField] = &[
 ];
 
 /// A name that has a field of its own with text as its value.
-struct TextConfigField {
+struct StringConfigAccessor {
     name: &'static str,
     get: fn(&ClusterConfig) -> String,
     set: fn(&mut ClusterConfig, &str),
 }
 
-static TEXT_FIELDS: &[TextConfigField] = &[
-    TextConfigField {
+static TEXT_FIELDS: &[StringConfigAccessor] = &[
+    StringConfigAccessor {
         name: "authorizer.class.name",
         get: |config| if config.has_authorizer { AUTHORIZER } else { "" }.to_owned(),
         set: |config, value| config.has_authorizer = !value.is_empty(),
     },
-    TextConfigField {
+    StringConfigAccessor {
         name: "delegation.token.secret.key",
         get: |config| if config.clients.tokens.key.is_some() { HIDDEN_VALUE } else { "" }.to_owned(),
         set: |config, value| config.clients.tokens.key = DelegationSecretKey::new(value),
     },
-    TextConfigField {
+    StringConfigAccessor {
         name: "group.consumer.assignors",
         get: |config| {
             config.group_consumer_assignors.iter().map(|assignor| assignor.name()).collect::<Vec<_>>().join(",")
         },
         set: |config, value| {
             config.group_consumer_assignors =
-                value.split(',').filter_map(|name| Assignor::from_name(name.trim())).collect();
+                value.split(',').filter_map(|name| ServerSideAssignor::from_name(name.trim())).collect();
         },
     },
-    TextConfigField {
+    StringConfigAccessor {
         name: "group.consumer.migration.policy",
         get: |config| config.group_consumer_migration_policy.name().to_owned(),
         set: |config, value| {
             config.group_consumer_migration_policy = GroupMigrationPolicy::from_name(value).unwrap_or_default();
         },
     },
-    TextConfigField {
+    StringConfigAccessor {
         name: "replica.selector.class",
         get: |config| if config.clients.selects_by_rack { RACK_SELECTOR } else { "" }.to_owned(),
         set: |config, value| config.clients.selects_by_rack = !value.is_empty(),
     },
-    TextConfigField {
+    StringConfigAccessor {
         name: "ssl.principal.mapping.rules",
         get: |config| config.ssl_principal_mapping_rules.clone(),
         set: |config, value| value.clone_into(&mut config.ssl_principal_mapping_rules),
     },
-    TextConfigField {
+    StringConfigAccessor {
         name: "super.users",
         get: |config| config.access.super_users.iter().map(String::as_str).collect::<Vec<_>>().join(";"),
-        set: |config, value| config.access.super_users = AccessConfig::parse_super_users(value).unwrap_or_default(),
+        set: |config, value| config.access.super_users = BrokerAuthConfig::parse_super_users(value).unwrap_or_default(),
     },
 ];
 
-fn find_text_field(name: &str) -> Option<&'static TextConfigField> {
+fn find_text_field(name: &str) -> Option<&'static StringConfigAccessor> {
     TEXT_FIELDS.iter().find(|field| field.name == name)
 }
 
-fn find_number_field(name: &str) -> Option<&'static NumberConfigField> {
+fn find_number_field(name: &str) -> Option<&'static NumericBrokerConfigAccessor> {
     NUMBER_FIELDS.iter().chain(CONVERTED_FIELDS).find(|field| field.name == name)
 }
 

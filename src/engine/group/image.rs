@@ -21,7 +21,7 @@ pub(super) fn metadata_hash(bytes: impl IntoIterator<Item = u8>) -> i64 {
 
 /// The state of one group.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct GroupImage {
+pub struct CoordinatorGroupImage {
     /// Its last generation; `None` if it has only committed offsets (Kafka's simple group).
     pub metadata: Option<ClassicGroupMetadata>,
     /// The state from its records if it is a consumer group (KIP-848), or was one before a migration.
@@ -34,7 +34,7 @@ pub struct GroupImage {
     pub offsets: CommittedOffsetMap,
 }
 
-impl GroupImage {
+impl CoordinatorGroupImage {
     pub fn offset(&self, topic: &str, partition: i32) -> Option<&CommittedOffset> {
         self.offsets.get(topic)?.get(&partition)
     }
@@ -84,18 +84,18 @@ pub enum GroupImageChange {
 /// The durable state of one partition of `__consumer_offsets`: its groups, and the offsets in open transactions.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct GroupShardImage {
-    groups: BTreeMap<Arc<str>, GroupImage>,
+    groups: BTreeMap<Arc<str>, CoordinatorGroupImage>,
     /// By producer.
     txn_offsets: BTreeMap<i64, BTreeMap<GroupOffsetKey, PendingTxnOffset>>,
 }
 
 impl GroupShardImage {
-    pub fn group(&self, group: &str) -> Option<&GroupImage> {
+    pub fn group(&self, group: &str) -> Option<&CoordinatorGroupImage> {
         self.groups.get(group)
     }
 
     /// All groups, by name.
-    pub fn groups(&self) -> impl Iterator<Item = (&Arc<str>, &GroupImage)> {
+    pub fn groups(&self) -> impl Iterator<Item = (&Arc<str>, &CoordinatorGroupImage)> {
         self.groups.iter()
     }
 
@@ -206,7 +206,7 @@ impl GroupShardImage {
     }
 
     fn remove_if_empty(&mut self, group: &str) {
-        let is_empty = |found: &GroupImage| {
+        let is_empty = |found: &CoordinatorGroupImage| {
             let is_classic = found.metadata.is_some() || !found.offsets.is_empty();
             !is_classic
                 && found.consumer.has_no_records()

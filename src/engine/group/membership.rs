@@ -7,7 +7,7 @@ use crate::group::record::GroupRecord;
 use crate::group::shard::GroupShard;
 use crate::group::{GroupOperationResult, GroupWriteFollowUp, ModernGroupKind};
 use crate::io::{Ctx, RequestToken};
-use crate::observe::GroupEvent;
+use crate::observe::GroupCoordinatorEvent;
 use std::sync::Arc;
 
 /// How long to wait before another attempt to remove a member whose tombstones could not be written, in milliseconds.
@@ -24,16 +24,20 @@ pub(super) struct GroupStabilityStatus {
 
 impl GroupStabilityStatus {
     /// The events for a change of epoch and state.
-    pub fn events_since(self, before: GroupStabilityStatus, id: &str, cause: &str) -> Vec<GroupEvent> {
+    pub fn events_since(self, before: GroupStabilityStatus, id: &str, cause: &str) -> Vec<GroupCoordinatorEvent> {
         let GroupStabilityStatus { epoch, is_stable, members } = self;
         let (mut events, group) = (Vec::new(), || id.to_owned());
         if epoch > before.epoch {
-            events.push(GroupEvent::Rebalancing { group: group(), generation: before.epoch, cause: cause.to_owned() });
+            events.push(GroupCoordinatorEvent::Rebalancing {
+                group: group(),
+                generation: before.epoch,
+                cause: cause.to_owned(),
+            });
         }
         if is_stable && (epoch != before.epoch || !before.is_stable) {
-            events.push(GroupEvent::Stable { group: group(), generation: epoch, members });
+            events.push(GroupCoordinatorEvent::Stable { group: group(), generation: epoch, members });
         } else if members == 0 && before.members > 0 {
-            events.push(GroupEvent::Empty { group: group(), generation: epoch });
+            events.push(GroupCoordinatorEvent::Empty { group: group(), generation: epoch });
         }
         events
     }

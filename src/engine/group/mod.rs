@@ -98,7 +98,7 @@ impl GroupCoordinators {
         context: &CoordinatorContext,
         kind: ModernGroupKind,
         id: &str,
-    ) -> Result<&image::GroupImage, (ErrorCode, Option<String>)> {
+    ) -> Result<&image::CoordinatorGroupImage, (ErrorCode, Option<String>)> {
         let shard = match self.shard_for_read(context, id) {
             _ if id.is_empty() => return Err((ErrorCode::InvalidGroupId, None)),
             found => found.map_err(|error| (error, None))?,

@@ -4,7 +4,7 @@
 use crate::controller::image::MetadataImage;
 use crate::group::classic::{CONSUMER_PROTOCOL_TYPE, ClassicGroup, ClassicGroupState};
 use crate::group::consumer::image::ConsumerGroupImage;
-use crate::group::image::GroupImage;
+use crate::group::image::CoordinatorGroupImage;
 use crate::group::record::{CommittedOffset, GroupRecord};
 use crate::group::streams::image::StreamsGroupImage;
 use kafkarium_protocol::error::ErrorCode;
@@ -118,7 +118,7 @@ pub fn offset_tombstone(group: &Arc<str>, topic: &Arc<str>, partition: i32) -> G
 }
 
 /// The tombstones of all state of a group.
-pub fn group_tombstones(group: &Arc<str>, image: Option<&GroupImage>) -> Vec<GroupRecord> {
+pub fn group_tombstones(group: &Arc<str>, image: Option<&CoordinatorGroupImage>) -> Vec<GroupRecord> {
     let offsets = image.into_iter().flat_map(|image| &image.offsets);
     let mut records: Vec<GroupRecord> = offsets
         .flat_map(|(topic, partitions)| partitions.keys().map(|partition| offset_tombstone(group, topic, *partition)))
@@ -200,7 +200,7 @@ pub(super) fn check_streams_commit(
 ///
 /// # Errors
 /// `UNKNOWN_MEMBER_ID`, `STALE_MEMBER_EPOCH`, `ILLEGAL_GENERATION` or `GROUP_ID_NOT_FOUND`.
-pub fn validate_fetch(group: &GroupImage, member: Option<&str>, epoch: i32) -> Result<(), ErrorCode> {
+pub fn validate_fetch(group: &CoordinatorGroupImage, member: Option<&str>, epoch: i32) -> Result<(), ErrorCode> {
     if group.share.exists() {
         return Err(ErrorCode::GroupIdNotFound);
     }
@@ -225,7 +225,7 @@ pub fn validate_fetch(group: &GroupImage, member: Option<&str>, epoch: i32) -> R
 /// commit, and the group itself when it has neither members nor offsets.
 pub fn expired_consumer_tombstones(
     group: &Arc<str>,
-    image: &GroupImage,
+    image: &CoordinatorGroupImage,
     wall_ms: i64,
     retention_ms: i64,
 ) -> Vec<GroupRecord> {
@@ -258,7 +258,7 @@ pub fn expired_consumer_tombstones(
 /// subscription too. A group with neither members nor offsets is removed.
 pub fn expired_classic_tombstones(
     group: &ClassicGroup,
-    image: Option<&GroupImage>,
+    image: Option<&CoordinatorGroupImage>,
     wall_ms: i64,
     retention_ms: i64,
 ) -> Vec<GroupRecord> {

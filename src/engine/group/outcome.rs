@@ -5,7 +5,7 @@ use crate::config::ClusterConfig;
 use crate::coordinator::DeferredResponse;
 use crate::group::record::GroupRecord;
 use crate::io::RequestToken;
-use crate::observe::GroupEvent;
+use crate::observe::GroupCoordinatorEvent;
 use crate::share::state_client::MultiShareStateOp;
 use crate::time::Instant;
 use crate::txn::markers::TxnMarkerId;
@@ -78,7 +78,7 @@ pub struct GroupOperationResult {
     /// Even without records, `follow_ups` wait for the commit of earlier writes, whose state their responses contain.
     pub waits_for_earlier: bool,
     /// The events to emit.
-    pub events: Vec<GroupEvent>,
+    pub events: Vec<GroupCoordinatorEvent>,
 }
 
 impl GroupOperationResult {

@@ -10,7 +10,7 @@ use crate::group::member::{JoinGroupParams, WaitingGroupRequest};
 use crate::group::outcome::{ClassicGroupEnv, GroupOperationResult, GroupWriteFollowUp};
 use crate::group::responses::{self, JoinGroupResult, join_error_response};
 use crate::io::RequestToken;
-use crate::observe::GroupEvent;
+use crate::observe::GroupCoordinatorEvent;
 use bytes::Bytes;
 use kafka_protocol::messages::JoinGroupResponse;
 use kafkarium_protocol::error::ErrorCode;
@@ -254,7 +254,7 @@ impl ClassicGroup {
         }
         self.transition_to(env, ClassicGroupState::PreparingRebalance);
         let (group, generation) = (self.id.to_string(), self.generation);
-        out.events.push(GroupEvent::Rebalancing { group, generation, cause: cause.clone() });
+        out.events.push(GroupCoordinatorEvent::Rebalancing { group, generation, cause: cause.clone() });
         self.record_rebalance(env, cause);
         if !is_first {
             self.complete_join_or_wait(env, out);
@@ -316,7 +316,7 @@ impl ClassicGroup {
             self.subscribed_topics = None;
             self.transition_to(env, ClassicGroupState::Empty);
             out.records.push(self.to_record(&BTreeMap::new()));
-            out.events.push(GroupEvent::Empty { group: self.id.to_string(), generation: self.generation });
+            out.events.push(GroupCoordinatorEvent::Empty { group: self.id.to_string(), generation: self.generation });
             return;
         }
         self.protocol = self.choose_protocol();

@@ -7,7 +7,7 @@ use crate::group::classic::{ClassicGroup, ClassicGroupState, ClassicGroupTimer};
 use crate::group::member::WaitingGroupRequest;
 use crate::group::outcome::{ClassicGroupEnv, GroupOperationResult, GroupWriteFollowUp};
 use crate::group::responses::{self, join_error_response};
-use crate::observe::GroupEvent;
+use crate::observe::GroupCoordinatorEvent;
 use crate::time::format_duration;
 use bytes::Bytes;
 use kafka_protocol::messages::SyncGroupResponse;
@@ -119,7 +119,7 @@ impl ClassicGroup {
                 }
                 self.transition_to(env, ClassicGroupState::Stable);
                 let members = self.members.len();
-                out.events.push(GroupEvent::Stable { group: self.id.to_string(), generation, members });
+                out.events.push(GroupCoordinatorEvent::Stable { group: self.id.to_string(), generation, members });
                 self.complete_syncs(env, ErrorCode::None, out);
             }
             Err(error) => {

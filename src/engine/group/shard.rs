@@ -28,9 +28,9 @@ use crate::group::{ModernGroupKind, OFFSETS_TOPIC, offsets, responses};
 use crate::io::Ctx;
 use crate::log::is_commit_marker;
 use crate::mutant::Mutant;
-use crate::observe::{EventKind, GroupEvent};
+use crate::observe::{EventKind, GroupCoordinatorEvent};
 use crate::share::settings::share_group_config;
-use crate::share::state_client::{MultiShareStateOp, MultiShareStateOpKind};
+use crate::share::state_client::{MultiShareStateOp, ShareStateOperationPurpose};
 use crate::time::Instant;
 use crate::txn::markers::TxnMarkerId;
 use crate::txn::metadata::NO_PRODUCER;
@@ -404,7 +404,8 @@ impl GroupShard {
         if self.shares.contains_key(id) {
             return match self.check_share_group_empty(id) {
                 Ok(()) => {
-                    let kind = MultiShareStateOpKind::DeleteGroup { group: Arc::clone(id), index: (request, index) };
+                    let kind =
+                        ShareStateOperationPurpose::DeleteGroup { group: Arc::clone(id), index: (request, index) };
                     self.delete_share_states(cx, context, id, |_| true, kind);
                 }
                 Err(error) => self.deletion_results.push((request, index, error)),
@@ -427,7 +428,7 @@ impl GroupShard {
         let outcome = GroupOperationResult {
             records: self.txn_offset_tombstones(id).chain(offsets::group_tombstones(id, image)).collect(),
             follow_ups: vec![GroupWriteFollowUp::GroupDeleted { request, index }],
-            events: vec![GroupEvent::Deleted { group: id.to_string() }],
+            events: vec![GroupCoordinatorEvent::Deleted { group: id.to_string() }],
             ..GroupOperationResult::default()
         };
         self.apply_outcome(cx, context, outcome);
@@ -589,7 +590,7 @@ impl CoordinatorShard for GroupShard {
         let all: Vec<Arc<str>> = all.cloned().collect();
         all.iter().for_each(|id| self.reschedule(id));
         let groups = all.len();
-        cx.emit(EventKind::Group(GroupEvent::CoordinatorLoaded { partition: self.id(), groups }));
+        cx.emit(EventKind::Group(GroupCoordinatorEvent::CoordinatorLoaded { partition: self.id(), groups }));
         // Topics may have been deleted while no coordinator was active.
         self.remove_deleted_topic_offsets(cx, context, &BTreeSet::new());
     }
@@ -668,7 +669,7 @@ impl CoordinatorShard for GroupShard {
         for (token, response) in out.responses {
             cx.respond(token, response);
         }
-        cx.emit(EventKind::Group(GroupEvent::CoordinatorUnloaded { partition: id }));
+        cx.emit(EventKind::Group(GroupCoordinatorEvent::CoordinatorUnloaded { partition: id }));
         shared.finish_deletions(cx, self.deletion_results);
         shared.marker_results.extend(self.marker_results);
         shared.share_operations.extend(self.share_operations);

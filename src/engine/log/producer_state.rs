@@ -84,7 +84,7 @@ impl ProducerStateEntry {
 
 /// A producer in the response to DescribeProducers (KIP-664).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ProducerSummary {
+pub struct DescribedProducerState {
     pub producer_id: i64,
     pub producer_epoch: i16,
     /// The sequence number of its last record, or −1.
@@ -97,7 +97,7 @@ pub struct ProducerSummary {
     pub transaction_start_offset: i64,
 }
 
-impl ProducerSummary {
+impl DescribedProducerState {
     /// The first offset of its open transaction, if it has one.
     pub fn open_transaction_offset(&self) -> Option<i64> {
         (self.transaction_start_offset >= 0).then_some(self.transaction_start_offset)
@@ -149,7 +149,7 @@ pub fn is_commit_marker(batch: &Batch) -> Option<bool> {
 
 /// A marker of which only the header was applied; [`ProducerStateManager::resolve_marker`] adds its content.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct TxnMarkerHeader {
+pub(super) struct UnresolvedTxnMarker {
     pub(super) offset: i64,
     producer_id: i64,
     /// First offset of the transaction, and the last stable offset after it; `None` if none was open.
@@ -258,7 +258,7 @@ impl ProducerStateManager {
     }
 
     /// Adds an appended batch. A marker has to be resolved afterwards.
-    pub(super) fn apply_header(&mut self, header: &BatchHeader) -> Option<TxnMarkerHeader> {
+    pub(super) fn apply_header(&mut self, header: &BatchHeader) -> Option<UnresolvedTxnMarker> {
         if !header.has_producer() {
             return None;
         }
@@ -274,7 +274,7 @@ impl ProducerStateManager {
             let offset = header.last_offset();
             let first = producer.transaction_first_offset.take();
             let transaction = first.map(|first| (first, self.transactions.end_transaction(id, first, offset)));
-            return Some(TxnMarkerHeader { offset, producer_id: id, transaction });
+            return Some(UnresolvedTxnMarker { offset, producer_id: id, transaction });
         }
         if producer.batches.len() == BATCHES_TO_RETAIN {
             producer.batches.remove(0);
@@ -295,7 +295,7 @@ impl ProducerStateManager {
     }
 
     /// Adds the content of an applied marker. In the order of offsets.
-    pub(super) fn resolve_marker(&mut self, unresolved: TxnMarkerHeader, marker: EndTxnMarker) {
+    pub(super) fn resolve_marker(&mut self, unresolved: UnresolvedTxnMarker, marker: EndTxnMarker) {
         if let Some(producer) = self.producers.get_mut(&unresolved.producer_id) {
             producer.coordinator_epoch = producer.coordinator_epoch.max(marker.coordinator_epoch);
         }
@@ -312,8 +312,8 @@ impl ProducerStateManager {
     }
 
     /// All producers, in order of id.
-    pub(super) fn summaries(&self) -> impl Iterator<Item = ProducerSummary> + '_ {
-        self.producers.iter().map(|(&producer_id, producer)| ProducerSummary {
+    pub(super) fn summaries(&self) -> impl Iterator<Item = DescribedProducerState> + '_ {
+        self.producers.iter().map(|(&producer_id, producer)| DescribedProducerState {
             producer_id,
             producer_epoch: producer.epoch,
             last_sequence: producer.last_sequence(),

@@ -52,7 +52,7 @@ use crate::quorum::report::{RecentMetadataRecords, RecentVotes};
 use crate::quorum::resigned::ResignedState;
 use crate::quorum::unattached::UnattachedState;
 use crate::quorum::voters::{ReplicaKey, VoterSetHistory};
-use crate::rpc::{RpcPurpose, RpcResult, RpcTracker};
+use crate::rpc::{PeerRequestResult, RpcPurpose, RpcTracker};
 use crate::time::Instant;
 use bytes::Bytes;
 use kafkarium_protocol::error::ErrorCode;
@@ -267,7 +267,7 @@ impl Quorum {
     }
 
     /// Handles the result of a request with [`RpcPurpose::Quorum`].
-    pub fn on_rpc_result(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, result: RpcResult) {
+    pub fn on_rpc_result(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, result: PeerRequestResult) {
         let id = result.request.id;
         let Some((_, sent)) = self.in_flight.remove(&id) else { return };
         let from = result.request.to;

@@ -23,7 +23,7 @@ use crate::mutant::Mutant;
 use crate::observe::EventKind;
 use crate::quorum::Quorum;
 use crate::quorum::recovery::UnreadableQuorumData;
-use crate::quorum::request::VoterPosition;
+use crate::quorum::request::VoterEpochAndLogEnd;
 use crate::time::Instant;
 use kafkarium_protocol::ids::{BrokerId, LogId, PartitionId};
 use kafkarium_protocol::peer::VoteRequest;
@@ -44,7 +44,7 @@ pub(super) struct RecoveringVoter {
     /// It votes and can be a candidate although it may lack records: no other voter has more.
     votes_despite_loss: bool,
     /// What the other voters have reported since the start: the epoch of the first report, the position of the last.
-    reported: BTreeMap<BrokerId, VoterPosition>,
+    reported: BTreeMap<BrokerId, VoterEpochAndLogEnd>,
     leaderless_since: Instant,
     /// The leader's epoch, and the end of its log at the first fetch.
     first_fetch: Option<(i32, i64)>,
@@ -149,7 +149,7 @@ impl Quorum {
     }
 
     /// Another voter reports its position. One that just returned may be intact: the wait for a leader restarts.
-    pub(super) fn record_voter_position(&mut self, from: BrokerId, reported: VoterPosition, now: Instant) {
+    pub(super) fn record_voter_position(&mut self, from: BrokerId, reported: VoterEpochAndLogEnd, now: Instant) {
         let Some(recovering) = &mut self.recovering else { return };
         match recovering.reported.get_mut(&from) {
             Some(before) => before.position = reported.position,
@@ -161,12 +161,12 @@ impl Quorum {
     }
 
     /// The highest epoch and position of all other voters; `None` until each has reported its own.
-    fn max_reported_position(&self) -> Option<VoterPosition> {
+    fn max_reported_position(&self) -> Option<VoterEpochAndLogEnd> {
         let recovering = self.recovering.as_ref()?;
         let others = self.voters.current().keys().filter(|id| **id != self.me);
-        others.into_iter().try_fold(VoterPosition::default(), |most, id| {
+        others.into_iter().try_fold(VoterEpochAndLogEnd::default(), |most, id| {
             let one = recovering.reported.get(id)?;
-            Some(VoterPosition { epoch: most.epoch.max(one.epoch), position: most.position.max(one.position) })
+            Some(VoterEpochAndLogEnd { epoch: most.epoch.max(one.epoch), position: most.position.max(one.position) })
         })
     }
 

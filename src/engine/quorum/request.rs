@@ -21,7 +21,7 @@ pub enum QuorumRequest {
 
 /// A member's epoch and log position.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct VoterPosition {
+pub(super) struct VoterEpochAndLogEnd {
     pub(super) epoch: i32,
     /// The epoch of the last record in its log, and the log end offset. The log with the larger position has all committed records of the other.
     pub(super) position: (i32, i64),
@@ -29,15 +29,15 @@ pub(super) struct VoterPosition {
 
 impl QuorumRequest {
     /// The sender's epoch and position, if the request has them.
-    pub(super) fn sender_position(&self) -> Option<VoterPosition> {
+    pub(super) fn sender_position(&self) -> Option<VoterEpochAndLogEnd> {
         match self {
             QuorumRequest::Vote(request) => {
                 let position = (request.last_epoch, request.last_epoch_end_offset);
-                Some(VoterPosition { epoch: request.epoch, position })
+                Some(VoterEpochAndLogEnd { epoch: request.epoch, position })
             }
             QuorumRequest::Fetch(request) => {
                 let position = (request.last_fetched_epoch, request.fetch_offset);
-                Some(VoterPosition { epoch: request.epoch, position })
+                Some(VoterEpochAndLogEnd { epoch: request.epoch, position })
             }
             QuorumRequest::BeginEpoch(_) | QuorumRequest::EndEpoch(_) | QuorumRequest::FetchSnapshot(_) => None,
         }

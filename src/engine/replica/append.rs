@@ -21,7 +21,7 @@ const ZSTD_MIN_VERSION: i16 = 7;
 
 /// The fields of a Produce request for all its partitions.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct ProduceParams {
+pub(crate) struct ProduceRequestFields {
     /// −1 for all in-sync replicas, 1 for the leader, 0 for no response.
     pub acks: i16,
     /// The version of the request.
@@ -32,7 +32,7 @@ pub(crate) struct ProduceParams {
 
 /// A client's batch that was appended, now or before.
 #[derive(Debug)]
-pub(crate) struct ProducedBatchInfo {
+pub(crate) struct ProduceAppendResult {
     pub first_offset: i64,
     pub next_offset: i64,
     /// −1 if the topic keeps the producers' timestamps.
@@ -44,7 +44,7 @@ pub(crate) struct ProducedBatchInfo {
 
 /// Why a client's batch was not appended.
 #[derive(Debug)]
-pub(crate) struct ProduceError {
+pub(crate) struct ProduceAppendError {
     pub code: ErrorCode,
     pub message: Option<String>,
     /// The records at fault, if the log names them.
@@ -53,41 +53,41 @@ pub(crate) struct ProduceError {
     pub log_start: i64,
 }
 
-impl ProduceError {
+impl ProduceAppendError {
     /// An error with only a code.
-    pub fn from_code(code: ErrorCode) -> ProduceError {
-        ProduceError { code, message: None, record_errors: Vec::new(), log_start: -1 }
+    pub fn from_code(code: ErrorCode) -> ProduceAppendError {
+        ProduceAppendError { code, message: None, record_errors: Vec::new(), log_start: -1 }
     }
 
     /// The error of a log, with the log start offset, except for batches that it does not analyse
     /// (`ReplicaManager.appendToLocalLog`).
-    fn from_log_error(error: impl Into<ProduceError>, log_start: i64) -> ProduceError {
+    fn from_log_error(error: impl Into<ProduceAppendError>, log_start: i64) -> ProduceAppendError {
         let produce_error = error.into();
         match produce_error.code {
             ErrorCode::MessageTooLarge | ErrorCode::CorruptMessage | ErrorCode::NotLeaderOrFollower => produce_error,
-            _ => ProduceError { log_start, ..produce_error },
+            _ => ProduceAppendError { log_start, ..produce_error },
         }
     }
 }
 
-impl From<ErrorCode> for ProduceError {
-    fn from(code: ErrorCode) -> ProduceError {
-        ProduceError::from_code(code)
+impl From<ErrorCode> for ProduceAppendError {
+    fn from(code: ErrorCode) -> ProduceAppendError {
+        ProduceAppendError::from_code(code)
     }
 }
 
-impl From<BatchError> for ProduceError {
-    fn from(error: BatchError) -> ProduceError {
-        ProduceError { message: Some(error.to_string()), ..ProduceError::from_code(error.code()) }
+impl From<BatchError> for ProduceAppendError {
+    fn from(error: BatchError) -> ProduceAppendError {
+        ProduceAppendError { message: Some(error.to_string()), ..ProduceAppendError::from_code(error.code()) }
     }
 }
 
-impl From<AppendError> for ProduceError {
-    fn from(error: AppendError) -> ProduceError {
-        ProduceError {
+impl From<AppendError> for ProduceAppendError {
+    fn from(error: AppendError) -> ProduceAppendError {
+        ProduceAppendError {
             message: Some(error.message),
             record_errors: error.record_errors,
-            ..ProduceError::from_code(error.code)
+            ..ProduceAppendError::from_code(error.code)
         }
     }
 }
@@ -103,30 +103,33 @@ impl ReplicaManager {
         env: &ReplicaEnv,
         id: PartitionId,
         records: Option<&Bytes>,
-        params: ProduceParams,
+        params: ProduceRequestFields,
         verification: Result<Option<VerificationGuard>, ErrorCode>,
-    ) -> Result<ProducedBatchInfo, ProduceError> {
+    ) -> Result<ProduceAppendResult, ProduceAppendError> {
         let guard =
             verification.map_err(|error| self.on_verification_failed(cx, id, records, error, params.version))?;
         if !(-1..=1).contains(&params.acks) {
-            return Err(ProduceError::from_code(ErrorCode::InvalidRequiredAcks));
+            return Err(ProduceAppendError::from_code(ErrorCode::InvalidRequiredAcks));
         }
         if let Err(code) = self.check_leader_and_isr(cx, env, id, params.acks) {
             self.track_rejected_batch(cx, id, records, code);
-            return Err(ProduceError::from_code(code));
+            return Err(ProduceAppendError::from_code(code));
         }
         let replica = self.replica_mut(id).expect("just found");
         if replica.is_internal {
             let message = Some(format!("Cannot append to internal topic {}", replica.topic));
-            return Err(ProduceError { message, ..ProduceError::from_code(ErrorCode::InvalidTopicException) });
+            return Err(ProduceAppendError {
+                message,
+                ..ProduceAppendError::from_code(ErrorCode::InvalidTopicException)
+            });
         }
         let batch = parse_batch(records, params.version)?;
         let header = batch.header;
         if header.is_transactional() && !params.has_transactional_id {
-            return Err(ProduceError::from_code(ErrorCode::TransactionalIdAuthorizationFailed));
+            return Err(ProduceAppendError::from_code(ErrorCode::TransactionalIdAuthorizationFailed));
         }
         if let Some(code) = self.rejected.earlier_error(cx.now, id, &header) {
-            return Err(ProduceError::from_code(code));
+            return Err(ProduceAppendError::from_code(code));
         }
         let written = self.append_to_leader_log(cx, env, id, batch, guard)?;
         self.rejected.on_accepted(id, &header);
@@ -141,18 +144,20 @@ impl ReplicaManager {
         id: PartitionId,
         batch: Batch,
         guard: Option<VerificationGuard>,
-    ) -> Result<ProducedBatchInfo, ProduceError> {
+    ) -> Result<ProduceAppendResult, ProduceAppendError> {
         let (header, size) = (batch.header, batch.size());
         let replica = self.replica_mut(id).expect("just found");
         let log_start = replica.log.start_offset();
         let is_in_transaction = header.is_transactional() && header.has_producer();
         if is_in_transaction && verification::is_enabled(env) {
-            replica.check_verified(&header, guard).map_err(|code| ProduceError::from_log_error(code, log_start))?;
+            replica
+                .check_verified(&header, guard)
+                .map_err(|code| ProduceAppendError::from_log_error(code, log_start))?;
         }
         let old_end = replica.log.end_offset();
         let epoch = replica.leader_epoch;
         let appended = replica.log.append_as_leader(cx, vec![batch], epoch, &replica.config, true);
-        let appended = appended.map_err(|error| ProduceError::from_log_error(error, log_start))?;
+        let appended = appended.map_err(|error| ProduceAppendError::from_log_error(error, log_start))?;
         if is_in_transaction {
             replica.end_verification(header.producer_id);
         }
@@ -160,7 +165,7 @@ impl ReplicaManager {
             self.count_records_in(size, header.record_count);
             self.on_leader_appended(cx, env, id, old_end);
         }
-        Ok(ProducedBatchInfo {
+        Ok(ProduceAppendResult {
             first_offset: appended.first_offset,
             next_offset: appended.last_offset + 1,
             log_append_time_ms: appended.log_append_time_ms.unwrap_or(-1),
@@ -203,12 +208,12 @@ impl ReplicaManager {
         records: Option<&Bytes>,
         error: ErrorCode,
         version: i16,
-    ) -> ProduceError {
+    ) -> ProduceAppendError {
         let code = to_produce_error(error, version);
         if matches!(code, ErrorCode::NotEnoughReplicas | ErrorCode::ConcurrentTransactions) {
             self.track_rejected_batch(cx, id, records, code);
         }
-        ProduceError::from_code(code)
+        ProduceAppendError::from_code(code)
     }
 
     /// Whether this broker leads and, for acks=all, enough replicas are in sync.
@@ -244,10 +249,10 @@ impl ReplicaManager {
 }
 
 /// The batch for a partition, as far as the version of the request allows it (`ProduceRequest.validateRecords`).
-fn parse_batch(records: Option<&Bytes>, version: i16) -> Result<Batch, ProduceError> {
+fn parse_batch(records: Option<&Bytes>, version: i16) -> Result<Batch, ProduceAppendError> {
     let batch = Batch::parse_single(records.ok_or(ErrorCode::InvalidRecord)?)?;
     match batch.header.compression_number() == ZSTD && version < ZSTD_MIN_VERSION {
-        true => Err(ProduceError::from_code(ErrorCode::UnsupportedCompressionType)),
+        true => Err(ProduceAppendError::from_code(ErrorCode::UnsupportedCompressionType)),
         false => Ok(batch),
     }
 }

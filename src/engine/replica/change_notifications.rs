@@ -3,7 +3,7 @@
 
 use super::{ReplicaEnv, ReplicaManager};
 use crate::io::Ctx;
-use crate::replica::session::PartitionWatcher;
+use crate::replica::session::PartitionChangeSubscriber;
 use crate::rpc::RpcTracker;
 use kafkarium_protocol::ids::PartitionId;
 use std::collections::BTreeSet;
@@ -30,9 +30,9 @@ impl ReplicaManager {
     pub(crate) fn set_watched_by_shares(&mut self, id: PartitionId, is_read: bool) {
         let Some(replica) = self.partitions.get_mut(&id) else { return };
         if is_read {
-            replica.readers.insert(PartitionWatcher::Shares);
+            replica.readers.insert(PartitionChangeSubscriber::Shares);
         } else {
-            replica.readers.remove(&PartitionWatcher::Shares);
+            replica.readers.remove(&PartitionChangeSubscriber::Shares);
         }
     }
 

@@ -22,7 +22,7 @@ use super::{ReplicaEnv, ReplicaManager};
 use crate::io::Ctx;
 use crate::mutant::Mutant;
 use crate::observe::TruncationReason;
-use crate::rpc::{RpcPurpose, RpcResult, RpcTracker};
+use crate::rpc::{PeerRequestResult, RpcPurpose, RpcTracker};
 use crate::time::Instant;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, EpochEnd, PartitionId};
@@ -211,7 +211,7 @@ impl ReplicaManager {
     }
 
     /// The response to a fetch, or its failure.
-    pub(super) fn handle_fetch_result(&mut self, cx: &mut Ctx, env: &ReplicaEnv, result: RpcResult) {
+    pub(super) fn handle_fetch_result(&mut self, cx: &mut Ctx, env: &ReplicaEnv, result: PeerRequestResult) {
         let leader = result.request.to;
         let Some(fetcher) = self.fetchers.get_mut(&leader) else { return };
         let Some(at) = fetcher.in_flight.iter().position(|(id, _)| *id == result.request.id) else { return };

@@ -10,7 +10,7 @@ use super::timers::ReplicaTimer;
 use super::{ReplicaEnv, ReplicaManager};
 use crate::io::Ctx;
 use crate::mutant::Mutant;
-use crate::rpc::{RpcPurpose, RpcResult, RpcTracker};
+use crate::rpc::{PeerRequestResult, RpcPurpose, RpcTracker};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_protocol::peer::{
@@ -93,7 +93,7 @@ impl ReplicaManager {
         cx: &mut Ctx,
         rpc: &mut RpcTracker,
         env: &ReplicaEnv,
-        result: RpcResult,
+        result: PeerRequestResult,
     ) {
         self.begin_step(cx, env);
         if self.isr_changes.in_flight == InFlightAlterPartition::Remote(result.request.id) {

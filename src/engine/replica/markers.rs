@@ -1,10 +1,10 @@
 //! Transaction markers that a partition leader writes: they are appended like a coordinator's records, and acknowledged
 //! when the high watermark has passed them.
 
-use super::purgatory::{ParkedPartition, ParkedResponse, PurgatoryCondition};
+use super::purgatory::{DelayedOperationResponse, ParkedRequestPartition, PurgatoryCondition};
 use super::{ReplicaEnv, ReplicaManager, RequiredReplicaRole};
 use crate::io::Ctx;
-use crate::log::ProducerSummary;
+use crate::log::DescribedProducerState;
 use crate::mutant::Mutant;
 use crate::rpc::RpcTracker;
 use crate::txn::markers::{TxnMarkerId, marker_batch};
@@ -33,7 +33,7 @@ impl ReplicaManager {
             self.marker_results.push((target, ErrorCode::None));
             return Ok(());
         }
-        let wait = ParkedPartition {
+        let wait = ParkedRequestPartition {
             at: (0, 0),
             partition: id,
             offset,
@@ -45,7 +45,7 @@ impl ReplicaManager {
             cx,
             None,
             Some(deadline),
-            ParkedResponse::Marker { target, error: ErrorCode::None },
+            DelayedOperationResponse::Marker { target, error: ErrorCode::None },
             vec![wait],
         );
         self.complete_replicated_waits(cx, env, id);
@@ -70,7 +70,7 @@ impl ReplicaManager {
         // end a later one (KIP-890). Without an open transaction it is a repetition (KAFKA-19999).
         let is_late = marker.transaction_version >= EPOCH_BUMP_VERSION
             && replica.log.has_open_transaction(marker.producer_id, marker.producer_epoch);
-        let is_known = |known: ProducerSummary| {
+        let is_known = |known: DescribedProducerState| {
             known.producer_id == marker.producer_id && known.producer_epoch >= marker.producer_epoch
         };
         if is_late || (cx.has_mutant(Mutant::MarkerRepetitionRefused) && replica.log.producers().any(is_known)) {

@@ -31,7 +31,7 @@ type TopicConfigCache = BTreeMap<TopicId, (Arc<str>, Arc<TopicConfig>)>;
 /// Partitions whose replicas have not applied all metadata. Usually the step that receives it applies it all. After a start, or the loss of another broker,
 /// there are thousands, and other work must not wait.
 #[derive(Debug, Clone, Default)]
-pub(super) struct ReplicaUpdateBacklog {
+pub(super) struct ReplicaMetadataBacklog {
     /// The next ones, and whether to check the settings of their topic too.
     queue: BTreeMap<PartitionId, bool>,
     /// Those that came after them.
@@ -44,7 +44,7 @@ pub(super) struct ReplicaUpdateBacklog {
     is_scheduled: bool,
 }
 
-impl ReplicaUpdateBacklog {
+impl ReplicaMetadataBacklog {
     fn add(&mut self, id: PartitionId, with_settings: bool) {
         *self.next_queue.entry(id).or_default() |= with_settings;
     }

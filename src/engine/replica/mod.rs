@@ -43,7 +43,7 @@ use crate::data_loss::StoreDataLoss;
 use crate::io::{Ctx, LogReadError, StoreLogSummary, Wake};
 use crate::log::PartitionLog;
 use crate::observe::EventKind;
-use crate::rpc::{RpcResult, RpcTracker};
+use crate::rpc::{PeerRequestResult, RpcTracker};
 use crate::time::Instant;
 use crate::txn::markers::TxnMarkerId;
 use kafka_protocol::messages::TopicName;
@@ -79,11 +79,11 @@ pub struct ReplicaEnv<'a> {
 /// All replicas on a broker, with their fetchers, fetch sessions and waiting requests (Kafka's `ReplicaManager`).
 #[derive(Debug, Clone, Default)]
 pub struct ReplicaManager {
-    partitions: replica_map::ReplicaMap,
+    partitions: replica_map::ReplicasByPartition,
     dirs: log_dirs::LogDirAllocator,
     /// The replicas that move to another log directory.
     pub(crate) moves: moves::LogDirMoves,
-    backlog: metadata::ReplicaUpdateBacklog,
+    backlog: metadata::ReplicaMetadataBacklog,
     /// The applied metadata has this broker's latest registration.
     is_metadata_current: bool,
     controller: Option<BrokerId>,
@@ -97,9 +97,9 @@ pub struct ReplicaManager {
     follower_sessions: BTreeMap<BrokerId, follower_sessions::FollowerFetchSession>,
     touched_followers: BTreeSet<BrokerId>,
     throttle: throttle::ReplicationThrottle,
-    client_fetches: session::ClientFetchManager,
+    client_fetches: session::ClientFetchSessionManager,
     purgatory: purgatory::Purgatory,
-    rejected: rejected_batches::RejectedBatchCache,
+    rejected: rejected_batches::RetriableBatchRejections,
     /// Replicas that have lost records.
     pub(crate) damages: damaged::DamagedReplicaTracker,
     isr_changes: isr::AlterPartitionManager,
@@ -162,7 +162,7 @@ impl ReplicaManager {
     }
 
     /// A leader's response to a fetch, or its failure.
-    pub fn on_fetch_result(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaEnv, result: RpcResult) {
+    pub fn on_fetch_result(&mut self, cx: &mut Ctx, rpc: &mut RpcTracker, env: &ReplicaEnv, result: PeerRequestResult) {
         self.begin_step(cx, env);
         self.handle_fetch_result(cx, env, result);
         self.finish_step(cx, rpc, env);

@@ -5,7 +5,7 @@
 //! followers.
 
 use super::leader::PartitionLeaderState;
-use super::session::PartitionWatcher;
+use super::session::PartitionChangeSubscriber;
 use crate::config::TopicConfig;
 use crate::log::{CleaningPriority, PartitionLog};
 use kafkarium_protocol::error::ErrorCode;
@@ -91,7 +91,7 @@ pub(crate) struct Replica {
     /// Records below are on every in-sync replica.
     pub high_watermark: i64,
     /// Consumers' fetches that are notified of changes here.
-    pub readers: BTreeSet<PartitionWatcher>,
+    pub readers: BTreeSet<PartitionChangeSubscriber>,
     /// Transactions that are about to begin here.
     pub guards: VerificationGuards,
     /// When its log is checked again.

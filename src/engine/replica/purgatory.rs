@@ -22,7 +22,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The response to a parked request, filled in as its partitions are done.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) enum ParkedResponse {
+pub(crate) enum DelayedOperationResponse {
     Produce(ProduceResponse),
     DeleteRecords(DeleteRecordsResponse),
     /// A marker of a transaction, which no client waits for.
@@ -45,7 +45,7 @@ pub(crate) enum PurgatoryCondition {
 
 /// One partition of a parked request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct ParkedPartition {
+pub(crate) struct ParkedRequestPartition {
     /// Its topic index and partition index in the response.
     pub at: (usize, usize),
     pub partition: PartitionId,
@@ -61,8 +61,8 @@ pub(crate) struct ParkedRequest {
     /// The client's request; `None` for a marker.
     client: Option<(RequestToken, ConnectionId)>,
     deadline: Option<Instant>,
-    pending: ParkedResponse,
-    partitions: Vec<ParkedPartition>,
+    pending: DelayedOperationResponse,
+    partitions: Vec<ParkedRequestPartition>,
     waiting: usize,
 }
 
@@ -87,7 +87,7 @@ impl Purgatory {
     /// Sets the low watermark in a DeleteRecords response.
     pub fn set_response_low_watermark(&mut self, wait: OffsetWaiter, low_watermark: i64) {
         if let Some(parked) = self.parked.get_mut(&wait.parked)
-            && let ParkedResponse::DeleteRecords(response) = &mut parked.pending
+            && let DelayedOperationResponse::DeleteRecords(response) = &mut parked.pending
         {
             let (topic, partition) = parked.partitions[wait.index].at;
             response.topics[topic].partitions[partition].low_watermark = low_watermark;
@@ -121,8 +121,8 @@ impl ReplicaManager {
         token: RequestToken,
         connection: ConnectionId,
         deadline: Option<Instant>,
-        pending: ParkedResponse,
-        partitions: Vec<ParkedPartition>,
+        pending: DelayedOperationResponse,
+        partitions: Vec<ParkedRequestPartition>,
     ) -> Option<u64> {
         self.park_request(cx, Some((token, connection)), deadline, pending, partitions)
     }
@@ -133,8 +133,8 @@ impl ReplicaManager {
         cx: &mut Ctx,
         client: Option<(RequestToken, ConnectionId)>,
         deadline: Option<Instant>,
-        pending: ParkedResponse,
-        partitions: Vec<ParkedPartition>,
+        pending: DelayedOperationResponse,
+        partitions: Vec<ParkedRequestPartition>,
     ) -> Option<u64> {
         if partitions.is_empty() {
             self.send_pending_response(cx, client, pending);
@@ -234,12 +234,14 @@ impl ReplicaManager {
         &mut self,
         cx: &mut Ctx,
         client: Option<(RequestToken, ConnectionId)>,
-        pending: ParkedResponse,
+        pending: DelayedOperationResponse,
     ) {
         let response = match pending {
-            ParkedResponse::Produce(response) => Response::Produce(response),
-            ParkedResponse::DeleteRecords(response) => Response::DeleteRecords(response),
-            ParkedResponse::Marker { target: entry, error } => return self.marker_results.push((entry, error)),
+            DelayedOperationResponse::Produce(response) => Response::Produce(response),
+            DelayedOperationResponse::DeleteRecords(response) => Response::DeleteRecords(response),
+            DelayedOperationResponse::Marker { target: entry, error } => {
+                return self.marker_results.push((entry, error));
+            }
         };
         let (token, _) = client.expect("a client waits for a response");
         cx.push_effect(Effect::Respond { token, response });
@@ -248,14 +250,14 @@ impl ReplicaManager {
 
 /// Writes an error (or none) into a parked response, with the leader if the client would have to ask for it.
 pub(crate) fn set_partition_error(
-    pending: &mut ParkedResponse,
+    pending: &mut DelayedOperationResponse,
     at: (usize, usize),
     error: ErrorCode,
     image: &MetadataImage,
     id: PartitionId,
 ) {
     match pending {
-        ParkedResponse::Produce(response) => {
+        DelayedOperationResponse::Produce(response) => {
             let partition = &mut response.responses[at.0].partition_responses[at.1];
             partition.error_code = error.code();
             if matches!(error, ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch) {
@@ -268,8 +270,8 @@ pub(crate) fn set_partition_error(
                 }
             }
         }
-        ParkedResponse::Marker { error: result, .. } => *result = error,
-        ParkedResponse::DeleteRecords(response) => {
+        DelayedOperationResponse::Marker { error: result, .. } => *result = error,
+        DelayedOperationResponse::DeleteRecords(response) => {
             response.topics[at.0].partitions[at.1].error_code = error.code();
             if !error.is_none() {
                 response.topics[at.0].partitions[at.1].low_watermark = -1;

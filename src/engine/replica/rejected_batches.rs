@@ -32,7 +32,7 @@ struct RejectedBatch {
 
 /// The batches that a leader has recently rejected with a retriable error, by partition and producer id.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct RejectedBatchCache {
+pub(crate) struct RetriableBatchRejections {
     batches: BTreeMap<(PartitionId, i64), RejectedBatch>,
 }
 
@@ -42,7 +42,7 @@ fn is_later_sequence(sequence: i32, other: i32) -> bool {
     distance != 0 && distance < 1 << 30
 }
 
-impl RejectedBatchCache {
+impl RetriableBatchRejections {
     /// The error of an earlier refused batch that has to come before this one.
     pub(crate) fn earlier_error(&self, now: Instant, id: PartitionId, header: &BatchHeader) -> Option<ErrorCode> {
         let entry = self.batches.get(&(id, header.producer_id))?;
@@ -90,9 +90,9 @@ mod tests {
 
     #[test]
     fn batches_after_a_rejected_one_are_rejected_until_it_is_accepted_or_expires() {
-        let (mut rejected, start) = (RejectedBatchCache::default(), Instant::ZERO);
+        let (mut rejected, start) = (RetriableBatchRejections::default(), Instant::ZERO);
         let id = PartitionId::new(TopicId::NONE, 0);
-        let reason = |rejected: &RejectedBatchCache, at: u64, header: &BatchHeader| {
+        let reason = |rejected: &RetriableBatchRejections, at: u64, header: &BatchHeader| {
             rejected.earlier_error(start.plus_millis(at), id, header)
         };
         rejected.record(start, id, &header(0, 10), ErrorCode::NotEnoughReplicas);
@@ -112,7 +112,7 @@ mod tests {
 
     #[test]
     fn batches_without_sequence_numbers_are_not_recorded() {
-        let mut rejected = RejectedBatchCache::default();
+        let mut rejected = RetriableBatchRejections::default();
         let id = PartitionId::new(TopicId::NONE, 0);
         let plain = BatchBuilder::new().with_keyless_record(100, b"v").build().expect("a batch").header;
         rejected.record(Instant::ZERO, id, &plain, ErrorCode::NotEnoughReplicas);

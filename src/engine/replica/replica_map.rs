@@ -6,13 +6,13 @@ use std::collections::BTreeMap;
 
 /// The replicas of a broker by partition. In tests it counts the accesses.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct ReplicaMap {
+pub(crate) struct ReplicasByPartition {
     replicas: BTreeMap<PartitionId, Replica>,
     #[cfg(test)]
     accesses: std::cell::Cell<usize>,
 }
 
-impl ReplicaMap {
+impl ReplicasByPartition {
     #[cfg(test)]
     fn count_accesses(&self, replicas: usize) {
         self.accesses.set(self.accesses.get() + replicas);

@@ -9,7 +9,7 @@
 use super::timers::ReplicaTimer;
 use super::{ReplicaEnv, ReplicaManager};
 use crate::access::image::SecurityImage;
-use crate::access::login::ClientIdentity;
+use crate::access::login::ClientPrincipalAndHost;
 use crate::io::{Ctx, RequestToken};
 use crate::prng::Prng;
 use crate::time::Instant;
@@ -26,7 +26,7 @@ const MIN_EVICTION_AGE_MS: u64 = 120_000;
 
 /// What is notified when a partition changes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum PartitionWatcher {
+pub(crate) enum PartitionChangeSubscriber {
     /// A slot of a session.
     Session(i32, u32),
     /// A fetch without a session, while it waits.
@@ -162,7 +162,7 @@ type FetchPartitionKey = (TopicName, Uuid, i32);
 #[derive(Debug, Clone)]
 pub(crate) struct FetchSession {
     /// The client that opened it, if its access is limited.
-    owner: Option<Arc<ClientIdentity>>,
+    owner: Option<Arc<ClientPrincipalAndHost>>,
     /// The ACLs at its last request. A change of ACLs moves them to another address (`Arc::make_mut`).
     acls: Weak<SecurityImage>,
     next_epoch: i32,
@@ -176,7 +176,7 @@ pub(crate) struct FetchSession {
 
 impl FetchSession {
     /// Whether a client may use it. Its responses contain names of topics that the request does not contain.
-    fn is_usable_by(&self, client: Option<&Arc<ClientIdentity>>) -> bool {
+    fn is_usable_by(&self, client: Option<&Arc<ClientPrincipalAndHost>>) -> bool {
         client.is_none_or(|client| self.owner.as_ref().is_some_and(|owner| owner.principal == client.principal))
     }
 
@@ -242,7 +242,7 @@ pub(crate) struct FetchParams {
     /// The client's rack.
     pub rack: Option<String>,
     /// The client, if there is something that it may not read.
-    pub client: Option<Arc<ClientIdentity>>,
+    pub client: Option<Arc<ClientPrincipalAndHost>>,
 }
 
 /// A fetch that waits.
@@ -258,7 +258,7 @@ pub(crate) struct ParkedClientFetch {
 
 /// All sessions, and all fetches that wait.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct ClientFetchManager {
+pub(crate) struct ClientFetchSessionManager {
     sessions: BTreeMap<i32, FetchSession>,
     by_last_use: BTreeSet<(Instant, i32)>,
     parked: BTreeMap<u64, ParkedClientFetch>,
@@ -267,7 +267,7 @@ pub(crate) struct ClientFetchManager {
     last_parked: u64,
 }
 
-impl ClientFetchManager {
+impl ClientFetchSessionManager {
     /// How many fetches wait.
     pub fn parked_count(&self) -> usize {
         self.parked.len()
@@ -289,7 +289,7 @@ impl ClientFetchManager {
         now: Instant,
         slots: usize,
         session: FetchSession,
-    ) -> Option<(i32, Vec<PartitionWatcher>)> {
+    ) -> Option<(i32, Vec<PartitionChangeSubscriber>)> {
         let mut removed = Vec::new();
         if self.sessions.len() >= slots {
             let &(last_used, oldest) = self.by_last_use.first()?;
@@ -310,9 +310,9 @@ impl ClientFetchManager {
         Some((id, removed))
     }
 
-    fn session_watchers(&self, id: i32) -> Vec<PartitionWatcher> {
+    fn session_watchers(&self, id: i32) -> Vec<PartitionChangeSubscriber> {
         let slots = self.sessions.get(&id).map(|session| session.set.slot_indexes()).unwrap_or_default();
-        slots.into_iter().map(|slot| PartitionWatcher::Session(id, slot)).collect()
+        slots.into_iter().map(|slot| PartitionChangeSubscriber::Session(id, slot)).collect()
     }
 
     fn remove_session(&mut self, id: i32) -> Option<FetchSession> {
@@ -340,7 +340,7 @@ impl ReplicaManager {
         cx: &mut Ctx,
         env: &ReplicaEnv,
         version: i16,
-        client: Option<&Arc<ClientIdentity>>,
+        client: Option<&Arc<ClientPrincipalAndHost>>,
         request: &FetchRequest,
     ) -> Result<FetchContext, ErrorCode> {
         // Other epochs continue a session.
@@ -379,7 +379,7 @@ impl ReplicaManager {
         cx: &mut Ctx,
         env: &ReplicaEnv,
         version: i16,
-        client: Option<&Arc<ClientIdentity>>,
+        client: Option<&Arc<ClientPrincipalAndHost>>,
         request: &FetchRequest,
     ) -> Result<FetchContext, ErrorCode> {
         let id = request.session_id;
@@ -401,7 +401,7 @@ impl ReplicaManager {
         }
         for (slot, removed) in session.update(request) {
             if let Some(replica) = removed.watched.and_then(|watched| self.partitions.get_mut(&watched)) {
-                replica.readers.remove(&PartitionWatcher::Session(id, slot));
+                replica.readers.remove(&PartitionChangeSubscriber::Session(id, slot));
             }
         }
         self.client_fetches.mark_used(id, cx.now);
@@ -418,10 +418,10 @@ impl ReplicaManager {
         self.client_fetches.remove_session(id);
     }
 
-    fn unwatch_session(&mut self, readers: &[PartitionWatcher], id: i32) {
+    fn unwatch_session(&mut self, readers: &[PartitionChangeSubscriber], id: i32) {
         let Some(session) = self.client_fetches.sessions.get(&id) else { return };
         for reader in readers {
-            let PartitionWatcher::Session(_, slot) = reader else { continue };
+            let PartitionChangeSubscriber::Session(_, slot) = reader else { continue };
             let watched = session.set.slot(*slot).and_then(|slot| slot.watched);
             if let Some(replica) = watched.and_then(|watched| self.partitions.get_mut(&watched)) {
                 replica.readers.remove(reader);
@@ -431,7 +431,7 @@ impl ReplicaManager {
 
     /// Removes the readers of a deleted session. This scans all replicas, because it happens at most once in two
     /// minutes.
-    fn remove_watchers(&mut self, readers: &[PartitionWatcher]) {
+    fn remove_watchers(&mut self, readers: &[PartitionChangeSubscriber]) {
         if readers.is_empty() {
             return;
         }
@@ -445,13 +445,13 @@ impl ReplicaManager {
         let Some(replica) = self.partitions.get(&id) else { return };
         for reader in &replica.readers {
             match *reader {
-                PartitionWatcher::Parked(parked) => {
+                PartitionChangeSubscriber::Parked(parked) => {
                     self.client_fetches.touched.insert(parked);
                 }
-                PartitionWatcher::Shares => {
+                PartitionChangeSubscriber::Shares => {
                     self.share_changes.insert(id);
                 }
-                PartitionWatcher::Session(session, slot) => {
+                PartitionChangeSubscriber::Session(session, slot) => {
                     let Some(session) = self.client_fetches.sessions.get_mut(&session) else { continue };
                     session.set.dirty.insert(slot);
                     self.client_fetches.touched.extend(session.parked);
@@ -475,7 +475,7 @@ impl ReplicaManager {
                 for slot in set.slot_indexes() {
                     let watched = set.slot(slot).and_then(|slot| slot.watched);
                     if let Some(replica) = watched.and_then(|watched| self.partitions.get_mut(&watched)) {
-                        replica.readers.insert(PartitionWatcher::Parked(parked));
+                        replica.readers.insert(PartitionChangeSubscriber::Parked(parked));
                     }
                 }
             }
@@ -497,7 +497,7 @@ impl ReplicaManager {
                 for slot in set.slot_indexes() {
                     let watched = set.slot(slot).and_then(|slot| slot.watched);
                     if let Some(replica) = watched.and_then(|watched| self.partitions.get_mut(&watched)) {
-                        replica.readers.remove(&PartitionWatcher::Parked(parked));
+                        replica.readers.remove(&PartitionChangeSubscriber::Parked(parked));
                     }
                 }
             }

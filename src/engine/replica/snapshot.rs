@@ -4,8 +4,8 @@ use super::ReplicaManager;
 use super::partition::ReplicaRoleState;
 use crate::io::{Ctx, LogReader};
 use crate::observe::{
-    BatchSummary, BrokerSnapshotScope, LeaderLogStatus, PartitionOffsetRange, ProducerStateDetail, ReplicaLogOutline,
-    ReplicaRole, ReplicaSnapshot,
+    BatchSummary, BrokerSnapshotScope, LeaderLogCleanupProgress, PartitionOffsetRange, ProducerStateDetail,
+    ReplicaLogOutline, ReplicaRole, ReplicaSnapshot,
 };
 use kafkarium_protocol::ids::PartitionId;
 use std::cmp::Reverse;
@@ -68,11 +68,11 @@ impl ReplicaManager {
     }
 
     /// The log of a partition, if this broker leads it.
-    pub fn leader_log_status(&self, id: PartitionId) -> Option<LeaderLogStatus> {
+    pub fn leader_log_status(&self, id: PartitionId) -> Option<LeaderLogCleanupProgress> {
         let replica = self.partitions.get(&id)?;
         replica.as_leader()?;
         let (log, leader_epoch) = (&replica.log, replica.leader_epoch);
-        Some(LeaderLogStatus { log: log.id(), leader_epoch, clean_end: log.first_dirty_offset() })
+        Some(LeaderLogCleanupProgress { log: log.id(), leader_epoch, clean_end: log.first_dirty_offset() })
     }
 
     fn replica_snapshot(&self, id: PartitionId) -> Option<ReplicaSnapshot> {

@@ -9,7 +9,7 @@ use crate::log::AbortedTransaction;
 use crate::mutant::Mutant;
 use crate::replica::{ReplicaManager, RequiredReplicaRole};
 use crate::share::SharePartitionKey;
-use crate::share::in_flight::{AcquireRequest, AcquiredRecords, AcquisitionLock, BatchOffsetRange};
+use crate::share::in_flight::{AcquiredRecords, AcquisitionLock, ShareAcquireParams, ShareFetchBatchRange};
 use crate::share::leader::{ShareMemberKey, SharePartitionManager};
 use crate::share::partition::SharePartitionPhase;
 use crate::share::request::{ShareFetchLimits, ShareFetchResult};
@@ -21,13 +21,13 @@ use kafkarium_protocol::error::ErrorCode;
 use std::sync::Arc;
 
 /// The result of reading a partition for a member.
-enum ShareReadOutcome {
+enum ShareLogReadOutcome {
     /// It cannot be read on this broker.
     Error(ErrorCode),
     /// No records yet.
     Empty,
     /// Batches with records that can be delivered.
-    Batches(Vec<Batch>, Vec<BatchOffsetRange>),
+    Batches(Vec<Batch>, Vec<ShareFetchBatchRange>),
 }
 
 impl SharePartitionManager {
@@ -52,14 +52,14 @@ impl SharePartitionManager {
             }
             let outcome = match self.requests[&number].may_read(context, *id) {
                 true => self.read_partition(cx, context, &key, &member.1, left, &settings),
-                false => ShareReadOutcome::Error(ErrorCode::TopicAuthorizationFailed),
+                false => ShareLogReadOutcome::Error(ErrorCode::TopicAuthorizationFailed),
             };
             match outcome {
-                ShareReadOutcome::Error(error) => {
+                ShareLogReadOutcome::Error(error) => {
                     results.push(ShareFetchResult { id: *id, error, records: Bytes::new(), acquired: Vec::new() });
                 }
-                ShareReadOutcome::Empty => {}
-                ShareReadOutcome::Batches(found, ranges) => {
+                ShareLogReadOutcome::Empty => {}
+                ShareLogReadOutcome::Batches(found, ranges) => {
                     bytes += found.iter().map(Batch::size).sum::<usize>();
                     batches.push((key, found, ranges));
                 }
@@ -86,7 +86,7 @@ impl SharePartitionManager {
             let lock = AcquisitionLock { member: Arc::clone(&member.1), until: cx.now.plus_millis(settings.lock_ms) };
             let (max_locks, batch_size) = (settings.max_locks, limits.batch_size);
             let request =
-                AcquireRequest { lock, max_records: left, is_strict: limits.is_strict, max_locks, batch_size };
+                ShareAcquireParams { lock, max_records: left, is_strict: limits.is_strict, max_locks, batch_size };
             let Some(partition) = self.partitions.get_mut(&key) else { continue };
             let acquired = partition.in_flight.acquire(&ranges, &request);
             left -= acquired.iter().map(|acquired| acquired.last + 1 - acquired.first).sum::<i64>();
@@ -106,26 +106,26 @@ impl SharePartitionManager {
         member: &Arc<str>,
         max_bytes: usize,
         settings: &ShareGroupConfig,
-    ) -> ShareReadOutcome {
+    ) -> ShareLogReadOutcome {
         let leader_epoch =
             match context.replicas.find_serving_replica(context.env, key.partition, -1, RequiredReplicaRole::Leader) {
                 Ok(replica) => replica.leader_epoch,
-                Err(error) => return ShareReadOutcome::Error(error),
+                Err(error) => return ShareLogReadOutcome::Error(error),
             };
         let partition = self.get_or_load(context.replicas, key, leader_epoch);
         partition.members.insert(Arc::clone(member));
         match partition.phase {
-            SharePartitionPhase::Loading | SharePartitionPhase::Initializing => return ShareReadOutcome::Empty,
+            SharePartitionPhase::Loading | SharePartitionPhase::Initializing => return ShareLogReadOutcome::Empty,
             SharePartitionPhase::Failed(error) => {
                 self.partitions.remove(key);
-                return ShareReadOutcome::Error(error);
+                return ShareLogReadOutcome::Error(error);
             }
             SharePartitionPhase::Active => {}
         }
         let Ok(replica) =
             context.replicas.find_serving_replica(context.env, key.partition, -1, RequiredReplicaRole::Leader)
         else {
-            return ShareReadOutcome::Empty;
+            return ShareLogReadOutcome::Empty;
         };
         if cx.has_mutant(Mutant::ShareLocksIgnored) {
             partition.in_flight.expire_locks(Instant(u64::MAX), i16::MAX);
@@ -137,11 +137,11 @@ impl SharePartitionManager {
             let from = partition.in_flight.next_available();
             let is_new = from == partition.in_flight.end_offset();
             if from >= limit || (is_new && partition.in_flight.unfinished_count() >= settings.max_locks) {
-                break ShareReadOutcome::Empty;
+                break ShareLogReadOutcome::Empty;
             }
             let results = match replica.log.read(cx.log_reader(), from, max_bytes, limit) {
                 Ok(results) => results,
-                Err(error) => break ShareReadOutcome::Error(ReplicaManager::on_read_error(cx, &error)),
+                Err(error) => break ShareLogReadOutcome::Error(ReplicaManager::on_read_error(cx, &error)),
             };
             let Some(last) = results.last() else {
                 partition.in_flight.archive_available_until(limit);
@@ -152,9 +152,10 @@ impl SharePartitionManager {
                 true => replica.log.aborted_transactions(from, end),
                 false => Vec::new(),
             };
-            let ranges: Vec<BatchOffsetRange> = results.iter().map(|batch| to_batch_range(batch, &aborted)).collect();
+            let ranges: Vec<ShareFetchBatchRange> =
+                results.iter().map(|batch| to_batch_range(batch, &aborted)).collect();
             if ranges.iter().any(|batch| partition.in_flight.has_available_in(batch)) {
-                break ShareReadOutcome::Batches(results, ranges);
+                break ShareLogReadOutcome::Batches(results, ranges);
             }
             partition.in_flight.archive_available_until(end);
         };
@@ -168,13 +169,13 @@ impl SharePartitionManager {
 }
 
 /// A batch as members see it: markers and records of aborted transactions are hidden.
-fn to_batch_range(batch: &Batch, aborted: &[AbortedTransaction]) -> BatchOffsetRange {
+fn to_batch_range(batch: &Batch, aborted: &[AbortedTransaction]) -> ShareFetchBatchRange {
     let header = &batch.header;
     let is_aborted = |of: &AbortedTransaction| {
         of.producer_id == header.producer_id && (of.first_offset..=of.last_offset).contains(&header.base_offset)
     };
     let is_hidden = header.is_control() || (header.is_transactional() && aborted.iter().any(is_aborted));
-    BatchOffsetRange { first: header.base_offset, last: header.last_offset(), is_hidden }
+    ShareFetchBatchRange { first: header.base_offset, last: header.last_offset(), is_hidden }
 }
 
 /// The batches with the records that a member has acquired, one after another.

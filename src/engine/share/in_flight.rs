@@ -57,7 +57,7 @@ impl InFlightState {
 
 /// Adjacent records with the same state.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct InFlightRange {
+pub struct ShareInFlightRange {
     pub last: i64,
     /// Their state.
     pub state: InFlightState,
@@ -67,7 +67,7 @@ pub struct InFlightRange {
 
 /// A batch in the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct BatchOffsetRange {
+pub struct ShareFetchBatchRange {
     /// The first offset.
     pub first: i64,
     pub last: i64,
@@ -77,7 +77,7 @@ pub struct BatchOffsetRange {
 
 /// A request for records.
 #[derive(Debug, Clone)]
-pub struct AcquireRequest {
+pub struct ShareAcquireParams {
     /// The lock for the records: the member and the expiry.
     pub lock: AcquisitionLock,
     /// The maximum number of records.
@@ -127,14 +127,14 @@ pub struct ShareAckSettings {
 
 /// How many records of a share partition are finished since this broker became its leader. The loaded state counts too.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct FinishedDeliveryCounts {
+pub struct FinishedShareRecordCounts {
     /// Members have accepted them.
     pub acknowledged: u64,
     /// Members have rejected them, or they were delivered too often.
     pub archived: u64,
 }
 
-impl FinishedDeliveryCounts {
+impl FinishedShareRecordCounts {
     fn add(&mut self, delivery: DeliveryState, records: i64) {
         let records = u64::try_from(records).unwrap_or(0);
         match delivery {
@@ -147,27 +147,27 @@ impl FinishedDeliveryCounts {
 
 /// The records of a share partition between its start offset and its end offset, with their delivery states.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct InFlightRecords {
+pub struct ShareInFlightRecords {
     start_offset: i64,
     end_offset: i64,
-    ranges: BTreeMap<i64, InFlightRange>,
-    finished: FinishedDeliveryCounts,
+    ranges: BTreeMap<i64, ShareInFlightRange>,
+    finished: FinishedShareRecordCounts,
 }
 
-impl InFlightRecords {
+impl ShareInFlightRecords {
     /// The states for a start offset, without any records after it.
-    pub fn new(start_offset: i64) -> InFlightRecords {
-        InFlightRecords {
+    pub fn new(start_offset: i64) -> ShareInFlightRecords {
+        ShareInFlightRecords {
             start_offset,
             end_offset: start_offset,
             ranges: BTreeMap::new(),
-            finished: FinishedDeliveryCounts::default(),
+            finished: FinishedShareRecordCounts::default(),
         }
     }
 
     /// Loads the stored state. Drops what is above the log end offset, because other records will be written there.
-    pub fn load(start: i64, batches: &[ShareStateBatch], log_end: i64) -> InFlightRecords {
-        let mut records = InFlightRecords::new(start.min(log_end));
+    pub fn load(start: i64, batches: &[ShareStateBatch], log_end: i64) -> ShareInFlightRecords {
+        let mut records = ShareInFlightRecords::new(start.min(log_end));
         for batch in batches.iter().filter(|batch| batch.last >= start && batch.first < log_end) {
             let first = batch.first.max(records.end_offset);
             records.extend(first - 1, InFlightState::Available, 0);
@@ -192,12 +192,12 @@ impl InFlightRecords {
     }
 
     /// How many records are finished.
-    pub fn finished_counts(&self) -> FinishedDeliveryCounts {
+    pub fn finished_counts(&self) -> FinishedShareRecordCounts {
         self.finished
     }
 
     /// All ranges, each with its first offset.
-    pub fn ranges(&self) -> impl Iterator<Item = (i64, &InFlightRange)> {
+    pub fn ranges(&self) -> impl Iterator<Item = (i64, &ShareInFlightRange)> {
         self.ranges.iter().map(|(first, range)| (*first, range))
     }
 
@@ -222,7 +222,7 @@ impl InFlightRecords {
     /// Adds the records up to an offset, if they have no state yet.
     fn extend(&mut self, last: i64, state: InFlightState, delivery_count: i16) {
         if last >= self.end_offset {
-            self.ranges.insert(self.end_offset, InFlightRange { last, state, delivery_count });
+            self.ranges.insert(self.end_offset, ShareInFlightRange { last, state, delivery_count });
             self.end_offset = last + 1;
         }
     }
@@ -238,7 +238,7 @@ impl InFlightRecords {
     }
 
     /// The ranges within bounds, split there.
-    fn split_ranges_within(&mut self, first: i64, last: i64) -> impl Iterator<Item = (i64, &mut InFlightRange)> {
+    fn split_ranges_within(&mut self, first: i64, last: i64) -> impl Iterator<Item = (i64, &mut ShareInFlightRange)> {
         self.split_at(first);
         self.split_at(last + 1);
         let bounds = first.min(last + 1)..last + 1;
@@ -287,16 +287,16 @@ impl InFlightRecords {
     }
 
     /// Whether a batch has records that can be delivered.
-    pub fn has_available_in(&self, batch: &BatchOffsetRange) -> bool {
+    pub fn has_available_in(&self, batch: &ShareFetchBatchRange) -> bool {
         let is_new = batch.last >= self.end_offset;
         let mut known = self.ranges().skip_while(|(_, of)| of.last < batch.first);
-        let is_available = |(_, of): (i64, &InFlightRange)| of.state == InFlightState::Available;
+        let is_available = |(_, of): (i64, &ShareInFlightRange)| of.state == InFlightState::Available;
         !batch.is_hidden && (is_new || known.by_ref().take_while(|(first, _)| *first <= batch.last).any(is_available))
     }
 
-    /// Acquires records for a member. The batches are all that the log has from [`InFlightRecords::next_available`] up to the last of
+    /// Acquires records for a member. The batches are all that the log has from [`ShareInFlightRecords::next_available`] up to the last of
     /// them.
-    pub fn acquire(&mut self, batches: &[BatchOffsetRange], request: &AcquireRequest) -> Vec<AcquiredRecords> {
+    pub fn acquire(&mut self, batches: &[ShareFetchBatchRange], request: &ShareAcquireParams) -> Vec<AcquiredRecords> {
         let (mut at, mut left) = (self.next_available(), request.max_records);
         let mut acquired: Vec<AcquiredRecords> = Vec::new();
         for batch in batches {
@@ -385,7 +385,7 @@ impl InFlightRecords {
             *first <= *last
         });
         let is_owned =
-            |of: &InFlightRange| matches!(&of.state, InFlightState::Acquired(lock) if *lock.member == *member);
+            |of: &ShareInFlightRange| matches!(&of.state, InFlightState::Acquired(lock) if *lock.member == *member);
         for (first, last, _) in &runs {
             let mut covered = self.ranges().filter(|(begin, of)| of.last >= *first && begin <= last);
             if *last >= self.end_offset || !covered.all(|(_, of)| is_owned(of)) {
@@ -466,7 +466,7 @@ impl InFlightRecords {
 
     /// When the next lock expires.
     pub fn next_expiry(&self) -> Option<Instant> {
-        let until = |of: &InFlightRange| match &of.state {
+        let until = |of: &ShareInFlightRange| match &of.state {
             InFlightState::Acquired(lock) => Some(lock.until),
             _ => None,
         };
@@ -546,13 +546,13 @@ mod tests {
         Instant::from_millis(milliseconds)
     }
 
-    fn request(member: &str, max_records: i64) -> AcquireRequest {
+    fn request(member: &str, max_records: i64) -> ShareAcquireParams {
         let lock = AcquisitionLock { member: Arc::from(member), until: at(100) };
-        AcquireRequest { lock, max_records, is_strict: false, max_locks: 100, batch_size: 100 }
+        ShareAcquireParams { lock, max_records, is_strict: false, max_locks: 100, batch_size: 100 }
     }
 
-    fn batch(first: i64, last: i64) -> BatchOffsetRange {
-        BatchOffsetRange { first, last, is_hidden: false }
+    fn batch(first: i64, last: i64) -> ShareFetchBatchRange {
+        ShareFetchBatchRange { first, last, is_hidden: false }
     }
 
     fn acks(first: i64, last: i64, types: &[i8]) -> Vec<AcknowledgementBatch> {
@@ -565,7 +565,7 @@ mod tests {
 
     #[test]
     fn a_record_is_acquired_by_one_member_and_available_again_when_released() {
-        let mut records = InFlightRecords::new(0);
+        let mut records = ShareInFlightRecords::new(0);
         let log = [batch(0, 4), batch(5, 9)];
         assert_eq!(records.acquire(&log, &request("a", 5)), [acquired(0, 4, 1)]);
         assert_eq!(records.next_available(), 5);
@@ -575,7 +575,7 @@ mod tests {
         assert_eq!((records.next_available(), records.start_offset()), (10, 0), "it is not written yet");
         records.on_write_done(1, true);
         assert_eq!((records.next_available(), records.start_offset()), (1, 1));
-        assert_eq!(records.finished_counts(), FinishedDeliveryCounts { acknowledged: 2, archived: 1 });
+        assert_eq!(records.finished_counts(), FinishedShareRecordCounts { acknowledged: 2, archived: 1 });
         assert_eq!(records.acquire(&log, &request("b", 9)), [acquired(1, 1, 2), acquired(4, 4, 2)]);
         assert_eq!(
             records.acknowledge("a", &acks(0, 0, &[1]), 2, PARAMS),
@@ -587,7 +587,7 @@ mod tests {
 
     #[test]
     fn offsets_that_are_acknowledged_twice_in_a_request_are_refused() {
-        let mut records = InFlightRecords::new(0);
+        let mut records = ShareInFlightRecords::new(0);
         records.acquire(&[batch(0, 9)], &request("a", 10));
         let twice = [acks(0, 4, &[1]), acks(3, 9, &[1])].concat();
         assert_eq!(records.acknowledge("a", &twice, 1, PARAMS), Err(ErrorCode::InvalidRequest));
@@ -597,7 +597,7 @@ mod tests {
 
     #[test]
     fn what_could_not_be_written_still_belongs_to_the_member() {
-        let mut records = InFlightRecords::new(0);
+        let mut records = ShareInFlightRecords::new(0);
         records.acquire(&[batch(0, 4)], &request("a", 5));
         assert_eq!(records.acknowledge("a", &acks(0, 4, &[1]), 1, PARAMS), Ok(true));
         assert_eq!(records.to_stored(), (5, 0, Vec::new()));
@@ -609,7 +609,7 @@ mod tests {
 
     #[test]
     fn expired_and_released_locks_count_towards_the_delivery_limit() {
-        let mut records = InFlightRecords::new(0);
+        let mut records = ShareInFlightRecords::new(0);
         for count in [1, 2, 3] {
             assert_eq!(records.acquire(&[batch(0, 1)], &request("a", 5)), [acquired(0, 1, count)]);
             assert_eq!(records.acknowledge("a", &acks(0, 0, &[2]), 1, PARAMS), Ok(true));
@@ -618,36 +618,36 @@ mod tests {
             assert!(is_lost && !records.release_member("a", 3));
         }
         assert_eq!((records.start_offset(), records.next_available()), (2, 2), "archived");
-        assert_eq!(records.finished_counts(), FinishedDeliveryCounts { acknowledged: 0, archived: 2 });
+        assert_eq!(records.finished_counts(), FinishedShareRecordCounts { acknowledged: 0, archived: 2 });
     }
 
     #[test]
     fn markers_and_gaps_are_skipped_and_records_in_flight_are_limited() {
-        let mut records = InFlightRecords::new(0);
-        let marker = BatchOffsetRange { is_hidden: true, ..batch(3, 3) };
+        let mut records = ShareInFlightRecords::new(0);
+        let marker = ShareFetchBatchRange { is_hidden: true, ..batch(3, 3) };
         let log = [batch(0, 2), marker, batch(6, 9), batch(10, 12)];
-        let few = AcquireRequest { max_locks: 5, ..request("a", 100) };
+        let few = ShareAcquireParams { max_locks: 5, ..request("a", 100) };
         assert_eq!(records.acquire(&log, &few), [acquired(0, 2, 1), acquired(6, 9, 1)]);
         assert_eq!((records.end_offset(), records.unfinished_count()), (10, 7));
         assert!(records.acquire(&log[3..], &few).is_empty());
-        let strict = AcquireRequest { is_strict: true, ..request("a", 2) };
+        let strict = ShareAcquireParams { is_strict: true, ..request("a", 2) };
         assert_eq!(records.acquire(&log[3..], &strict), [acquired(10, 11, 1)]);
         assert_eq!(records.next_available(), 12);
     }
 
     #[test]
     fn the_stored_state_is_loaded_up_to_the_log_end_offset() {
-        let mut records = InFlightRecords::new(0);
+        let mut records = ShareInFlightRecords::new(0);
         records.acquire(&[batch(0, 9)], &request("a", 100));
         records.acknowledge("a", &acks(2, 3, &[1]), 1, PARAMS).expect("its own");
         records.on_write_done(1, true);
         let (start, complete, batches) = records.to_stored();
         assert_eq!((start, complete, batches.len()), (0, 2, 3));
-        let loaded = InFlightRecords::load(start, &batches, 10);
+        let loaded = ShareInFlightRecords::load(start, &batches, 10);
         assert_eq!((loaded.start_offset(), loaded.end_offset(), loaded.next_available()), (0, 10, 0));
         assert_eq!(loaded.to_stored(), (start, complete, batches.clone()));
-        assert_eq!(InFlightRecords::load(start, &batches, 3).end_offset(), 3);
-        assert_eq!(InFlightRecords::load(7, &[], 3), InFlightRecords::new(3));
+        assert_eq!(ShareInFlightRecords::load(start, &batches, 3).end_offset(), 3);
+        assert_eq!(ShareInFlightRecords::load(7, &[], 3), ShareInFlightRecords::new(3));
     }
 
     /// Members acquire, accept, release and lose records at random: each record is accepted exactly once.
@@ -655,8 +655,8 @@ mod tests {
     fn every_record_is_accepted_once_whatever_happens() {
         for seed in 0..200 {
             let mut rng = Prng::new(seed);
-            let mut records = InFlightRecords::new(0);
-            let log: Vec<BatchOffsetRange> = (0..10).map(|number| batch(number * 5, number * 5 + 4)).collect();
+            let mut records = ShareInFlightRecords::new(0);
+            let log: Vec<ShareFetchBatchRange> = (0..10).map(|number| batch(number * 5, number * 5 + 4)).collect();
             let mut accepted = BTreeSet::new();
             let (mut now, mut write) = (0, 0);
             while records.start_offset() < 50 {
@@ -666,8 +666,8 @@ mod tests {
                 let lock = AcquisitionLock { member: Arc::from(member), until: at(now + 30) };
                 let max_records = i64::try_from(1 + rng.next_below(11)).expect("small");
                 let is_strict = rng.chance(1, 2);
-                let received =
-                    records.acquire(&log[from..], &AcquireRequest { lock, is_strict, ..request(member, max_records) });
+                let received = records
+                    .acquire(&log[from..], &ShareAcquireParams { lock, is_strict, ..request(member, max_records) });
                 write += 1;
                 for AcquiredRecords { first, last, .. } in received {
                     for offset in first..=last {
@@ -684,7 +684,7 @@ mod tests {
                 }
                 records.on_write_done(write, true);
                 records.expire_locks(at(now), i16::MAX);
-                let reloaded = InFlightRecords::load(records.to_stored().0, &records.to_stored().2, 50);
+                let reloaded = ShareInFlightRecords::load(records.to_stored().0, &records.to_stored().2, 50);
                 assert_eq!(reloaded.to_stored(), records.to_stored());
             }
             assert_eq!(accepted.len(), 50);

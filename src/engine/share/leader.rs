@@ -9,7 +9,7 @@
 use crate::coordinator::{CoordinatorContext, TimerQueue};
 use crate::io::{Ctx, Wake};
 use crate::replica::{ReplicaManager, RequiredReplicaRole};
-use crate::share::in_flight::{AcknowledgementBatch, InFlightRecords, ShareAckSettings};
+use crate::share::in_flight::{AcknowledgementBatch, ShareAckSettings, ShareInFlightRecords};
 use crate::share::partition::{ShareAckOrigin, SharePartition, SharePartitionPhase, to_client_error};
 use crate::share::request::{PendingShareRequest, ShareRequestKind};
 use crate::share::session::{FINAL_EPOCH, INITIAL_EPOCH, ShareSession};
@@ -427,10 +427,10 @@ fn load_in_flight(
     context: &CoordinatorContext,
     key: &SharePartitionKey,
     stored: &ShareStateResponse,
-) -> Result<InFlightRecords, ErrorCode> {
+) -> Result<ShareInFlightRecords, ErrorCode> {
     let replica = context.replicas.find_serving_replica(context.env, key.partition, -1, RequiredReplicaRole::Leader)?;
     if stored.start_offset != NO_START_OFFSET {
-        return Ok(InFlightRecords::load(stored.start_offset, &stored.batches, replica.log.end_offset()));
+        return Ok(ShareInFlightRecords::load(stored.start_offset, &stored.batches, replica.log.end_offset()));
     }
     let settings = share_group_config(context.env.image, context.env.config, &key.group);
     let start = match settings.reset {
@@ -443,5 +443,5 @@ fn load_in_flight(
             found.map_or(replica.high_watermark, |found| found.offset)
         }
     };
-    Ok(InFlightRecords::new(start))
+    Ok(ShareInFlightRecords::new(start))
 }

@@ -5,7 +5,7 @@
 //! meanwhile are part of the next one, and repeated or failed writes do no harm. No record is delivered before the
 //! start offset of the group is stored.
 
-use crate::share::in_flight::InFlightRecords;
+use crate::share::in_flight::ShareInFlightRecords;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::share_state::{NO_START_OFFSET, ShareStateOperation, ShareStateResponse};
 use std::collections::BTreeSet;
@@ -43,7 +43,7 @@ pub struct SharePartition {
     last_write_number: i32,
     pub phase: SharePartitionPhase,
     /// The states of its records.
-    pub in_flight: InFlightRecords,
+    pub in_flight: ShareInFlightRecords,
     /// The number of the next write.
     pub next_write: u64,
     /// The write in progress.
@@ -66,7 +66,7 @@ impl SharePartition {
             state_epoch: 0,
             last_write_number: 0,
             phase: SharePartitionPhase::Loading,
-            in_flight: InFlightRecords::new(0),
+            in_flight: ShareInFlightRecords::new(0),
             next_write: 1,
             writing: None,
             is_dirty: false,
@@ -106,7 +106,7 @@ impl SharePartition {
     }
 
     /// Takes over the stored state. Without a start offset in it, the group's start has to be stored first.
-    pub fn initialize(&mut self, stored: &ShareStateResponse, in_flight: InFlightRecords) {
+    pub fn initialize(&mut self, stored: &ShareStateResponse, in_flight: ShareInFlightRecords) {
         self.state_epoch = stored.state_epoch;
         self.last_write_number = stored.number;
         self.in_flight = in_flight;

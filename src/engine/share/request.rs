@@ -1,6 +1,6 @@
 //! A member's ShareFetch or ShareAcknowledge request that waits at the leader, and its response.
 
-use crate::access::login::ClientIdentity;
+use crate::access::login::ClientPrincipalAndHost;
 use crate::access::rules::Authorizer;
 use crate::controller::image::BrokerImage;
 use crate::coordinator::CoordinatorContext;
@@ -48,7 +48,7 @@ pub struct PendingShareRequest {
     pub token: RequestToken,
     pub connection: ConnectionId,
     /// The client, if its access is limited.
-    pub client: Option<Arc<ClientIdentity>>,
+    pub client: Option<Arc<ClientPrincipalAndHost>>,
     pub version: i16,
     pub group: Arc<str>,
     pub member: Arc<str>,

@@ -71,7 +71,7 @@ impl SharePartitionManager {
     pub fn snapshot(&self, image: &MetadataImage, cluster: &ClusterConfig) -> Vec<SharePartitionSnapshot> {
         let open = self.partitions.iter().filter(|(_, partition)| partition.phase == SharePartitionPhase::Active);
         open.map(|(key, partition)| {
-            let to_range = |(first, of): (i64, &crate::share::in_flight::InFlightRange)| {
+            let to_range = |(first, of): (i64, &crate::share::in_flight::ShareInFlightRange)| {
                 let (state, lock) = match &of.state {
                     InFlightState::Available => (ShareRecordState::Available, None),
                     InFlightState::Acquired(lock) | InFlightState::Acknowledging { lock, .. } => {

@@ -45,7 +45,7 @@ pub(crate) enum ShareStateCaller {
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub enum MultiShareStateOpKind {
+pub enum ShareStateOperationPurpose {
     /// A group's partitions get a state.
     Initialize { group: Arc<str> },
     /// DeleteGroups: the request, and the group's index in it.
@@ -63,7 +63,7 @@ pub enum MultiShareStateOpKind {
 /// An operation that needs responses of several share coordinators, with its requests.
 #[derive(Debug, Clone, PartialEq)]
 pub struct MultiShareStateOp {
-    pub kind: MultiShareStateOpKind,
+    pub kind: ShareStateOperationPurpose,
     pub requests: Vec<ShareStateRequest>,
 }
 
@@ -72,7 +72,7 @@ pub type ShareStateExchange = (ShareStateRequest, ShareStateResponse);
 
 #[derive(Debug, Clone)]
 pub(crate) struct PendingShareOperation {
-    pub(super) kind: MultiShareStateOpKind,
+    pub(super) kind: ShareStateOperationPurpose,
     pub(super) responses: Vec<Option<ShareStateExchange>>,
     pub(super) left: usize,
 }

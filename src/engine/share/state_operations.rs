@@ -15,8 +15,8 @@ use crate::rpc::{RpcPurpose, RpcTracker};
 use crate::share::leader::SharePartitionManager;
 use crate::share::shard::{OutgoingShareResponse, ShareStateRequester};
 use crate::share::state_client::{
-    MultiShareStateOp, MultiShareStateOpKind, PendingShareOperation, PendingShareStateRequest, ShareStateCaller,
-    ShareStateExchange,
+    MultiShareStateOp, PendingShareOperation, PendingShareStateRequest, ShareStateCaller, ShareStateExchange,
+    ShareStateOperationPurpose,
 };
 use crate::share::{SHARE_TOPIC, ShareCoordinators, SharePartitionKey, is_retriable};
 use kafkarium_protocol::api::ApiKey;
@@ -83,18 +83,23 @@ impl Broker {
         }
     }
 
-    fn end_share_operation(&mut self, cx: &mut Ctx, kind: MultiShareStateOpKind, responses: Vec<ShareStateExchange>) {
+    fn end_share_operation(
+        &mut self,
+        cx: &mut Ctx,
+        kind: ShareStateOperationPurpose,
+        responses: Vec<ShareStateExchange>,
+    ) {
         let error = responses.iter().map(|(_, result)| result.error).find(|error| !error.is_none());
         let error = error.unwrap_or(ErrorCode::None);
         match kind {
-            MultiShareStateOpKind::Initialize { group } => {
+            ShareStateOperationPurpose::Initialize { group } => {
                 let initialized = initialized_partitions(&responses);
                 // Another coordinator finds out by itself.
                 let _ = self.with_group_shard(cx, &group, |shard, cx, context, id| {
                     shard.on_states_initialized(cx, context, id, &initialized)
                 });
             }
-            MultiShareStateOpKind::DeleteGroup { group, index } => {
+            ShareStateOperationPurpose::DeleteGroup { group, index } => {
                 let found = self.with_group_shard(cx, &group, |shard, cx, context, id| {
                     shard.finish_share_deletion(cx, context, id, index, error);
                 });
@@ -102,14 +107,14 @@ impl Broker {
                     self.groups.shared.finish_deletions(cx, vec![(index.0, index.1, error)]);
                 }
             }
-            MultiShareStateOpKind::State { token, api } => {
+            ShareStateOperationPurpose::State { token, api } => {
                 cx.respond(token, share_group_state::build_response(api, &responses))
             }
-            MultiShareStateOpKind::Describe { token, version, groups } => {
+            ShareStateOperationPurpose::Describe { token, version, groups } => {
                 let response = share_group_offsets::build_describe_response(self, version, &groups, &responses);
                 cx.respond(token, response);
             }
-            MultiShareStateOpKind::Alter { token, group, response } => {
+            ShareStateOperationPurpose::Alter { token, group, response } => {
                 let initialized = initialized_partitions(&responses);
                 // Another coordinator finds out by itself.
                 let _ = self.with_group_shard(cx, &group, |shard, cx, context, id| {
@@ -117,7 +122,7 @@ impl Broker {
                 });
                 cx.respond(token, share_group_offsets::finish_alter_response(response, &responses));
             }
-            MultiShareStateOpKind::Delete { token, group, response } => {
+            ShareStateOperationPurpose::Delete { token, group, response } => {
                 let is_left = |topic: &TopicId| {
                     responses
                         .iter()

@@ -24,7 +24,7 @@ const READ_ONLY: &str = "read-only";
 
 /// A cluster's entry in the file.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ClusterEntry {
+pub struct ClustersFileEntry {
     pub name: String,
     /// Its address, if the entry contains it.
     pub servers: Option<String>,
@@ -78,13 +78,13 @@ impl ClustersFile {
     }
 
     /// Every cluster, in the file's order.
-    pub fn entries(&self) -> Vec<ClusterEntry> {
+    pub fn entries(&self) -> Vec<ClustersFileEntry> {
         let entry = |(name, item): (&str, &Item)| {
             let table = item.as_table_like()?;
             let mut pairs = Vec::new();
             flatten_table(table, "", &mut pairs).ok()?;
             let text = |key: &str| pairs.iter().find(|(name, _)| name == key).map(|(_, text)| text.clone());
-            Some(ClusterEntry {
+            Some(ClustersFileEntry {
                 name: name.to_owned(),
                 servers: text("bootstrap.servers"),
                 config: text(CONFIG),

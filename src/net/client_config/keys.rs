@@ -197,7 +197,7 @@ const IGNORED_PREFIXES: &[&str] = &[
 
 /// How to treat a setting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum PropertySupport {
+pub enum ClientPropertySupport {
     Supported,
     /// It does not affect the connection.
     Ignored,
@@ -207,17 +207,17 @@ pub enum PropertySupport {
 }
 
 /// How to treat a setting with this name.
-pub fn classify_property(key: &str) -> PropertySupport {
+pub fn classify_property(key: &str) -> ClientPropertySupport {
     let begins = |names: &[&str]| names.iter().any(|name| key.starts_with(name));
     let elsewhere = [".env", ".file", ".command"].into_iter().find_map(|ending| key.strip_suffix(ending));
     match key {
         _ if SUPPORTED_KEYS.contains(&key) || elsewhere.is_some_and(|name| SECRET_KEYS.contains(&name)) => {
-            PropertySupport::Supported
+            ClientPropertySupport::Supported
         }
-        _ if begins(IGNORED_SECURITY_PREFIXES) => PropertySupport::Ignored,
-        _ if begins(SECURITY_PREFIXES) => PropertySupport::Unsafe,
-        _ if begins(IGNORED_PREFIXES) => PropertySupport::Ignored,
-        _ => PropertySupport::Unknown,
+        _ if begins(IGNORED_SECURITY_PREFIXES) => ClientPropertySupport::Ignored,
+        _ if begins(SECURITY_PREFIXES) => ClientPropertySupport::Unsafe,
+        _ if begins(IGNORED_PREFIXES) => ClientPropertySupport::Ignored,
+        _ => ClientPropertySupport::Unknown,
     }
 }
 
@@ -228,22 +228,22 @@ mod tests {
     #[test]
     fn unknown_security_settings_are_never_ignored() {
         for (key, expected) in [
-            ("bootstrap.servers", PropertySupport::Supported),
-            ("bootstrap.server", PropertySupport::Unknown),
-            ("sasl.password.command", PropertySupport::Supported),
-            ("sasl.username.command", PropertySupport::Unsafe),
-            ("ssl.crl.location", PropertySupport::Unsafe),
-            ("ssl.engine.factory.class", PropertySupport::Unsafe),
-            ("enable.sasl.oauthbearer.unsecure.jwt", PropertySupport::Supported),
-            ("sasl.kerberos.service.name", PropertySupport::Ignored),
-            ("enable.idempotence", PropertySupport::Ignored),
-            ("group.id", PropertySupport::Ignored),
-            ("secruity.protocol", PropertySupport::Unknown),
+            ("bootstrap.servers", ClientPropertySupport::Supported),
+            ("bootstrap.server", ClientPropertySupport::Unknown),
+            ("sasl.password.command", ClientPropertySupport::Supported),
+            ("sasl.username.command", ClientPropertySupport::Unsafe),
+            ("ssl.crl.location", ClientPropertySupport::Unsafe),
+            ("ssl.engine.factory.class", ClientPropertySupport::Unsafe),
+            ("enable.sasl.oauthbearer.unsecure.jwt", ClientPropertySupport::Supported),
+            ("sasl.kerberos.service.name", ClientPropertySupport::Ignored),
+            ("enable.idempotence", ClientPropertySupport::Ignored),
+            ("group.id", ClientPropertySupport::Ignored),
+            ("secruity.protocol", ClientPropertySupport::Unknown),
         ] {
             assert_eq!(classify_property(key), expected, "{key}");
         }
         for key in JAVA_ONLY.iter().chain(LIBRDKAFKA_ONLY).chain(SECRET_KEYS) {
-            assert_ne!(classify_property(key), PropertySupport::Unknown, "{key}");
+            assert_ne!(classify_property(key), ClientPropertySupport::Unknown, "{key}");
         }
     }
 }

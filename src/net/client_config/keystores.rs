@@ -293,7 +293,7 @@ fn decrypt_jks_key(encrypted: &[u8], password: &Secret) -> Result<Vec<u8>, KeySt
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tls::{TlsClientConfig, TlsOptions};
+    use crate::tls::{ClientTlsOptions, TlsClientConfig};
 
     /// Stores of `keytool` and `openssl`, each with the password `changeit`.
     macro_rules! store {
@@ -314,7 +314,7 @@ mod tests {
             let found =
                 parse_certificates(store, password("changeit").as_ref()).unwrap_or_else(|reason| panic!("{reason}"));
             assert_eq!(found.len(), 1);
-            TlsClientConfig::new(TlsOptions { trusted_cas: Some(found), ..TlsOptions::default() })
+            TlsClientConfig::new(ClientTlsOptions { trusted_cas: Some(found), ..ClientTlsOptions::default() })
                 .expect("it can be trusted");
         }
         assert_eq!(
@@ -339,8 +339,12 @@ mod tests {
             let found = parse_identity(store, changeit.as_ref(), password(key).as_ref())
                 .unwrap_or_else(|reason| panic!("{reason}"));
             let verification = crate::tls::CertVerification::Disabled;
-            TlsClientConfig::new(TlsOptions { identity: Some(found), verification, ..TlsOptions::default() })
-                .expect("the key fits the certificate");
+            TlsClientConfig::new(ClientTlsOptions {
+                identity: Some(found),
+                verification,
+                ..ClientTlsOptions::default()
+            })
+            .expect("the key fits the certificate");
         }
     }
 
@@ -357,7 +361,7 @@ mod tests {
             parse_identity(bytes, password(secret).as_ref(), None)?
         };
         let (length, verification) = (found.chain.len(), crate::tls::CertVerification::Disabled);
-        TlsClientConfig::new(TlsOptions { identity: Some(found), verification, ..TlsOptions::default() })
+        TlsClientConfig::new(ClientTlsOptions { identity: Some(found), verification, ..ClientTlsOptions::default() })
             .map(|_| length)
     }
 

@@ -3,7 +3,7 @@
 
 use super::jaas::{self, JaasConfig};
 use super::{ClientProperties, unsecured_jwt};
-use crate::account::{CredentialSource, SaslAccount};
+use crate::account::{SaslAccount, SaslCredentialSource};
 use crate::address::BrokerAddress;
 use crate::token::{OAuthTokenProvider, OAuthTokenSource, TokenEndpoint};
 use kafkarium_client::sasl::SaslMechanism;
@@ -42,7 +42,7 @@ impl ClientProperties {
                     addresses.iter().any(|address| is_google_broker(&address.host)).then(|| self.google_account_name());
                 let mut token_provider = self.token_provider(jaas.as_ref())?;
                 token_provider.google = google;
-                CredentialSource::Tokens(token_provider)
+                SaslCredentialSource::Tokens(token_provider)
             }
             _ => self.password_credentials(jaas.as_ref())?,
         };
@@ -67,7 +67,7 @@ impl ClientProperties {
         })
     }
 
-    fn password_credentials(&self, jaas: Option<&JaasConfig>) -> Result<CredentialSource, String> {
+    fn password_credentials(&self, jaas: Option<&JaasConfig>) -> Result<SaslCredentialSource, String> {
         let option = |name: &str| jaas.and_then(|jaas| jaas.options.get(name)).cloned();
         let user = option("username").map(|user| user.reveal().to_owned());
         let user = user.or_else(|| self.get("sasl.username").map(str::to_owned)).filter(|user| !user.is_empty());
@@ -80,7 +80,7 @@ impl ClientProperties {
             format!("{}: {user} needs a password: sasl.password, or sasl.password.env, .file or .command", self.name)
         })?;
         let is_delegation_token = option("tokenauth").is_some_and(|value| value.reveal().eq_ignore_ascii_case("true"));
-        Ok(CredentialSource::Password { user, password, is_delegation_token })
+        Ok(SaslCredentialSource::Password { user, password, is_delegation_token })
     }
 
     fn token_provider(&self, jaas: Option<&JaasConfig>) -> Result<OAuthTokenProvider, String> {

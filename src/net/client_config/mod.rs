@@ -17,10 +17,10 @@ mod providers;
 mod unsecured_jwt;
 
 use crate::address::{self, BrokerAddress};
-use crate::config::{ConnectionConfig, SchemaRegistryConfig};
-use crate::tls::{CertVerification, TlsClientConfig, TlsIdentity, TlsOptions};
+use crate::config::{ConnectionConfig, SchemaRegistryClientConfig};
+use crate::tls::{CertVerification, ClientTlsOptions, TlsClientConfig, TlsIdentity};
 use kafkarium_client::secret::Secret;
-use keys::PropertySupport;
+use keys::ClientPropertySupport;
 use rustls::pki_types::CertificateDer;
 use std::collections::BTreeMap;
 use std::fs;
@@ -73,14 +73,14 @@ impl FromStr for SecurityProtocol {
 
 /// A value and its line.
 #[derive(Clone)]
-struct PropertyValue {
+struct ClientPropertyValue {
     text: String,
     line: Option<usize>,
 }
 
 /// The options of the command line that override or complete a configuration.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct ConnectOverrides<'a> {
+pub struct ClientConfigOverrides<'a> {
     /// The bootstrap servers, which override those of the configuration.
     pub servers: Option<&'a str>,
     /// The address if the configuration has none.
@@ -100,7 +100,7 @@ pub struct ClientProperties {
     added_by: Option<String>,
     /// The folder for relative file names.
     folder: PathBuf,
-    values: BTreeMap<String, PropertyValue>,
+    values: BTreeMap<String, ClientPropertyValue>,
     /// A warning that others can read a password in the file.
     exposure_warning: Option<String>,
     /// Whether the cluster may be changed, if the configuration defines it.
@@ -135,8 +135,8 @@ impl ClientProperties {
         let bytes = read_limited(path).map_err(|error| format!("{name}: {error}"))?;
         let settings = properties::parse(&properties::decode_text(&bytes)).and_then(providers::resolve_references);
         let settings = settings.map_err(|reason| format!("{name}, {reason}"))?;
-        let value = |setting: properties::Property| {
-            (setting.key, PropertyValue { text: setting.value, line: Some(setting.line) })
+        let value = |setting: properties::ClientPropertiesEntry| {
+            (setting.key, ClientPropertyValue { text: setting.value, line: Some(setting.line) })
         };
         let folder = path.parent().map(Path::to_owned).unwrap_or_default();
         Ok(ClientProperties {
@@ -154,18 +154,21 @@ impl ClientProperties {
 
     /// Sets a value, and replaces the old one.
     fn set(&mut self, key: &str, text: &str) {
-        self.values.insert(key.to_owned(), PropertyValue { text: text.to_owned(), line: None });
+        self.values.insert(key.to_owned(), ClientPropertyValue { text: text.to_owned(), line: None });
     }
 
     /// Warnings: unknown settings, and quotes that are part of a value.
     pub fn warnings(&self) -> Vec<String> {
-        let note = |(key, value): (&String, &PropertyValue)| match keys::classify_property(key) {
-            PropertySupport::Unknown => {
+        let note = |(key, value): (&String, &ClientPropertyValue)| match keys::classify_property(key) {
+            ClientPropertySupport::Unknown => {
                 Some(format!("{}: it is not known here, and left out", self.property_location(key)))
             }
-            PropertySupport::Supported if keys::SECRET_KEYS.contains(&key.as_str()) && is_quoted(&value.text) => Some(
-                format!("{}: the quotes are taken as a part of it, as Kafka's clients do", self.property_location(key)),
-            ),
+            ClientPropertySupport::Supported if keys::SECRET_KEYS.contains(&key.as_str()) && is_quoted(&value.text) => {
+                Some(format!(
+                    "{}: the quotes are taken as a part of it, as Kafka's clients do",
+                    self.property_location(key)
+                ))
+            }
             _ => None,
         };
         self.values.iter().filter_map(note).chain(self.exposure_warning.clone()).collect()
@@ -174,7 +177,7 @@ impl ClientProperties {
     /// The place of a setting, for messages.
     fn property_location(&self, key: &str) -> String {
         match (self.values.get(key), &self.added_by) {
-            (Some(PropertyValue { line: Some(line), .. }), _) => format!("{}, line {line}: {key}", self.name),
+            (Some(ClientPropertyValue { line: Some(line), .. }), _) => format!("{}, line {line}: {key}", self.name),
             (Some(_), Some(entry)) => format!("{entry}: {key}"),
             _ => format!("{}: {key}", self.name),
         }
@@ -250,8 +253,9 @@ impl ClientProperties {
     ///
     /// # Errors
     /// The first setting that is wrong, missing or not safe to ignore.
-    pub fn connection_config(&self, options: ConnectOverrides<'_>) -> Result<ConnectionConfig, String> {
-        if let Some(key) = self.values.keys().find(|key| keys::classify_property(key) == PropertySupport::Unsafe) {
+    pub fn connection_config(&self, options: ClientConfigOverrides<'_>) -> Result<ConnectionConfig, String> {
+        if let Some(key) = self.values.keys().find(|key| keys::classify_property(key) == ClientPropertySupport::Unsafe)
+        {
             return Err(self.config_error(key, "it is about security and not known here: ignoring it could be unsafe"));
         }
         let servers = options.servers.or(self.servers()).or(options.fallback_servers).unwrap_or(DEFAULT_SERVERS);
@@ -270,16 +274,16 @@ impl ClientProperties {
     }
 
     /// The schema registry, from the settings of Confluent's clients.
-    fn registry_config(&self) -> Result<Option<SchemaRegistryConfig>, String> {
+    fn registry_config(&self) -> Result<Option<SchemaRegistryClientConfig>, String> {
         let key = "schema.registry.url";
         let Some((_, urls)) = self.first_non_empty(&[key]) else { return Ok(None) };
         let url = urls.split(',').next().unwrap_or_default();
-        let mut config = SchemaRegistryConfig::from_url(url).map_err(|reason| self.config_error(key, reason))?;
+        let mut config = SchemaRegistryClientConfig::from_url(url).map_err(|reason| self.config_error(key, reason))?;
         for before in ["schema.registry.", ""] {
             if let Some(login) = self.resolve_secret(&format!("{before}basic.auth.user.info"))? {
-                config.authorization = Some(SchemaRegistryConfig::basic_auth_header(login.reveal()));
+                config.authorization = Some(SchemaRegistryClientConfig::basic_auth_header(login.reveal()));
             } else if let Some(token) = self.resolve_secret(&format!("{before}bearer.auth.token"))? {
-                config.authorization = Some(SchemaRegistryConfig::bearer_auth_header(&token));
+                config.authorization = Some(SchemaRegistryClientConfig::bearer_auth_header(&token));
             }
             if config.authorization.is_some() {
                 break;
@@ -305,7 +309,7 @@ impl ClientProperties {
         }
         let idle = self.values.keys().find(|key| {
             (key.starts_with("ssl.") || key.starts_with("sasl."))
-                && keys::classify_property(key) == PropertySupport::Supported
+                && keys::classify_property(key) == ClientPropertySupport::Supported
         });
         match (named, idle) {
             (Some(named), _) => Ok(named),
@@ -323,7 +327,7 @@ impl ClientProperties {
             names.filter(|name| !name.is_empty()).map(str::to_owned).collect()
         };
         let verification = if is_insecure { CertVerification::Disabled } else { self.cert_verification()? };
-        let options = TlsOptions {
+        let options = ClientTlsOptions {
             trusted_cas: if verification == CertVerification::Disabled {
                 None
             } else {

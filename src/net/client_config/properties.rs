@@ -12,7 +12,7 @@ use super::keys;
 
 /// A setting and its line.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Property {
+pub struct ClientPropertiesEntry {
     /// Its name.
     pub key: String,
     /// What it is set to.
@@ -21,7 +21,7 @@ pub struct Property {
     pub line: usize,
 }
 
-impl std::fmt::Debug for Property {
+impl std::fmt::Debug for ClientPropertiesEntry {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         // The value may be a password.
         f.debug_struct("Setting").field("key", &self.key).field("line", &self.line).finish_non_exhaustive()
@@ -49,7 +49,7 @@ pub fn decode_text(bytes: &[u8]) -> String {
 ///
 /// # Errors
 /// The first invalid line.
-pub fn parse(text: &str) -> Result<Vec<Property>, String> {
+pub fn parse(text: &str) -> Result<Vec<ClientPropertiesEntry>, String> {
     let plain = parse_librdkafka(text);
     let has = |keys: &[&str]| plain.iter().flatten().any(|setting| keys.contains(&setting.key.as_str()));
     if has(keys::LIBRDKAFKA_ONLY) && !has(keys::JAVA_ONLY) { plain.into_iter().collect() } else { parse_java(text) }
@@ -61,13 +61,13 @@ fn invalid_line_error(line: usize) -> String {
 }
 
 /// Reads lines without escapes.
-fn parse_librdkafka(text: &str) -> Vec<Result<Property, String>> {
+fn parse_librdkafka(text: &str) -> Vec<Result<ClientPropertiesEntry, String>> {
     let lines = (1..).zip(text.lines()).map(|(number, line)| (number, line.trim()));
     let settings = lines.filter(|(_, line)| !line.is_empty() && !line.starts_with(['#', '!', ';']));
     settings
         .map(|(line, text)| {
             let (key, value) = text.split_once('=').ok_or_else(|| invalid_line_error(line))?;
-            Ok(Property { key: key.trim_end().to_owned(), value: value.trim_start().to_owned(), line })
+            Ok(ClientPropertiesEntry { key: key.trim_end().to_owned(), value: value.trim_start().to_owned(), line })
         })
         .collect()
 }
@@ -77,7 +77,7 @@ fn is_continued(line: &str) -> bool {
     line.bytes().rev().take_while(|byte| *byte == b'\\').count() % 2 == 1
 }
 
-fn parse_java(text: &str) -> Result<Vec<Property>, String> {
+fn parse_java(text: &str) -> Result<Vec<ClientPropertiesEntry>, String> {
     let mut settings = Vec::new();
     let mut lines = (1..).zip(text.lines());
     while let Some((number, line)) = lines.next() {
@@ -95,7 +95,7 @@ fn parse_java(text: &str) -> Result<Vec<Property>, String> {
         if key.is_empty() || (value.is_empty() && !logical_line.contains(['=', ':'])) {
             return Err(invalid_line_error(number));
         }
-        settings.push(Property { key, value, line: number });
+        settings.push(ClientPropertiesEntry { key, value, line: number });
     }
     Ok(settings)
 }

@@ -4,7 +4,7 @@
 //! Kafka's own providers are supported: variables, properties files, and folders with a file for each value. Others are
 //! Java classes, and cause an error.
 
-use super::properties::{self, Property};
+use super::properties::{self, ClientPropertiesEntry};
 use std::fs;
 use std::path::Path;
 
@@ -21,7 +21,7 @@ enum ConfigProvider {
 ///
 /// # Errors
 /// The line with an unknown provider or value.
-pub fn resolve_references(settings: Vec<Property>) -> Result<Vec<Property>, String> {
+pub fn resolve_references(settings: Vec<ClientPropertiesEntry>) -> Result<Vec<ClientPropertiesEntry>, String> {
     let value = |key: &str| settings.iter().rev().find(|setting| setting.key == key);
     let mut providers = Vec::new();
     for name in value(PROVIDERS).iter().flat_map(|setting| setting.value.split(',')).map(str::trim) {
@@ -35,8 +35,9 @@ pub fn resolve_references(settings: Vec<Property>) -> Result<Vec<Property>, Stri
         };
         providers.push((format!("${{{name}:"), provider));
     }
-    let is_about_values = |setting: &Property| !setting.key.starts_with(PROVIDERS);
-    let mut resolved: Vec<Property> = settings.iter().filter(|setting| is_about_values(setting)).cloned().collect();
+    let is_about_values = |setting: &ClientPropertiesEntry| !setting.key.starts_with(PROVIDERS);
+    let mut resolved: Vec<ClientPropertiesEntry> =
+        settings.iter().filter(|setting| is_about_values(setting)).cloned().collect();
     for setting in &mut resolved {
         for (begin, provider) in &providers {
             while let Some((before, rest)) = setting.value.split_once(begin.as_str()) {

@@ -3,8 +3,8 @@
 use super::*;
 use kafkarium_client::sasl::{SaslCredentials, SaslMechanism};
 
-const OPTIONS: ConnectOverrides<'_> =
-    ConnectOverrides { servers: None, fallback_servers: None, client_id: "test", is_insecure: false };
+const OPTIONS: ClientConfigOverrides<'_> =
+    ClientConfigOverrides { servers: None, fallback_servers: None, client_id: "test", is_insecure: false };
 
 /// A certificate and its key, in PEM.
 fn certificate() -> (String, String) {

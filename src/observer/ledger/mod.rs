@@ -94,7 +94,7 @@ impl LedgerReport {
 
 /// The numbers of a load's records that were acknowledged and read.
 #[derive(Debug, Clone, Default)]
-struct WorkloadLedger {
+struct LoadProducerLedger {
     acks: Acks,
     acked: RangeSet,
     consumed: RangeSet,
@@ -118,7 +118,7 @@ struct PartitionLedger {
 #[derive(Debug, Clone, Default)]
 pub struct Ledger {
     counts: LedgerView,
-    loads: BTreeMap<WorkloadId, WorkloadLedger>,
+    loads: BTreeMap<WorkloadId, LoadProducerLedger>,
     partitions: BTreeMap<TopicPartition, PartitionLedger>,
     /// Acknowledged and lost, with partition and offset.
     lost: BTreeMap<LedgerTag, (TopicPartition, i64)>,
@@ -127,7 +127,7 @@ pub struct Ledger {
 impl Ledger {
     /// Begins a load. Records with its tag count from now on.
     pub fn start_workload(&mut self, load: WorkloadId, acks: Acks) {
-        self.loads.insert(load, WorkloadLedger { acks, ..WorkloadLedger::default() });
+        self.loads.insert(load, LoadProducerLedger { acks, ..LoadProducerLedger::default() });
     }
 
     /// A consumer of a partition begins at an offset.

@@ -10,7 +10,8 @@ mod fields;
 mod summary;
 
 use crate::view::{
-    LinkTraffic, NetworkEndpoint, NetworkMessageRow, NetworkMessageState, NetworkMessagesRequest, NetworkMessagesView,
+    CapturedMessageEndpoint, LinkTraffic, NetworkMessageRow, NetworkMessageState, NetworkMessagesRequest,
+    NetworkMessagesView,
 };
 use kafkarium_command::link_faults::{CLIENTS, Link};
 use kafkarium_engine::time::Instant;
@@ -108,7 +109,7 @@ impl CapturedMessageHeader {
 }
 
 #[derive(Debug)]
-struct SummarizedBody {
+struct CapturedBodyWithSummary {
     body: CapturedBody,
     summary: OnceLock<NetworkMessageSummary>,
 }
@@ -118,10 +119,10 @@ struct CapturedMessage {
     id: u64,
     key: InFlightMessageKey,
     sent: Instant,
-    from: NetworkEndpoint,
-    to: NetworkEndpoint,
+    from: CapturedMessageEndpoint,
+    to: CapturedMessageEndpoint,
     state: NetworkMessageState,
-    recorded: Arc<SummarizedBody>,
+    recorded: Arc<CapturedBodyWithSummary>,
 }
 
 impl CapturedMessage {
@@ -135,7 +136,7 @@ impl CapturedMessage {
 
     /// Whether it belongs to a client's request that is not routine.
     fn is_notable_client_message(&self) -> bool {
-        let is_client = |end: &NetworkEndpoint| matches!(end, NetworkEndpoint::Client(_));
+        let is_client = |end: &CapturedMessageEndpoint| matches!(end, CapturedMessageEndpoint::Client(_));
         (is_client(&self.from) || is_client(&self.to)) && !ROUTINE_APIS.contains(&self.api())
     }
 
@@ -181,8 +182,8 @@ impl MessageCaptureRing {
         &mut self,
         at: Instant,
         key: InFlightMessageKey,
-        from: NetworkEndpoint,
-        to: NetworkEndpoint,
+        from: CapturedMessageEndpoint,
+        to: CapturedMessageEndpoint,
         body: CapturedBody,
     ) {
         if self.entries.len() == CAPACITY {
@@ -191,7 +192,7 @@ impl MessageCaptureRing {
                 self.older.pop_front();
             }
         }
-        let recorded = Arc::new(SummarizedBody { body, summary: OnceLock::new() });
+        let recorded = Arc::new(CapturedBodyWithSummary { body, summary: OnceLock::new() });
         let state = NetworkMessageState::InFlight(None);
         self.entries.push_back(CapturedMessage { id: self.next_id, key, sent: at, from, to, state, recorded });
         self.next_id += 1;
@@ -222,7 +223,7 @@ impl MessageCaptureRing {
     }
 
     /// Drops the messages in flight to receivers that are gone.
-    pub fn drop_in_flight(&mut self, at: Instant, is_closed: impl Fn(&NetworkEndpoint) -> bool) {
+    pub fn drop_in_flight(&mut self, at: Instant, is_closed: impl Fn(&CapturedMessageEndpoint) -> bool) {
         let all = self.older.iter_mut().chain(&mut self.entries);
         for entry in all.filter(|entry| entry.state.is_in_flight() && is_closed(&entry.to)) {
             entry.state = NetworkMessageState::Dropped(at.0 / 1_000, "connection reset");
@@ -279,9 +280,9 @@ impl MessageCaptureRing {
     pub fn link_traffic(&self, (from, to): Link, now: Instant) -> LinkTraffic {
         let since = now.0.saturating_sub(1_000_000_000);
         let first = self.entries.front().filter(|_| self.entries.len() == CAPACITY).map_or(0, |entry| entry.sent.0);
-        let is = |end: &NetworkEndpoint, broker: BrokerId| match end {
-            NetworkEndpoint::Broker(id) => *id == broker,
-            NetworkEndpoint::Client(_) => broker == CLIENTS,
+        let is = |end: &CapturedMessageEndpoint, broker: BrokerId| match end {
+            CapturedMessageEndpoint::Broker(id) => *id == broker,
+            CapturedMessageEndpoint::Client(_) => broker == CLIENTS,
         };
         let mut traffic =
             LinkTraffic { over_ms: now.0.saturating_sub(since.max(first)) / 1_000_000, ..LinkTraffic::default() };
@@ -381,9 +382,9 @@ fn matches_term(message: &NetworkMessageRow, word: &str) -> bool {
     if word == "error" {
         return message.error.is_some() || matches!(message.state, NetworkMessageState::Dropped(..));
     }
-    let end = |end: &NetworkEndpoint| match end {
-        NetworkEndpoint::Broker(id) => id.to_string() == word,
-        NetworkEndpoint::Client(name) => name.to_lowercase().contains(word),
+    let end = |end: &CapturedMessageEndpoint| match end {
+        CapturedMessageEndpoint::Broker(id) => id.to_string() == word,
+        CapturedMessageEndpoint::Client(name) => name.to_lowercase().contains(word),
     };
     if end(&message.from) || end(&message.to) {
         return true;
@@ -407,7 +408,8 @@ mod tests {
             let request = BeginQuorumEpochRequest { epoch: 7, leader: BrokerId(1) };
             let body = PeerMessageBody::Request(PeerRequest::BeginQuorumEpoch(request));
             let message = PeerMessage { correlation_id: number, cause: None, body };
-            let (from, to) = (NetworkEndpoint::Broker(BrokerId(1)), NetworkEndpoint::Broker(BrokerId(2)));
+            let (from, to) =
+                (CapturedMessageEndpoint::Broker(BrokerId(1)), CapturedMessageEndpoint::Broker(BrokerId(2)));
             ring.record_sent(Instant::from_millis(number), key(number), from, to, CapturedBody::Peer(message));
         }
         ring
@@ -425,7 +427,8 @@ mod tests {
     #[test]
     fn a_client_request_outlives_routine_messages() {
         let mut ring = MessageCaptureRing::default();
-        let (client, broker) = (NetworkEndpoint::Client("shop".into()), NetworkEndpoint::Broker(BrokerId(1)));
+        let (client, broker) =
+            (CapturedMessageEndpoint::Client("shop".into()), CapturedMessageEndpoint::Broker(BrokerId(1)));
         for number in 0..CAPACITY as u64 + 100 {
             let api = if number == 7 { "Produce" } else { "Fetch" };
             let outline =

@@ -8,13 +8,14 @@
 use super::Observer;
 use super::coordinators::format_member_count;
 use super::partition::{BrokerAvailability, ObservedPartition, liveness_of};
-use crate::view::{BrokerState, EffectSeverity, FaultKind, PredictedEffect};
+use crate::view::{BrokerState, CommandEffectSeverity, FaultKind, PredictedEffect};
 use kafkarium_command::link_faults::CLIENTS;
-use kafkarium_command::placement::{ClusterPlacement, PartitionPlacement, ReassignmentGoal, ReassignmentPlan};
+use kafkarium_command::placement::{ClusterReplicaPlacement, PartitionPlacement, ReassignmentGoal, ReassignmentPlan};
 use kafkarium_command::values::{LinkSelector, PartitionArg, format_duration_arg, join_ids};
 use kafkarium_command::{
     AclCommand, BrokerCommand, BrokerSelector, CertCommand, Command, DiskCommand, ElectCommand, GroupCommand,
-    LinkCommand, ReassignCommand, ScramUserCommand, TopicCommand, TransactionCommand, UserCommand, resolve_selector,
+    LinkFaultCommand, ReassignCommand, ScramUserCommand, TopicCommand, TransactionCommand, UserAccountCommand,
+    resolve_selector,
 };
 use kafkarium_engine::time::format_duration;
 use kafkarium_protocol::ids::BrokerId;
@@ -41,7 +42,7 @@ pub(super) struct OutageForecast {
     pub(super) unreported: usize,
 }
 
-fn predicted_effect(severity: EffectSeverity, text: impl Into<String>) -> Option<PredictedEffect> {
+fn predicted_effect(severity: CommandEffectSeverity, text: impl Into<String>) -> Option<PredictedEffect> {
     Some(PredictedEffect { severity, text: text.into() })
 }
 
@@ -50,7 +51,7 @@ fn rejection_effect(reason: &str) -> Option<PredictedEffect> {
     if let Some(first) = text.get_mut(..1) {
         first.make_ascii_uppercase();
     }
-    predicted_effect(EffectSeverity::Refused, format!("{text}."))
+    predicted_effect(CommandEffectSeverity::Refused, format!("{text}."))
 }
 
 fn format_partition_count(count: usize) -> String {
@@ -103,23 +104,26 @@ impl Observer {
             Command::Start { who: selector } => self.predict_start(selector),
             Command::Resume { who: selector } => self.predict_resume(selector),
             Command::Broker(BrokerCommand::Remove { who: selector }) => self.predict_removal(selector),
-            Command::Link(LinkCommand::Cut { link } | LinkCommand::Hold { link }) => self.predict_link_cut(link),
+            Command::Link(LinkFaultCommand::Cut { link } | LinkFaultCommand::Hold { link }) => {
+                self.predict_link_cut(link)
+            }
             Command::Disk(DiskCommand::Slow { who: selector, by }) => self.predict_slow_disk(selector, *by),
             Command::Disk(DiskCommand::Full { who: selector }) => self.predict_outage(selector, "dead"),
             Command::Disk(DiskCommand::Fail { who: selector }) => self.predict_outage(selector, "dead"),
-            Command::User(UserCommand::Scram(ScramUserCommand::Remove { .. })) => {
-                predicted_effect(EffectSeverity::Severe, "The user cannot log in any more. Open connections stay.")
-            }
-            Command::User(UserCommand::Scram(_)) => None,
+            Command::User(UserAccountCommand::Scram(ScramUserCommand::Remove { .. })) => predicted_effect(
+                CommandEffectSeverity::Severe,
+                "The user cannot log in any more. Open connections stay.",
+            ),
+            Command::User(UserAccountCommand::Scram(_)) => None,
             Command::Cert(_) | Command::User(_) => self.predict_security_command(command),
             Command::Heal => match self.faults.len() {
-                0 => predicted_effect(EffectSeverity::Harmless, "There is nothing to heal."),
+                0 => predicted_effect(CommandEffectSeverity::Harmless, "There is nothing to heal."),
                 1 => predicted_effect(
-                    EffectSeverity::Harmless,
+                    CommandEffectSeverity::Harmless,
                     format!("Ends one fault: {}.", self.faults[0].active.text),
                 ),
                 faults => predicted_effect(
-                    EffectSeverity::Harmless,
+                    CommandEffectSeverity::Harmless,
                     format!("Ends {faults} faults, and starts brokers that are down."),
                 ),
             },
@@ -131,27 +135,28 @@ impl Observer {
                 self.predict_reassignment(partitions, to)
             }
             Command::Reassign(ReassignCommand::Cancel { .. }) => match self.partitions.totals().moving {
-                0 => predicted_effect(EffectSeverity::Harmless, "No reassignment is in progress."),
+                0 => predicted_effect(CommandEffectSeverity::Harmless, "No reassignment is in progress."),
                 moving => predicted_effect(
-                    EffectSeverity::Harmless,
+                    CommandEffectSeverity::Harmless,
                     format!("{} under way.", format_moves_with_verb(moving as usize)),
                 ),
             },
             moving if moving.reassign_options().is_some() => self.predict_moves(moving),
-            expiring if expiring.may_expire_records() => {
-                predicted_effect(EffectSeverity::Severe, "Records beyond the new limit are then deleted for good.")
-            }
+            expiring if expiring.may_expire_records() => predicted_effect(
+                CommandEffectSeverity::Severe,
+                "Records beyond the new limit are then deleted for good.",
+            ),
             Command::Group(group) => self.predict_group_command(group),
             Command::Transaction(TransactionCommand::Abort { name: Some(id), .. }) => self.predict_abort(id),
             Command::Acl(AclCommand::Add(change)) if change.deny => {
-                predicted_effect(EffectSeverity::Notice, "Clients that do this are refused from then on.")
+                predicted_effect(CommandEffectSeverity::Notice, "Clients that do this are refused from then on.")
             }
             Command::Acl(AclCommand::Remove(change)) if change.deny => predicted_effect(
-                EffectSeverity::Notice,
+                CommandEffectSeverity::Notice,
                 "What this ACL denied is allowed again where another one allows it.",
             ),
             Command::Acl(AclCommand::Remove(_)) => {
-                predicted_effect(EffectSeverity::Severe, "Clients that need this ACL are refused from then on.")
+                predicted_effect(CommandEffectSeverity::Severe, "Clients that need this ACL are refused from then on.")
             }
             _ => None,
         }
@@ -159,21 +164,26 @@ impl Observer {
 
     fn predict_security_command(&self, command: &Command) -> Option<PredictedEffect> {
         if !self.setup.can.secure {
-            return predicted_effect(EffectSeverity::Refused, "The cluster is not secured. Start it with --secure.");
+            return predicted_effect(
+                CommandEffectSeverity::Refused,
+                "The cluster is not secured. Start it with --secure.",
+            );
         }
         match command {
             Command::Cert(CertCommand::Expire { who: selector }) => match self.resolve_brokers(selector) {
                 Ok(ids) => predicted_effect(
-                    EffectSeverity::Notice,
+                    CommandEffectSeverity::Notice,
                     format!("New TLS connections to {} fail. Open ones continue.", join_ids(&ids)),
                 ),
                 Err(reason) => rejection_effect(&reason),
             },
-            Command::User(UserCommand::Lock { name } | UserCommand::Password { name }) => predicted_effect(
-                EffectSeverity::Notice,
-                format!("New logins of {name} fail. Open connections continue."),
-            ),
-            _ => predicted_effect(EffectSeverity::Harmless, "New connections succeed."),
+            Command::User(UserAccountCommand::Lock { name } | UserAccountCommand::Password { name }) => {
+                predicted_effect(
+                    CommandEffectSeverity::Notice,
+                    format!("New logins of {name} fail. Open connections continue."),
+                )
+            }
+            _ => predicted_effect(CommandEffectSeverity::Harmless, "New connections succeed."),
         }
     }
 
@@ -184,38 +194,39 @@ impl Observer {
             GroupCommand::List | GroupCommand::Describe { .. } => return None,
         };
         if !command.is_mutating() {
-            return predicted_effect(EffectSeverity::Harmless, "Shows what would change; --execute does it.");
+            return predicted_effect(CommandEffectSeverity::Harmless, "Shows what would change; --execute does it.");
         }
         let known = self.coordinated.group(&self.liveness, name);
         if let Some(group) = known.filter(|group| group.members > 0) {
             return predicted_effect(
-                EffectSeverity::Refused,
+                CommandEffectSeverity::Refused,
                 format!("{name} has {}: stop them first.", format_member_count(group.members)),
             );
         }
         let committed = |topic: &str| known.and_then(|group| group.committed.get(topic)).copied().unwrap_or(0);
         match (topic, known) {
-            (None, None) => predicted_effect(EffectSeverity::Refused, format!("There is no group {name}.")),
+            (None, None) => predicted_effect(CommandEffectSeverity::Refused, format!("There is no group {name}.")),
             (None, Some(group)) => match group.committed.values().sum() {
                 // Offsets of topics without the right to describe them are not returned.
                 0 if self.is_attached => {
-                    predicted_effect(EffectSeverity::Severe, format!("This removes the group {name}."))
+                    predicted_effect(CommandEffectSeverity::Severe, format!("This removes the group {name}."))
                 }
                 all => predicted_effect(
-                    EffectSeverity::Severe,
+                    CommandEffectSeverity::Severe,
                     format!("This removes what {name} has committed for {}.", format_partition_count(all)),
                 ),
             },
             (Some(topic), _) if self.image.topic_by_name(topic).is_none() => {
-                predicted_effect(EffectSeverity::Refused, format!("There is no topic {topic}."))
+                predicted_effect(CommandEffectSeverity::Refused, format!("There is no topic {topic}."))
             }
-            (Some(topic), _) if committed(topic) == 0 => {
-                predicted_effect(EffectSeverity::Harmless, format!("{name} has committed nothing for {topic} yet."))
-            }
+            (Some(topic), _) if committed(topic) == 0 => predicted_effect(
+                CommandEffectSeverity::Harmless,
+                format!("{name} has committed nothing for {topic} yet."),
+            ),
             (Some(topic), _) => {
                 let all = format_partition_count(committed(topic));
                 predicted_effect(
-                    EffectSeverity::Severe,
+                    CommandEffectSeverity::Severe,
                     format!("What {name} has committed for {all} of {topic} is overwritten."),
                 )
             }
@@ -226,14 +237,14 @@ impl Observer {
         match self.coordinated.transaction(&self.liveness, id) {
             // An attached cluster is asked for transactions only while they are in view.
             None if self.is_attached => None,
-            None => predicted_effect(EffectSeverity::Refused, format!("There is no transactional id {id}.")),
+            None => predicted_effect(CommandEffectSeverity::Refused, format!("There is no transactional id {id}.")),
             Some(known) if !known.is_open => {
-                predicted_effect(EffectSeverity::Refused, format!("No transaction of {id} is open."))
+                predicted_effect(CommandEffectSeverity::Refused, format!("No transaction of {id} is open."))
             }
             Some(known) => {
                 let all = format_partition_count(known.partitions);
                 predicted_effect(
-                    EffectSeverity::Severe,
+                    CommandEffectSeverity::Severe,
                     format!("Readers skip what {id} wrote to {all}, and its producer is fenced."),
                 )
             }
@@ -301,25 +312,28 @@ impl Observer {
             .find(|broker| broker.state.is_dead() || (already == "suspended" && broker.state == BrokerState::Suspended))
         {
             let already = if broker.state.is_dead() { "dead" } else { already };
-            return predicted_effect(EffectSeverity::Refused, format!("Broker {} is {already} already.", broker.id));
+            return predicted_effect(
+                CommandEffectSeverity::Refused,
+                format!("Broker {} is {already} already.", broker.id),
+            );
         }
         let impact = self.outage_impact(&down);
         let (up, voters, needed) = self.voter_counts_without(&down);
         let had_quorum = self.voter_counts_without(&[]).0 >= needed;
         let mut sentences = Vec::new();
-        let mut severity = EffectSeverity::Notice;
+        let mut severity = CommandEffectSeverity::Notice;
         if had_quorum && up < needed && voters > 0 {
-            severity = EffectSeverity::Severe;
+            severity = CommandEffectSeverity::Severe;
             // The command is shown beside it: a narrow terminal has no room to repeat it.
             sentences.push(format!("Leaves {up} of {voters} voters: no controller until one returns."));
         }
         if !impact.leaderless.is_empty() {
-            severity = EffectSeverity::Severe;
+            severity = CommandEffectSeverity::Severe;
             let have = if impact.leaderless.len() == 1 { "has" } else { "have" };
             sentences.push(format!("{} then {have} no leader.", summarize_names(&impact.leaderless)));
         }
         if !impact.below_min_isr.is_empty() {
-            severity = EffectSeverity::Severe;
+            severity = CommandEffectSeverity::Severe;
             let refuse = if impact.below_min_isr.len() == 1 { "refuses" } else { "refuse" };
             sentences
                 .push(format!("{} then {refuse} acks=all: below min ISR.", summarize_names(&impact.below_min_isr)));
@@ -340,7 +354,7 @@ impl Observer {
             ));
         }
         if sentences.is_empty() {
-            return predicted_effect(EffectSeverity::Harmless, "No partition needs it.");
+            return predicted_effect(CommandEffectSeverity::Harmless, "No partition needs it.");
         }
         sentences.truncate(2);
         predicted_effect(severity, sentences.join(" "))
@@ -358,16 +372,19 @@ impl Observer {
         if !stuck.is_empty() {
             let stuck: Vec<String> = stuck.into_iter().collect();
             return predicted_effect(
-                EffectSeverity::Severe,
+                CommandEffectSeverity::Severe,
                 format!("{} cannot be written until it is back.", summarize_names(&stuck)),
             );
         }
         match up.len() {
             0 if self.predict_failed_start(&brokers).is_some() => self.predict_failed_start(&brokers),
-            0 => predicted_effect(EffectSeverity::Harmless, format!("Starts {}.", join_ids(&brokers))),
-            1 => predicted_effect(EffectSeverity::Notice, "Its leaders move first, and it catches up when it is back."),
+            0 => predicted_effect(CommandEffectSeverity::Harmless, format!("Starts {}.", join_ids(&brokers))),
+            1 => predicted_effect(
+                CommandEffectSeverity::Notice,
+                "Its leaders move first, and it catches up when it is back.",
+            ),
             count => predicted_effect(
-                EffectSeverity::Notice,
+                CommandEffectSeverity::Notice,
                 format!("{count} brokers go down one after the other and come back."),
             ),
         }
@@ -386,11 +403,11 @@ impl Observer {
         let only = self.sole_replica_partitions(&down);
         match only.as_slice() {
             [] => predicted_effect(
-                EffectSeverity::Notice,
+                CommandEffectSeverity::Notice,
                 "Every record it has is on another broker; it fetches all of them again.",
             ),
             only => predicted_effect(
-                EffectSeverity::Severe,
+                CommandEffectSeverity::Severe,
                 format!("It has the last complete replica of {}: records are lost.", summarize_names(only)),
             ),
         }
@@ -418,7 +435,7 @@ impl Observer {
             return rejection_effect("no broker is down");
         }
         if let Some(up) = brokers.iter().find(|id| self.brokers.get(id).is_some_and(|b| !b.host_state.is_dead())) {
-            return predicted_effect(EffectSeverity::Refused, format!("Broker {up} is up already."));
+            return predicted_effect(CommandEffectSeverity::Refused, format!("Broker {up} is up already."));
         }
         if let Some(failure) = self.predict_failed_start(&brokers) {
             return Some(failure);
@@ -429,11 +446,11 @@ impl Observer {
         });
         match copies {
             0 => predicted_effect(
-                EffectSeverity::Harmless,
+                CommandEffectSeverity::Harmless,
                 "Its replicas are complete: it is in sync as soon as it is up.",
             ),
             copies => predicted_effect(
-                EffectSeverity::Harmless,
+                CommandEffectSeverity::Harmless,
                 format!("It fetches {records} records in {}.", format_partition_count(copies)),
             ),
         }
@@ -447,7 +464,7 @@ impl Observer {
         };
         let id = brokers.iter().find(is_broken)?;
         predicted_effect(
-            EffectSeverity::Notice,
+            CommandEffectSeverity::Notice,
             format!("It ends again at once: its disk takes nothing. First disk heal {id}, or H."),
         )
     }
@@ -459,7 +476,9 @@ impl Observer {
         };
         let is_running = |id: &&BrokerId| self.brokers.get(id).is_some_and(|b| b.host_state != BrokerState::Suspended);
         match brokers.iter().find(is_running) {
-            Some(running) => predicted_effect(EffectSeverity::Refused, format!("Broker {running} is not suspended.")),
+            Some(running) => {
+                predicted_effect(CommandEffectSeverity::Refused, format!("Broker {running} is not suspended."))
+            }
             None => None,
         }
     }
@@ -470,12 +489,15 @@ impl Observer {
             Err(reason) => return rejection_effect(&reason),
         };
         if let Some(voter) = self.voters().into_iter().find(|voter| down.contains(voter)) {
-            return predicted_effect(EffectSeverity::Refused, format!("Broker {voter} votes in the metadata quorum."));
+            return predicted_effect(
+                CommandEffectSeverity::Refused,
+                format!("Broker {voter} votes in the metadata quorum."),
+            );
         }
         match down.iter().map(|broker| self.partitions.broker_partition_counts(*broker).replicas as usize).sum() {
-            0 => predicted_effect(EffectSeverity::Notice, "It holds nothing; its id is free again."),
+            0 => predicted_effect(CommandEffectSeverity::Notice, "It holds nothing; its id is free again."),
             copies => predicted_effect(
-                EffectSeverity::Refused,
+                CommandEffectSeverity::Refused,
                 format!("It holds {}: `reassign start` moves them.", format_replica_count(copies)),
             ),
         }
@@ -496,14 +518,14 @@ impl Observer {
         let text = format!(
             "Controller {controller} reaches no majority then: another is elected and fences it after {after}; what it leads moves."
         );
-        predicted_effect(EffectSeverity::Notice, text)
+        predicted_effect(CommandEffectSeverity::Notice, text)
     }
 
     fn predict_link_cut(&self, link: &LinkSelector) -> Option<PredictedEffect> {
         let links: BTreeSet<(BrokerId, BrokerId)> = link.directed_links().into_iter().collect();
         let mut ends = link.from.iter().chain(&link.to).filter(|end| **end != CLIENTS);
         if let Some(unknown) = ends.find(|id| !self.brokers.contains_key(id)) {
-            return predicted_effect(EffectSeverity::Refused, format!("There is no broker {unknown}."));
+            return predicted_effect(CommandEffectSeverity::Refused, format!("There is no broker {unknown}."));
         }
         // A fetch needs both directions, for the request and the response.
         let is_cut = |a: BrokerId, b: BrokerId| links.contains(&(a, b)) || links.contains(&(b, a));
@@ -557,9 +579,10 @@ impl Observer {
             };
             sentences.push(format!("Clients wait in silence until their own timeouts: {over}, no leader moves."));
         }
-        let severity = if impact.below_min_isr.is_empty() { EffectSeverity::Notice } else { EffectSeverity::Severe };
+        let severity =
+            if impact.below_min_isr.is_empty() { CommandEffectSeverity::Notice } else { CommandEffectSeverity::Severe };
         if sentences.is_empty() {
-            return predicted_effect(EffectSeverity::Harmless, "Nothing replicates over it now.");
+            return predicted_effect(CommandEffectSeverity::Harmless, "Nothing replicates over it now.");
         }
         predicted_effect(severity, sentences.join(" "))
     }
@@ -571,12 +594,12 @@ impl Observer {
         };
         let waits = |partition: &&ObservedPartition| partition.state.isr.iter().any(|broker| slow.contains(broker));
         match self.partitions.iter().filter(waits).count() {
-            0 => predicted_effect(EffectSeverity::Harmless, "No partition waits for it."),
+            0 => predicted_effect(CommandEffectSeverity::Harmless, "No partition waits for it."),
             count => {
                 let wait = if count == 1 { "waits" } else { "wait" };
                 let by = format_duration_arg(by);
                 predicted_effect(
-                    EffectSeverity::Notice,
+                    CommandEffectSeverity::Notice,
                     format!("Acknowledgements with acks=all of {} {wait} {by} longer.", format_partition_count(count)),
                 )
             }
@@ -585,17 +608,18 @@ impl Observer {
 
     fn predict_topic_command(&self, command: &TopicCommand) -> Option<PredictedEffect> {
         let find = |name: &str| self.image.topic_by_name(name);
-        let missing = |name: &str| predicted_effect(EffectSeverity::Refused, format!("There is no topic {name}."));
+        let missing =
+            |name: &str| predicted_effect(CommandEffectSeverity::Refused, format!("There is no topic {name}."));
         match command {
             TopicCommand::Create { name, .. } if find(name).is_some() => {
-                predicted_effect(EffectSeverity::Refused, format!("There is a topic {name} already."))
+                predicted_effect(CommandEffectSeverity::Refused, format!("There is a topic {name} already."))
             }
             TopicCommand::Create { replicas: Some(replicas), .. } => {
                 // Brokers that are down count: they create their replicas when they are back.
                 let (known, requested) = (self.brokers.len(), usize::try_from(*replicas).unwrap_or(0));
                 (requested > known).then(|| {
                     predicted_effect(
-                        EffectSeverity::Refused,
+                        CommandEffectSeverity::Refused,
                         format!("{requested} replicas need {requested} brokers and there are {known}."),
                     )
                 })?
@@ -607,7 +631,7 @@ impl Observer {
                 let records =
                     size.map_or("all their records".to_owned(), |size| format!("{} of records", format_bytes(size)));
                 predicted_effect(
-                    EffectSeverity::Severe,
+                    CommandEffectSeverity::Severe,
                     format!("This removes {} and {records}.", format_partition_count(topic.partitions.len())),
                 )
             }
@@ -616,24 +640,30 @@ impl Observer {
                 let have = topic.partitions.len();
                 if usize::try_from(*requested).unwrap_or(0) <= have {
                     return predicted_effect(
-                        EffectSeverity::Refused,
+                        CommandEffectSeverity::Refused,
                         format!("{name} has {have} partitions, and they can only grow."),
                     );
                 }
                 predicted_effect(
-                    EffectSeverity::Notice,
+                    CommandEffectSeverity::Notice,
                     "Keys go to other partitions from then on; their order holds only within one.",
                 )
             }
             TopicCommand::DeleteRecords { partition, before } => {
                 let Some(known) = self.find_partition(partition) else {
-                    return predicted_effect(EffectSeverity::Refused, format!("There is no partition {partition}."));
+                    return predicted_effect(
+                        CommandEffectSeverity::Refused,
+                        format!("There is no partition {partition}."),
+                    );
                 };
                 let replica = known.replica_report(known.reachable_leader(&self.liveness)?)?;
                 let until = before.or(known.high_watermark)?;
                 let down = until.min(replica.log_end) - replica.log_start;
                 (down > 0).then(|| {
-                    predicted_effect(EffectSeverity::Severe, format!("This removes {down} records of {partition}."))
+                    predicted_effect(
+                        CommandEffectSeverity::Severe,
+                        format!("This removes {down} records of {partition}."),
+                    )
                 })?
             }
             _ => None,
@@ -644,7 +674,7 @@ impl Observer {
         let mut lost = Vec::new();
         for name in named {
             let Some(partition) = self.find_partition(name) else {
-                return predicted_effect(EffectSeverity::Refused, format!("There is no partition {name}."));
+                return predicted_effect(CommandEffectSeverity::Refused, format!("There is no partition {name}."));
             };
             if partition.reachable_leader(&self.liveness).is_some() {
                 continue;
@@ -658,30 +688,30 @@ impl Observer {
             let (Some(best), Some(watermark)) = (best, partition.high_watermark) else {
                 return match is_up {
                     true => predicted_effect(
-                        EffectSeverity::Severe,
+                        CommandEffectSeverity::Severe,
                         format!("How many records of {name} are lost is not known."),
                     ),
-                    false => predicted_effect(EffectSeverity::Refused, format!("No replica of {name} is up.")),
+                    false => predicted_effect(CommandEffectSeverity::Refused, format!("No replica of {name} is up.")),
                 };
             };
             let records = (watermark - best.log_end).max(0);
             lost.push((name, best.broker, records));
         }
         match lost.as_slice() {
-            [] => predicted_effect(EffectSeverity::Harmless, "They have leaders: nothing happens."),
+            [] => predicted_effect(CommandEffectSeverity::Harmless, "They have leaders: nothing happens."),
             [(name, broker, 0)] => predicted_effect(
-                EffectSeverity::Notice,
+                CommandEffectSeverity::Notice,
                 format!("{broker} leads {name} and has every committed record."),
             ),
             [(name, broker, records)] => predicted_effect(
-                EffectSeverity::Severe,
+                CommandEffectSeverity::Severe,
                 format!("{broker} leads {name}, and {records} committed records are lost."),
             ),
             several => {
                 let records: i64 = several.iter().map(|(_, _, records)| *records).sum();
                 let count = format_partition_count(several.len());
                 predicted_effect(
-                    EffectSeverity::Severe,
+                    CommandEffectSeverity::Severe,
                     format!("{count} get leaders, and {records} committed records are lost."),
                 )
             }
@@ -699,14 +729,19 @@ impl Observer {
                 && preferred.is_some_and(|broker| self.is_up(broker) && partition.state.isr.contains(&broker))
         };
         match self.partitions.iter().filter(moves).count() {
-            0 => predicted_effect(EffectSeverity::Harmless, "Every preferred replica that is in sync leads already."),
-            1 => predicted_effect(EffectSeverity::Harmless, "1 partition moves its leader."),
-            count => predicted_effect(EffectSeverity::Harmless, format!("{count} partitions move their leaders.")),
+            0 => predicted_effect(
+                CommandEffectSeverity::Harmless,
+                "Every preferred replica that is in sync leads already.",
+            ),
+            1 => predicted_effect(CommandEffectSeverity::Harmless, "1 partition moves its leader."),
+            count => {
+                predicted_effect(CommandEffectSeverity::Harmless, format!("{count} partitions move their leaders."))
+            }
         }
     }
 
     /// The partitions to move, and the brokers that can take them.
-    fn cluster_placement(&self) -> ClusterPlacement {
+    fn cluster_placement(&self) -> ClusterReplicaPlacement {
         let placed = |partition: &ObservedPartition| {
             let state = &partition.state;
             let stays = |broker: &&BrokerId| !state.removing.contains(broker);
@@ -729,13 +764,16 @@ impl Observer {
         let mut partitions: Vec<PartitionPlacement> = self.partitions.iter().map(placed).collect();
         partitions.sort_by(|a, b| a.partition.cmp(&b.partition));
         let brokers = self.image.brokers.iter().filter(|(id, _)| self.is_up(**id));
-        ClusterPlacement { brokers: brokers.map(|(id, broker)| (*id, broker.rack.clone())).collect(), partitions }
+        ClusterReplicaPlacement {
+            brokers: brokers.map(|(id, broker)| (*id, broker.rack.clone())).collect(),
+            partitions,
+        }
     }
 
     /// What moves, how long it takes, and which partitions have fewer replicas meanwhile.
     fn predict_moves(&self, command: &Command) -> Option<PredictedEffect> {
         if self.partitions.len() > PLANNED_MAX {
-            return predicted_effect(EffectSeverity::Notice, "With --plan it shows what would move.");
+            return predicted_effect(CommandEffectSeverity::Notice, "With --plan it shows what would move.");
         }
         let command = match resolve_selector(command.clone(), |selector| self.resolve_brokers(selector)) {
             Ok(command) => command,
@@ -747,18 +785,19 @@ impl Observer {
             Ok(moves) => ReassignmentPlan::new(moves, moving).detect_obstacles(&placement),
             Err(reason) => return rejection_effect(&reason),
         };
-        let severity = if plan.new_replica_count() == 0 { EffectSeverity::Harmless } else { EffectSeverity::Notice };
+        let severity =
+            if plan.new_replica_count() == 0 { CommandEffectSeverity::Harmless } else { CommandEffectSeverity::Notice };
         predicted_effect(severity, plan.summary().join(" "))
     }
 
     fn predict_reassignment(&self, named: &[PartitionArg], to: &[BrokerId]) -> Option<PredictedEffect> {
         if let Some(unknown) = to.iter().find(|id| !self.brokers.contains_key(id)) {
-            return predicted_effect(EffectSeverity::Refused, format!("There is no broker {unknown}."));
+            return predicted_effect(CommandEffectSeverity::Refused, format!("There is no broker {unknown}."));
         }
         let (mut copied, mut unreported) = (0, 0);
         for name in named {
             let Some(partition) = self.find_partition(name) else {
-                return predicted_effect(EffectSeverity::Refused, format!("There is no partition {name}."));
+                return predicted_effect(CommandEffectSeverity::Refused, format!("There is no partition {name}."));
             };
             let new = to.iter().filter(|broker| !partition.state.replicas.contains(broker)).count();
             match known_log_bytes(partition) {
@@ -768,16 +807,16 @@ impl Observer {
         }
         match copied {
             _ if unreported > 0 => predicted_effect(
-                EffectSeverity::Notice,
+                CommandEffectSeverity::Notice,
                 format!(
                     "{} are copied to {}. Their size is not known.",
                     format_replica_count(unreported),
                     join_ids(to)
                 ),
             ),
-            0 => predicted_effect(EffectSeverity::Harmless, "Nothing has to be copied."),
+            0 => predicted_effect(CommandEffectSeverity::Harmless, "Nothing has to be copied."),
             copied => predicted_effect(
-                EffectSeverity::Notice,
+                CommandEffectSeverity::Notice,
                 format!("{} are copied to {}.", format_bytes(copied), join_ids(to)),
             ),
         }

@@ -10,8 +10,8 @@ use super::forecast::OutageForecast;
 use super::{HostEventDescription, Observer};
 use crate::meter::RateMeter;
 use crate::view::{
-    CommandForecast, EffectSeverity, FaultKind, FaultsView, FaultsViewRequest, ForecastItem, ForecastItemKind,
-    LinkReplicationStats, LinkTraffic, NetworkLinkView,
+    CommandEffectSeverity, CommandForecast, CommandForecastItem, FaultKind, FaultsScreenDataRequest, ForecastItemKind,
+    LinkAndForecastView, LinkReplicationStats, LinkTraffic, NetworkLinkView,
 };
 use kafkarium_command::link_faults::{CLIENTS, Link, LinkFaults};
 use kafkarium_command::values::format_duration_arg;
@@ -49,7 +49,7 @@ pub(super) struct ObservedLink {
 
 /// How a broker is lost.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum OutageKind {
+enum BrokerOutageCause {
     /// At once, and other brokers notice.
     Killed,
     /// At once: data that was not synced is lost.
@@ -60,8 +60,8 @@ enum OutageKind {
     Suspended,
 }
 
-fn impact_item(kind: ForecastItemKind, count: impl Into<Option<u64>>, text: impl Into<String>) -> ForecastItem {
-    ForecastItem { kind, count: count.into(), text: text.into() }
+fn impact_item(kind: ForecastItemKind, count: impl Into<Option<u64>>, text: impl Into<String>) -> CommandForecastItem {
+    CommandForecastItem { kind, count: count.into(), text: text.into() }
 }
 
 /// `partition gets`, `partitions get`.
@@ -80,28 +80,28 @@ fn format_names_suffix(names: &[String]) -> String {
 
 impl Observer {
     /// The data of the Faults screen.
-    pub(super) fn faults_view(&self, request: &FaultsViewRequest) -> FaultsView {
+    pub(super) fn faults_view(&self, request: &FaultsScreenDataRequest) -> LinkAndForecastView {
         let impact = |line: &String| CommandForecast { line: line.clone(), points: self.command_impact_items(line) };
-        FaultsView {
+        LinkAndForecastView {
             link: request.link.filter(|(from, to)| from != to).map(|link| self.link_view(link)),
             impact: request.line.as_ref().map(impact),
         }
     }
 
-    fn command_impact_items(&self, line: &str) -> Vec<ForecastItem> {
+    fn command_impact_items(&self, line: &str) -> Vec<CommandForecastItem> {
         let Ok(command) = parse_line(line) else {
             return vec![impact_item(ForecastItemKind::Unknown, None, "not known")];
         };
         let effect = self.predict_effect(&command);
-        let is_refused = effect.as_ref().is_some_and(|effect| effect.severity == EffectSeverity::Refused);
+        let is_refused = effect.as_ref().is_some_and(|effect| effect.severity == CommandEffectSeverity::Refused);
         let kind = match &command {
             Command::Kill { who: selector }
             | Command::Disk(DiskCommand::Full { who: selector } | DiskCommand::Fail { who: selector })
-            | Command::Wipe { who: selector } => Some((selector, OutageKind::Killed)),
-            Command::Powerloss { who: selector } => Some((selector, OutageKind::PowerLoss)),
-            Command::Suspend { who: selector } => Some((selector, OutageKind::Suspended)),
+            | Command::Wipe { who: selector } => Some((selector, BrokerOutageCause::Killed)),
+            Command::Powerloss { who: selector } => Some((selector, BrokerOutageCause::PowerLoss)),
+            Command::Suspend { who: selector } => Some((selector, BrokerOutageCause::Suspended)),
             Command::Stop { who: selector } | Command::Restart { who: selector } => {
-                Some((selector, OutageKind::ControlledShutdown))
+                Some((selector, BrokerOutageCause::ControlledShutdown))
             }
             _ => None,
         };
@@ -120,33 +120,37 @@ impl Observer {
         (!brokers.iter().any(is_down)).then_some(brokers)
     }
 
-    fn outage_impact_items(&self, down: &[BrokerId], kind: OutageKind) -> Vec<ForecastItem> {
+    fn outage_impact_items(&self, down: &[BrokerId], kind: BrokerOutageCause) -> Vec<CommandForecastItem> {
         let impact = self.outage_impact(down);
         let mut points = partition_impact_items(&impact, kind);
         points.extend(self.quorum_impact_item(down));
         match kind {
-            OutageKind::PowerLoss => {
+            BrokerOutageCause::PowerLoss => {
                 points.push(impact_item(
                     ForecastItemKind::Unknown,
                     None,
                     "data that it has not synced is lost; the amount is unknown",
                 ));
             }
-            OutageKind::Suspended => {
+            BrokerOutageCause::Suspended => {
                 let session = Duration::from_millis(self.setup.cluster.broker_session_timeout_ms);
                 let text = format!("no broker notices: it is fenced after {}", format_duration_arg(session));
-                points.push(impact_item(ForecastItemKind::Other(EffectSeverity::Notice), None, text));
+                points.push(impact_item(ForecastItemKind::Other(CommandEffectSeverity::Notice), None, text));
             }
-            OutageKind::Killed | OutageKind::ControlledShutdown => {}
+            BrokerOutageCause::Killed | BrokerOutageCause::ControlledShutdown => {}
         }
         points.extend(self.missing_data_items(down, &impact));
         if points.is_empty() {
-            points.push(impact_item(ForecastItemKind::Other(EffectSeverity::Harmless), None, "no partition needs it"));
+            points.push(impact_item(
+                ForecastItemKind::Other(CommandEffectSeverity::Harmless),
+                None,
+                "no partition needs it",
+            ));
         }
         points
     }
 
-    fn quorum_impact_item(&self, down: &[BrokerId]) -> Option<ForecastItem> {
+    fn quorum_impact_item(&self, down: &[BrokerId]) -> Option<CommandForecastItem> {
         let (up, voters, needed) = self.voter_counts_without(down);
         let had_quorum = self.voter_counts_without(&[]).0 >= needed;
         if had_quorum && up < needed && voters > 0 {
@@ -160,7 +164,7 @@ impl Observer {
     }
 
     /// What is not known, and why.
-    fn missing_data_items(&self, down: &[BrokerId], impact: &OutageForecast) -> Vec<ForecastItem> {
+    fn missing_data_items(&self, down: &[BrokerId], impact: &OutageForecast) -> Vec<CommandForecastItem> {
         if self.image_from.is_none() {
             return vec![impact_item(ForecastItemKind::Unknown, None, "not known: no broker has reported yet")];
         }
@@ -283,12 +287,12 @@ impl Observer {
     }
 }
 
-fn partition_impact_items(impact: &OutageForecast, kind: OutageKind) -> Vec<ForecastItem> {
+fn partition_impact_items(impact: &OutageForecast, kind: BrokerOutageCause) -> Vec<CommandForecastItem> {
     let mut points = Vec::new();
-    let until = if kind == OutageKind::ControlledShutdown { " until it is back" } else { "" };
+    let until = if kind == BrokerOutageCause::ControlledShutdown { " until it is back" } else { "" };
     if impact.moved > 0 {
         let text = match kind {
-            OutageKind::ControlledShutdown => {
+            BrokerOutageCause::ControlledShutdown => {
                 format_partition_phrase(impact.moved, "moves its leader first", "move their leaders first")
             }
             _ => format_partition_phrase(impact.moved, "gets a new leader", "get a new leader"),
@@ -317,7 +321,7 @@ fn partition_impact_items(impact: &OutageForecast, kind: OutageKind) -> Vec<Fore
             format!("{text} under-replicated{until}"),
         ));
     }
-    if impact.at_risk > 0 && kind != OutageKind::ControlledShutdown {
+    if impact.at_risk > 0 && kind != BrokerOutageCause::ControlledShutdown {
         let text = if impact.at_risk == 1 {
             "record not replicated yet: at risk"
         } else {

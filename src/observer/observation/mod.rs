@@ -49,11 +49,12 @@ use super::ledger::LedgerReport;
 use super::rules::InvariantChecker;
 use super::view::{
     ActiveFault, BrokerCard, BrokerState, ClusterView, FaultBadge, HostCapabilities, LedgerView,
-    ObservedInvariantViolation, PartitionSeverity, PartitionTotals, TimelineEventKind, ViewRequest, ViewUpdateKind,
+    ObservedInvariantViolation, PartitionHealthCounts, PartitionSeverity, TimelineEventKind, ViewRequest,
+    ViewUpdateKind,
 };
 use crate::meter::TimeSeriesRing;
 use broker::ObservedBroker;
-use client_traffic::ObservedClients;
+use client_traffic::ObservedClientTraffic;
 use coordinators::CoordinatorSnapshots;
 use event_ring::{EventRing, NewClusterEvent};
 use impact::ObservedLink;
@@ -126,14 +127,14 @@ pub struct DisplayedFault {
 }
 
 /// The data that groups need from partitions and coordinators.
-struct ObserverGroupSource<'a> {
+struct GroupObservationInputs<'a> {
     partitions: &'a ObservedPartitions,
     liveness: &'a LivenessByBroker,
     offsets_reported_at: Option<&'a BTreeMap<Arc<str>, u64>>,
     coordinated: &'a CoordinatorSnapshots,
 }
 
-impl groups::GroupDataSource for ObserverGroupSource<'_> {
+impl groups::GroupObservationSource for GroupObservationInputs<'_> {
     fn high_watermark(&self, topic: &str, partition: i32) -> Option<i64> {
         self.partitions.by_name(topic, partition)?.high_watermark
     }
@@ -204,10 +205,10 @@ pub struct Observer {
     groups: groups::ObservedGroups,
     /// The clients that write and read.
     #[serde(default)]
-    flows: ObservedClients,
+    flows: ObservedClientTraffic,
     quorum: quorum::ObservedQuorum,
     xray: detail::PartitionDetailTracker,
-    disk_losses: disk_loss::DiskLosses,
+    disk_losses: disk_loss::ObservedDiskRecordLosses,
     /// Rises with every change of a state on the screen.
     revision: u64,
     /// Rises with every change of a number.
@@ -260,10 +261,10 @@ impl Observer {
             ahead: BTreeMap::new(),
             deleted_topics: Vec::new(),
             groups: groups::ObservedGroups::default(),
-            flows: ObservedClients::default(),
+            flows: ObservedClientTraffic::default(),
             quorum: quorum::ObservedQuorum::default(),
             xray: detail::PartitionDetailTracker::default(),
-            disk_losses: disk_loss::DiskLosses::default(),
+            disk_losses: disk_loss::ObservedDiskRecordLosses::default(),
             revision: 0,
             progress: 0,
             shown: (u64::MAX, u64::MAX),
@@ -492,9 +493,9 @@ impl Observer {
         Some(names)
     }
 
-    fn group_data_source(&self) -> ObserverGroupSource<'_> {
+    fn group_data_source(&self) -> GroupObservationInputs<'_> {
         let Observer { partitions, liveness, offsets_reported_at, coordinated, .. } = self;
-        ObserverGroupSource { offsets_reported_at: offsets_reported_at.as_ref(), partitions, liveness, coordinated }
+        GroupObservationInputs { offsets_reported_at: offsets_reported_at.as_ref(), partitions, liveness, coordinated }
     }
 
     /// Sets when the offsets of the groups in the next snapshot were reported, in milliseconds, if that was before it.
@@ -671,7 +672,7 @@ impl Observer {
             utc_offset_s: self.setup.utc_offset_s,
             clock: self.time.clock,
             host: self.host_info(),
-            totals: PartitionTotals {
+            totals: PartitionHealthCounts {
                 bytes_in_per_s: (!self.is_attached)
                     .then(|| brokers.iter().filter_map(|card| card.bytes_in_per_s).sum()),
                 bytes_out_per_s: (!self.is_attached)

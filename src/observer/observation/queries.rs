@@ -11,10 +11,10 @@ use super::partition::ObservedPartition;
 use crate::partition_name::is_internal;
 use crate::view::{BrokerState, GroupState, PartitionCommitsView, PartitionName, PartitionSeverity, TopicSummary};
 use kafkarium_command::predicate::{
-    ClusterMetric, GroupMetrics, PartitionMetric, PredicateValueSource, ReplicaListKind, TopicAccessKind,
+    ClusterMetric, GroupPredicateValues, PartitionMetric, PredicateValueSource, ReplicaListKind, TopicAccessKind,
 };
 use kafkarium_command::values::KeyValueArg;
-use kafkarium_command::{BrokerSelector, CompletionCandidate, CompletionSource, PartitionArg, TopicCommand};
+use kafkarium_command::{BrokerSelector, CommandCompletionSource, CompletionCandidate, PartitionArg, TopicCommand};
 use kafkarium_engine::controller::config_table;
 use kafkarium_engine::controller::record::ConfigResource;
 use kafkarium_engine::group::partition_of;
@@ -172,7 +172,7 @@ impl PredicateValueSource for Observer {
         Some(self.pipeline_graph(0).applications_accessing(access, topic))
     }
 
-    fn group_metrics(&self, group: &str) -> Option<GroupMetrics> {
+    fn group_metrics(&self, group: &str) -> Option<GroupPredicateValues> {
         // Clients learn the end of a partition from its leader.
         let end = |topic: &str, partition| {
             let known = self.partitions.by_name(topic, partition)?;
@@ -180,12 +180,12 @@ impl PredicateValueSource for Observer {
         };
         let stats = self.groups.stats(group, &self.group_data_source(), end)?;
         let is_awaited = self.is_attached && self.group_lag(group) == GroupLag::Pending;
-        let stats = GroupMetrics { lag: stats.lag.filter(|_| !is_awaited), ..stats };
+        let stats = GroupPredicateValues { lag: stats.lag.filter(|_| !is_awaited), ..stats };
         Some(stats.with_share_stats(self.share_group_stats(group)))
     }
 }
 
-impl CompletionSource for Observer {
+impl CommandCompletionSource for Observer {
     fn broker_candidates(&self) -> Vec<CompletionCandidate> {
         let value = |broker: &super::ObservedBroker| {
             let leaders = self.partitions.broker_partition_counts(broker.id).leaders;

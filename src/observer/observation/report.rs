@@ -7,9 +7,9 @@ use super::attached::GroupLag;
 use super::broker::ObservedBroker;
 use super::partition::ObservedPartition;
 use crate::cluster_api::{
-    BrokerCounters, BrokerReport, ClusterReport, CommittedOffsetReport, EventPage, GroupMemberReport, GroupReport,
-    JsonEvent, NameFilter, PartitionReport, ReplicaReport, ReportScope, event_to_json, group_state_name,
-    partition_state_name,
+    BrokerCounters, BrokerReport, ClusterEventJson, ClusterReport, ClusterReportScope, CommittedOffsetReport,
+    EventPage, GroupMemberReport, GroupReport, PartitionReport, ReplicaReport, ReportItemSelection, event_to_json,
+    group_state_name, partition_state_name,
 };
 use crate::view::{BrokerState, GroupDetail, GroupPartitionView, PartitionName, TimelineEvent, to_wall_ms};
 use kafkarium_engine::observe::BrokerSnapshotScope;
@@ -22,17 +22,17 @@ fn raw_broker_ids(brokers: &[BrokerId]) -> Vec<i32> {
 
 impl Observer {
     /// The present state. For all partitions or groups it needs a pass over them: with a copy ([`Observer::clone_for_recording`]) no other reader waits.
-    pub fn report(&self, scope: &ReportScope) -> ClusterReport {
+    pub fn report(&self, scope: &ClusterReportScope) -> ClusterReport {
         let names: Vec<&PartitionName> = match &scope.partitions {
-            NameFilter::All => self.partitions.names_with_prefix("").collect(),
-            NameFilter::One(topic) => self.partitions.names_in_topic(topic).collect(),
-            NameFilter::None => Vec::new(),
+            ReportItemSelection::All => self.partitions.names_with_prefix("").collect(),
+            ReportItemSelection::One(topic) => self.partitions.names_in_topic(topic).collect(),
+            ReportItemSelection::None => Vec::new(),
         };
         let partitions = names.iter().filter_map(|name| self.partitions.by_name(&name.topic, name.partition));
         let groups = match &scope.groups {
-            NameFilter::All => self.groups.names(usize::MAX),
-            NameFilter::One(group) => vec![Arc::from(group.as_str())],
-            NameFilter::None => Vec::new(),
+            ReportItemSelection::All => self.groups.names(usize::MAX),
+            ReportItemSelection::One(group) => vec![Arc::from(group.as_str())],
+            ReportItemSelection::None => Vec::new(),
         };
         let groups = groups.iter().filter_map(|name| self.groups.detail(name, &self.group_data_source()));
         ClusterReport {
@@ -51,23 +51,23 @@ impl Observer {
     }
 
     /// The required content of a broker's snapshot. The lag of a group needs the ends of the partitions that it reads.
-    pub fn snapshot_scope_for_report(&self, scope: &ReportScope) -> BrokerSnapshotScope {
+    pub fn snapshot_scope_for_report(&self, scope: &ClusterReportScope) -> BrokerSnapshotScope {
         let of_topic = |name: &String| {
             let topic = self.image.topic_by_name(name)?;
             Some(topic.partitions.keys().map(|number| PartitionId::new(topic.id, *number)).collect())
         };
         let read = match &scope.groups {
             // A group that was not seen yet may have committed offsets in any partition.
-            NameFilter::One(group) => {
+            ReportItemSelection::One(group) => {
                 self.groups.committed_offsets(group).map(|_| self.partitions_read_by(&[Arc::from(group.as_str())]))
             }
-            NameFilter::All => None,
-            NameFilter::None => Some(Vec::new()),
+            ReportItemSelection::All => None,
+            ReportItemSelection::None => Some(Vec::new()),
         };
         let requested = match &scope.partitions {
-            NameFilter::All => None,
-            NameFilter::One(topic) => of_topic(topic),
-            NameFilter::None => Some(Vec::new()),
+            ReportItemSelection::All => None,
+            ReportItemSelection::One(topic) => of_topic(topic),
+            ReportItemSelection::None => Some(Vec::new()),
         };
         BrokerSnapshotScope {
             partitions: read
@@ -76,9 +76,9 @@ impl Observer {
                 .filter(|_| !self.is_small_cluster()),
             log_range: None,
             groups: match &scope.groups {
-                NameFilter::All => None,
-                NameFilter::One(group) => Some(vec![Arc::from(group.as_str())]),
-                NameFilter::None => Some(Vec::new()),
+                ReportItemSelection::All => None,
+                ReportItemSelection::One(group) => Some(vec![Arc::from(group.as_str())]),
+                ReportItemSelection::None => Some(Vec::new()),
             },
         }
     }
@@ -141,7 +141,7 @@ impl Observer {
     pub fn events_after(&self, after: u64) -> EventPage {
         let now = (self.time.at_ms, self.time.wall_ms);
         let (events, last_id, has_gap) = self.events.events_after(after, now.0);
-        let to_json = |event: &TimelineEvent| JsonEvent {
+        let to_json = |event: &TimelineEvent| ClusterEventJson {
             at_ms: event.at_ms,
             json: event_to_json(event, |at_ms| to_wall_ms(now, at_ms)),
         };

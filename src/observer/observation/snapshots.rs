@@ -2,7 +2,7 @@
 //!
 //! Not here: events ([`Observer::apply_event`]), and the resulting state of the cluster (`Observer::refresh_brokers`).
 
-use super::{Observer, ObserverGroupSource};
+use super::{GroupObservationInputs, Observer};
 use kafkarium_engine::observe::BrokerSnapshot;
 
 impl Observer {
@@ -20,7 +20,7 @@ impl Observer {
         }
         self.refresh_brokers();
         let Observer { partitions, liveness, offsets_reported_at, coordinated, groups, .. } = self;
-        let context = ObserverGroupSource {
+        let context = GroupObservationInputs {
             offsets_reported_at: offsets_reported_at.as_ref(),
             partitions,
             liveness,

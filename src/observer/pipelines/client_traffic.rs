@@ -6,7 +6,9 @@
 //!
 //! Not here: how clients become applications (`graph`).
 
-use crate::client_counters::{ConnectionIdentity, ConnectionTrafficReport, TopicTrafficDirection, TransferCounts};
+use crate::client_counters::{
+    ConnectionIdentity, ConnectionTopicTraffic, ConnectionTrafficReport, TopicTrafficDirection,
+};
 use crate::meter::{RateMeter, TimeSeriesRing};
 use crate::view::ClusterTime;
 pub use crate::view::LocalProcess;
@@ -119,7 +121,7 @@ impl ClientTopicTraffic {
         self.marks.into_iter().flatten().rev().find(|(last_transfer_ms, _)| *last_transfer_ms <= at_ms)
     }
 
-    fn add(&mut self, flow: &TransferCounts) {
+    fn add(&mut self, flow: &ConnectionTopicTraffic) {
         self.records += flow.records;
         self.bytes += flow.bytes;
         if let Some(at) = flow.at {
@@ -197,14 +199,14 @@ fn update_recent_max(known: &mut Option<(u64, u64)>, at_ms: u64, new_ms: u64) {
 
 /// The clients that write and read each topic, with their rates.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub struct ObservedClients {
+pub struct ObservedClientTraffic {
     #[serde(with = "crate::once::values")]
     clients: BTreeMap<ObservedClientKey, Arc<ObservedClient>>,
     /// Since when clients are counted without a gap, and until when.
     counted: Option<(u64, u64)>,
 }
 
-impl ObservedClients {
+impl ObservedClientTraffic {
     /// Applies the brokers' counts since the last call. `process_of` finds the process of a connection.
     pub fn apply_counts(
         &mut self,
@@ -287,7 +289,7 @@ impl ObservedClients {
     }
 
     /// Their approximate size in memory, without the data that they share with others.
-    pub(crate) fn unshared_bytes(&self, other: &ObservedClients) -> usize {
+    pub(crate) fn unshared_bytes(&self, other: &ObservedClientTraffic) -> usize {
         let is_own = |(key, client): &(&ObservedClientKey, &Arc<ObservedClient>)| {
             !other.clients.get(*key).is_some_and(|other| Arc::ptr_eq(other, client))
         };

@@ -10,7 +10,7 @@
 //! Not here: the meaning of names (`names`).
 
 use super::client_traffic::{
-    CLIENT_EXPIRY_MS, ClientTopicTraffic, LocalProcess, ObservedClient, ObservedClientKey, ObservedClients,
+    CLIENT_EXPIRY_MS, ClientTopicTraffic, LocalProcess, ObservedClient, ObservedClientKey, ObservedClientTraffic,
 };
 use super::names::{self, DetectedApplication};
 use crate::client_counters::TopicTrafficDirection;
@@ -82,7 +82,7 @@ impl PipelineGroupInput {
 pub struct PipelineGraphInput<'a> {
     pub moment: ClusterTime,
     /// The observed traffic of clients.
-    pub flows: &'a ObservedClients,
+    pub flows: &'a ObservedClientTraffic,
     /// The topics.
     pub image: &'a MetadataImage,
     pub groups: &'a [PipelineGroupInput],
@@ -113,19 +113,19 @@ struct PipelineApplicationBuilder<'a> {
 }
 
 /// The application of a client.
-struct ApplicationIdentity {
+struct ClientApplicationIdentity {
     name: Arc<str>,
     kind: ApplicationFramework,
     guessed: Option<String>,
 }
 
-impl ApplicationIdentity {
-    fn from_known_name(name: &Arc<str>) -> ApplicationIdentity {
-        ApplicationIdentity { name: Arc::clone(name), kind: ApplicationFramework::Clients, guessed: None }
+impl ClientApplicationIdentity {
+    fn from_known_name(name: &Arc<str>) -> ClientApplicationIdentity {
+        ClientApplicationIdentity { name: Arc::clone(name), kind: ApplicationFramework::Clients, guessed: None }
     }
 
-    fn from_detected_application(named: DetectedApplication) -> ApplicationIdentity {
-        ApplicationIdentity { name: Arc::from(named.name), kind: named.kind, guessed: None }
+    fn from_detected_application(named: DetectedApplication) -> ClientApplicationIdentity {
+        ClientApplicationIdentity { name: Arc::from(named.name), kind: named.kind, guessed: None }
     }
 }
 
@@ -171,7 +171,7 @@ pub fn build_pipelines(input: &PipelineGraphInput) -> PipelineGraph {
 }
 
 /// Workers of Kafka Connect: they have a client each for configurations, offsets and statuses.
-fn find_connect_workers(flows: &ObservedClients) -> BTreeSet<&str> {
+fn find_connect_workers(flows: &ObservedClientTraffic) -> BTreeSet<&str> {
     let mut internal: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for (worker, what) in flows.clients().filter_map(|(key, _)| names::parse_connect_client_id(&key.client_id)) {
         internal.entry(worker).or_default().insert(what);
@@ -303,7 +303,7 @@ impl<'a> PipelineGraphBuilder<'a> {
         }
         let (share, samples) = (readers.len().max(1) as u64, self.input.samples);
         for group in &readers {
-            let owner = ApplicationIdentity::from_known_name(&self.application_of_group[group]);
+            let owner = ClientApplicationIdentity::from_known_name(&self.application_of_group[group]);
             self.builder_for(owner, key, client).add_read(topic, stream, share, samples);
         }
         if readers.is_empty() && !names::is_observer_client(&key.client_id) {
@@ -319,23 +319,23 @@ impl<'a> PipelineGraphBuilder<'a> {
     }
 
     /// The application of a client by a client id that its framework generated.
-    fn application_from_generated_id(&self, key: &'a ObservedClientKey) -> Option<ApplicationIdentity> {
+    fn application_from_generated_id(&self, key: &'a ObservedClientKey) -> Option<ClientApplicationIdentity> {
         if let Some(instance) = names::streams_instance(&key.client_id) {
             let name = self.instances.get(instance).cloned();
             if let Some(name) = name {
-                return Some(ApplicationIdentity {
+                return Some(ClientApplicationIdentity {
                     kind: ApplicationFramework::Streams,
-                    ..ApplicationIdentity::from_known_name(&name)
+                    ..ClientApplicationIdentity::from_known_name(&name)
                 });
             }
         }
         if let Some(worker) = self.connect_worker_of(key) {
-            return Some(ApplicationIdentity {
+            return Some(ClientApplicationIdentity {
                 kind: ApplicationFramework::Connect,
-                ..ApplicationIdentity::from_known_name(&Arc::from(worker))
+                ..ClientApplicationIdentity::from_known_name(&Arc::from(worker))
             });
         }
-        names::application_of_client(&key.client_id).map(ApplicationIdentity::from_detected_application)
+        names::application_of_client(&key.client_id).map(ClientApplicationIdentity::from_detected_application)
     }
 
     /// The application of a client that writes.
@@ -344,10 +344,10 @@ impl<'a> PipelineGraphBuilder<'a> {
         key: &'a ObservedClientKey,
         client: &ObservedClient,
         groups: &BTreeSet<Arc<str>>,
-    ) -> ApplicationIdentity {
+    ) -> ClientApplicationIdentity {
         let named = self.application_from_generated_id(key).or_else(|| {
             names::application_of_transactional_id(&key.transactional_id)
-                .map(ApplicationIdentity::from_detected_application)
+                .map(ClientApplicationIdentity::from_detected_application)
         });
         if let Some(owner) = named {
             return owner;
@@ -361,21 +361,25 @@ impl<'a> PipelineGraphBuilder<'a> {
         if let Some(name) =
             only(&read_for).filter(|_| !key.transactional_id.is_empty() || !names::is_shared_client_id(&key.client_id))
         {
-            return ApplicationIdentity::from_known_name(&name);
+            return ClientApplicationIdentity::from_known_name(&name);
         }
         let beside =
             key.process.as_ref().and_then(|process| Some((process, only(self.of_process.get(&process.pid)?)?)));
         match beside {
-            Some((process, name)) => ApplicationIdentity {
+            Some((process, name)) => ClientApplicationIdentity {
                 guessed: Some(format!("it reads and writes in one process, {} ({})", process.name, process.pid)),
-                ..ApplicationIdentity::from_known_name(&name)
+                ..ClientApplicationIdentity::from_known_name(&name)
             },
             None => self.application_from_client_id(key, client),
         }
     }
 
     /// The application of a client that only its name identifies.
-    fn application_from_client_id(&self, key: &'a ObservedClientKey, client: &ObservedClient) -> ApplicationIdentity {
+    fn application_from_client_id(
+        &self,
+        key: &'a ObservedClientKey,
+        client: &ObservedClient,
+    ) -> ClientApplicationIdentity {
         if let Some(owner) = self.application_from_generated_id(key) {
             return owner;
         }
@@ -383,24 +387,26 @@ impl<'a> PipelineGraphBuilder<'a> {
         // A Java producer without a client id gets one from its transactional id.
         let is_unnamed = default.is_some() || key.client_id.strip_prefix("producer-") == Some(&*key.transactional_id);
         if is_unnamed && !key.transactional_id.is_empty() {
-            return ApplicationIdentity::from_known_name(&Arc::from(names::strip_counters(&key.transactional_id)));
+            return ClientApplicationIdentity::from_known_name(&Arc::from(names::strip_counters(
+                &key.transactional_id,
+            )));
         }
-        let Some(default) = default else { return ApplicationIdentity::from_known_name(&key.client_id) };
+        let Some(default) = default else { return ClientApplicationIdentity::from_known_name(&key.client_id) };
         let name = match &key.process {
             Some(process) => Arc::clone(&process.name),
             None if default.is_empty() && !client.software.is_empty() => Arc::clone(&client.software),
             None if default.is_empty() => Arc::from("unnamed"),
             None => Arc::from(default),
         };
-        ApplicationIdentity {
+        ClientApplicationIdentity {
             guessed: Some("its clients have no name of their own".to_owned()),
-            ..ApplicationIdentity::from_known_name(&name)
+            ..ClientApplicationIdentity::from_known_name(&name)
         }
     }
 
     fn builder_for(
         &mut self,
-        owner: ApplicationIdentity,
+        owner: ClientApplicationIdentity,
         key: &ObservedClientKey,
         client: &ObservedClient,
     ) -> &mut PipelineApplicationBuilder<'a> {

@@ -21,7 +21,7 @@ const COMPARE_WINDOW: usize = 200;
 
 /// A header of a record.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct SampledHeader {
+pub struct SampledRecordHeader {
     pub key: String,
     /// Its value, as text.
     pub value: String,
@@ -29,7 +29,7 @@ pub struct SampledHeader {
 
 /// An input or output record of an application. It has the fields of the records that `consume` prints, and the topic.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct SampledRecord {
+pub struct SampledPipelineRecord {
     pub topic: String,
     pub partition: i32,
     pub offset: i64,
@@ -39,27 +39,27 @@ pub struct SampledRecord {
     pub key: Option<String>,
     /// Its value as text; `None` for a tombstone.
     pub value: Option<String>,
-    pub headers: Vec<SampledHeader>,
+    pub headers: Vec<SampledRecordHeader>,
 }
 
-impl SampledRecord {
-    pub fn from_record(topic: &str, record: DisplayRecord) -> SampledRecord {
+impl SampledPipelineRecord {
+    pub fn from_record(topic: &str, record: DisplayRecord) -> SampledPipelineRecord {
         let DisplayRecord { partition, offset, timestamp_ms: timestamp, key, value, headers, .. } = record;
-        let headers = headers.into_iter().map(|(key, value)| SampledHeader { key, value }).collect();
-        SampledRecord { topic: topic.to_owned(), partition, offset, timestamp, key, value, headers }
+        let headers = headers.into_iter().map(|(key, value)| SampledRecordHeader { key, value }).collect();
+        SampledPipelineRecord { topic: topic.to_owned(), partition, offset, timestamp, key, value, headers }
     }
 }
 
 /// An input record of the application, and the output record that was made from it.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct InputOutputPair {
+pub struct PipelineRecordPair {
     /// The input record; `None` if it is not known.
-    pub before: Option<SampledRecord>,
+    pub before: Option<SampledPipelineRecord>,
     /// The output record; `None` if there is none.
-    pub after: Option<SampledRecord>,
+    pub after: Option<SampledPipelineRecord>,
 }
 
-impl InputOutputPair {
+impl PipelineRecordPair {
     /// When it passed, by the timestamps of the records.
     fn at_ms(&self) -> i64 {
         self.before.as_ref().or(self.after.as_ref()).map_or(0, |record| record.timestamp)
@@ -68,49 +68,49 @@ impl InputOutputPair {
 
 /// The last input and output records of an application.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct InputOutputSample {
+pub struct PipelineRecordSample {
     pub application: String,
     /// Its input topics.
     pub reads: Vec<String>,
     /// Its output topics.
     pub writes: Vec<String>,
     /// The newest first.
-    pub passages: Vec<InputOutputPair>,
+    pub passages: Vec<PipelineRecordPair>,
     /// Notes for the reader, a sentence each.
     pub notes: Vec<String>,
 }
 
 /// The result of [`pair_records`].
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct RecordPairing {
+pub struct InputOutputRecordPairing {
     /// Input records with their output, in no order.
-    pub pairs: Vec<InputOutputPair>,
+    pub pairs: Vec<PipelineRecordPair>,
     /// Input records between those, without an output.
-    pub unpaired: Vec<SampledRecord>,
+    pub unpaired: Vec<SampledPipelineRecord>,
     /// How many features the paired records have in common, in total.
     pub similarity: usize,
 }
 
-impl RecordPairing {
+impl InputOutputRecordPairing {
     /// The newest pairs, the newest first. Inputs without output are included unless they are the majority: an aggregate has many inputs.
-    pub fn into_newest_pairs(self, max: usize) -> Vec<InputOutputPair> {
-        let RecordPairing { mut pairs, unpaired, .. } = self;
+    pub fn into_newest_pairs(self, max: usize) -> Vec<PipelineRecordPair> {
+        let InputOutputRecordPairing { mut pairs, unpaired, .. } = self;
         if unpaired.len() <= pairs.len() {
-            pairs.extend(unpaired.into_iter().map(|before| InputOutputPair { before: Some(before), after: None }));
+            pairs.extend(unpaired.into_iter().map(|before| PipelineRecordPair { before: Some(before), after: None }));
         }
         newest_pairs(pairs, max)
     }
 }
 
 /// The newest `max` pairs, the newest first.
-pub fn newest_pairs(mut pairs: Vec<InputOutputPair>, max: usize) -> Vec<InputOutputPair> {
+pub fn newest_pairs(mut pairs: Vec<PipelineRecordPair>, max: usize) -> Vec<PipelineRecordPair> {
     pairs.sort_by_key(|record_pair| Reverse(record_pair.at_ms()));
     pairs.truncate(max);
     pairs
 }
 
 /// The features that two records can share: headers, and the value or, of a JSON object, its fields.
-fn matchable_fields(record: &SampledRecord) -> BTreeSet<String> {
+fn matchable_fields(record: &SampledPipelineRecord) -> BTreeSet<String> {
     let headers = record.headers.iter().map(|header| format!("{}={}", header.key, header.value));
     let value = record.value.as_deref().unwrap_or_default();
     let fields = match serde_json::from_str(value) {
@@ -121,16 +121,20 @@ fn matchable_fields(record: &SampledRecord) -> BTreeSet<String> {
 }
 
 /// Finds the input record of each output record. `behind_ms`: the age of records when the application reads them.
-pub fn pair_records(mut read: Vec<SampledRecord>, written: &[SampledRecord], behind_ms: i64) -> RecordPairing {
+pub fn pair_records(
+    mut read: Vec<SampledPipelineRecord>,
+    written: &[SampledPipelineRecord],
+    behind_ms: i64,
+) -> InputOutputRecordPairing {
     let keys: BTreeSet<&String> = written.iter().filter_map(|record| record.key.as_ref()).collect();
     read.retain(|record| record.key.is_some());
     read.sort_by(|one, other| (&one.key, one.timestamp).cmp(&(&other.key, other.timestamp)));
-    let describe = |record: &SampledRecord| {
+    let describe = |record: &SampledPipelineRecord| {
         record.key.as_ref().filter(|key| keys.contains(*key)).map(|_| matchable_fields(record))
     };
     let input_features: Vec<Option<BTreeSet<String>>> = read.iter().map(describe).collect();
     let mut used: BTreeSet<usize> = BTreeSet::new();
-    let mut pairs = RecordPairing::default();
+    let mut pairs = InputOutputRecordPairing::default();
     for after in written.iter().filter(|record| record.key.is_some()) {
         let until = |ms: i64| {
             let record_id = (&after.key, after.timestamp.saturating_add(ms));
@@ -149,7 +153,7 @@ pub fn pair_records(mut read: Vec<SampledRecord>, written: &[SampledRecord], beh
         let Some((alike, _, at)) = found else { continue };
         used.insert(at);
         pairs.similarity += alike;
-        pairs.pairs.push(InputOutputPair { before: Some(read[at].clone()), after: Some(after.clone()) });
+        pairs.pairs.push(PipelineRecordPair { before: Some(read[at].clone()), after: Some(after.clone()) });
     }
     // A partition is read in order: a record between two that have an output will not get one any more.
     let mut between: BTreeMap<(&str, i32), (i64, i64)> = BTreeMap::new();
@@ -157,7 +161,7 @@ pub fn pair_records(mut read: Vec<SampledRecord>, written: &[SampledRecord], beh
         let range = between.entry((&record.topic, record.partition)).or_insert((record.offset, record.offset));
         *range = (range.0.min(record.offset), range.1.max(record.offset));
     }
-    let is_over = |record: &SampledRecord| {
+    let is_over = |record: &SampledPipelineRecord| {
         let range = between.get(&(record.topic.as_str(), record.partition));
         range.is_some_and(|(first, last)| (*first..*last).contains(&record.offset))
     };
@@ -170,13 +174,13 @@ pub fn pair_records(mut read: Vec<SampledRecord>, written: &[SampledRecord], beh
 mod tests {
     use super::*;
 
-    fn record(topic: &str, offset: i64, timestamp: i64, key: &str) -> SampledRecord {
+    fn record(topic: &str, offset: i64, timestamp: i64, key: &str) -> SampledPipelineRecord {
         let key = (!key.is_empty()).then(|| key.to_owned());
-        SampledRecord { topic: topic.to_owned(), offset, timestamp, key, ..SampledRecord::default() }
+        SampledPipelineRecord { topic: topic.to_owned(), offset, timestamp, key, ..SampledPipelineRecord::default() }
     }
 
-    fn describe(pairs: &[InputOutputPair]) -> Vec<String> {
-        let one = |record: &Option<SampledRecord>| {
+    fn describe(pairs: &[PipelineRecordPair]) -> Vec<String> {
+        let one = |record: &Option<SampledPipelineRecord>| {
             record.as_ref().map_or_else(|| "-".to_owned(), |record| format!("{}@{}", record.topic, record.offset))
         };
         pairs.iter().map(|record_pair| format!("{} > {}", one(&record_pair.before), one(&record_pair.after))).collect()
@@ -206,18 +210,18 @@ mod tests {
         let read = || vec![record("orders", 0, 1_000, "a"), record("orders", 1, 1_000, "")];
         assert_eq!(describe(&pair_records(read(), &[record("big", 0, 700, "a")], 0).pairs), ["orders@0 > big@0"]);
         for unknown in [record("big", 0, -900, "a"), record("big", 0, 2_000, "b"), record("big", 0, 2_000, "")] {
-            assert_eq!(pair_records(read(), &[unknown], 0), RecordPairing::default());
+            assert_eq!(pair_records(read(), &[unknown], 0), InputOutputRecordPairing::default());
         }
     }
 
     #[test]
     fn of_several_inputs_the_most_similar_or_the_last_reached_is_chosen() {
-        let order = |offset: i64| SampledRecord {
+        let order = |offset: i64| SampledPipelineRecord {
             value: Some(format!(r#"{{"id":{offset},"customer":"a"}}"#)),
             ..record("orders", offset, offset * 100, "a")
         };
         let read = || (0..50).map(order).collect::<Vec<_>>();
-        let big = SampledRecord {
+        let big = SampledPipelineRecord {
             value: Some(r#"{"customer":"a","id":7,"tier":1}"#.to_owned()),
             ..record("big", 0, 4_900, "a")
         };

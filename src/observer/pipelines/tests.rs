@@ -1,8 +1,10 @@
 //! Tests of the graph that follows from the traffic of clients.
 
-use super::client_traffic::{LocalProcess, ObservedClients};
+use super::client_traffic::{LocalProcess, ObservedClientTraffic};
 use super::{GroupTopicLag, PipelineGraphInput, PipelineGroupInput, build_pipelines};
-use crate::client_counters::{ConnectionIdentity, ConnectionTrafficReport, TopicTrafficDirection, TransferCounts};
+use crate::client_counters::{
+    ConnectionIdentity, ConnectionTopicTraffic, ConnectionTrafficReport, TopicTrafficDirection,
+};
 use crate::view::{ApplicationFramework, ClusterTime, PipelineApplication, PipelineEdge, PipelineGraph};
 use kafkarium_command::predicate::TopicAccessKind;
 use kafkarium_engine::controller::image::{MetadataImage, TopicImage};
@@ -54,7 +56,7 @@ struct FakeClient {
 
 /// The graph after two seconds of traffic.
 fn graph_of(clients: &[FakeClient], groups: &[PipelineGroupInput]) -> PipelineGraph {
-    let mut flows = ObservedClients::default();
+    let mut flows = ObservedClientTraffic::default();
     let mut moment = ClusterTime::default();
     let process = |connection: ConnectionId| {
         let pid = clients[usize::try_from(connection.0).expect("small")].pid?;
@@ -64,7 +66,7 @@ fn graph_of(clients: &[FakeClient], groups: &[PipelineGroupInput]) -> PipelineGr
         let at = Instant::from_millis(tick * 100);
         let account = |(number, client): (usize, &FakeClient)| {
             let flow = |(topic, rate): &(&str, u64), direction, timestamp_ms| {
-                let flow = TransferCounts { records: rate / 10, bytes: rate * 10, at: Some(at), timestamp_ms };
+                let flow = ConnectionTopicTraffic { records: rate / 10, bytes: rate * 10, at: Some(at), timestamp_ms };
                 ((id_of(topic), direction), flow)
             };
             // Records are read half a second after they are written.

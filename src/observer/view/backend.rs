@@ -7,7 +7,7 @@
 //! Not here: parsing the language (`kafkarium_command`), the display, and the hosts.
 
 use super::{ClusterView, LessonAction, SqlQueryState, ViewRequest};
-use crate::command_history::CommandHistory;
+use crate::command_history::ClusterCommandHistory;
 use kafkarium_client::sasl::SaslMechanism;
 use kafkarium_client::secret::Secret;
 use kafkarium_command::record_filter::RecordFilter;
@@ -24,10 +24,10 @@ pub trait ConsoleBackend {
     fn poll_change(&mut self) -> ViewUpdateKind;
 
     /// Runs a line of the command language. Syntax errors come back as a reply too.
-    fn submit(&mut self, line: &str) -> CommandId;
+    fn submit(&mut self, line: &str) -> ConsoleCommandId;
 
     /// All replies since the last call, oldest first.
-    fn take_replies(&mut self) -> Vec<CommandReply>;
+    fn take_replies(&mut self) -> Vec<ConsoleCommandReply>;
 
     /// Waits until there may be a reply, for `limit` at most. For callers that have nothing else to do.
     fn await_reply(&mut self, limit: Duration) {
@@ -42,7 +42,7 @@ pub trait ConsoleBackend {
     fn inverse_command(&self, line: &str) -> Option<String>;
 
     /// What the line would send to an attached cluster. `None`: it needs no confirmation.
-    fn preview_deletion(&self, _line: &str) -> Option<DeletionPreview> {
+    fn preview_deletion(&self, _line: &str) -> Option<DeleteCommandPreview> {
         None
     }
 
@@ -59,7 +59,7 @@ pub trait ConsoleBackend {
     ///
     /// # Errors
     /// If the host does not record them.
-    fn command_history(&self) -> Result<CommandHistory, String> {
+    fn command_history(&self) -> Result<ClusterCommandHistory, String> {
         Err("this cluster does not remember what was done".to_owned())
     }
 
@@ -75,14 +75,14 @@ pub trait ConsoleBackend {
     fn topics(&self, containing: &str, limit: usize) -> Vec<TopicSummary>;
 
     /// Sends records by hand. The result arrives through [`ConsoleBackend::take_replies`].
-    fn produce(&mut self, draft: &ProduceFormInput) -> CommandId;
+    fn produce(&mut self, draft: &ProduceFormInput) -> ConsoleCommandId;
 
     /// Starts reading a topic as a consumer without a group would.
-    fn open_reader(&mut self, request: &TailRequest) -> TailId;
+    fn open_reader(&mut self, request: &TopicTailRequest) -> TailId;
 
     /// Starts reading all partitions of a topic.
     fn open_tail(&mut self, topic: &str, from: TailStart) -> TailId {
-        self.open_reader(&TailRequest { topic: topic.to_owned(), from, ..TailRequest::default() })
+        self.open_reader(&TopicTailRequest { topic: topic.to_owned(), from, ..TopicTailRequest::default() })
     }
 
     /// Records that arrived since the last call, at most `limit`.
@@ -102,7 +102,7 @@ pub trait ConsoleBackend {
 
     /// Lets a user log in with a password. It is not in the command language, because lines are shown and kept. The result arrives through
     /// [`ConsoleBackend::take_replies`]. `None`: this cluster keeps no passwords.
-    fn set_password(&mut self, _new: &NewScramCredential) -> Option<CommandId> {
+    fn set_password(&mut self, _new: &NewScramCredential) -> Option<ConsoleCommandId> {
         None
     }
 
@@ -141,12 +141,12 @@ pub enum ViewUpdateKind {
 
 /// Identifies a command until its reply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct CommandId(pub u64);
+pub struct ConsoleCommandId(pub u64);
 
 /// The reply to a command.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct CommandReply {
-    pub id: CommandId,
+pub struct ConsoleCommandReply {
+    pub id: ConsoleCommandId,
     /// The line as it was run.
     pub line: String,
     /// Its result.
@@ -155,7 +155,7 @@ pub struct CommandReply {
 
 /// What a command would send, shown before it deletes something in an attached cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct DeletionPreview {
+pub struct DeleteCommandPreview {
     /// The name of what is deleted, which the user types to confirm.
     pub name: String,
     /// Its present users, a line each: `billing reads it: 2 members, 12 behind`.
@@ -172,14 +172,14 @@ pub struct DeletionPreview {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PredictedEffect {
     /// How severe it is.
-    pub severity: EffectSeverity,
+    pub severity: CommandEffectSeverity,
     /// One or two sentences.
     pub text: String,
 }
 
 /// How severe an effect is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum EffectSeverity {
+pub enum CommandEffectSeverity {
     /// Nothing gets worse.
     Harmless,
     /// Something waits, or a partition has one replica fewer.
@@ -226,7 +226,7 @@ impl TailStart {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct TailRequest {
+pub struct TopicTailRequest {
     pub topic: String,
     /// Where to begin.
     pub from: TailStart,

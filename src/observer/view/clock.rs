@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 /// Which time a view shows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ClockMode {
+pub enum ViewTimeMode {
     /// The present. `speed_permille` is 1000 at normal speed, 100 when ten times slower.
     Live {
         /// Cluster seconds per 1000 real seconds.
@@ -23,9 +23,9 @@ pub enum ClockMode {
     },
 }
 
-impl Default for ClockMode {
-    fn default() -> ClockMode {
-        ClockMode::Live { speed_permille: 1000 }
+impl Default for ViewTimeMode {
+    fn default() -> ViewTimeMode {
+        ViewTimeMode::Live { speed_permille: 1000 }
     }
 }
 
@@ -36,7 +36,7 @@ pub struct ClusterTime {
     pub at_ms: u64,
     /// The same time in milliseconds since 1970 UTC.
     pub wall_ms: i64,
-    pub clock: ClockMode,
+    pub clock: ViewTimeMode,
 }
 
 /// Which simulated cluster is shown, and at which step.
@@ -66,6 +66,6 @@ impl ClusterView {
 
     /// Whether it shows the past: of a recording, or of a simulated cluster that was rewound, paused or not.
     pub fn is_past(&self) -> bool {
-        matches!(self.clock, ClockMode::Rewound { .. }) || self.host.world.is_some_and(|world| world.is_past)
+        matches!(self.clock, ViewTimeMode::Rewound { .. }) || self.host.world.is_some_and(|world| world.is_past)
     }
 }

@@ -4,21 +4,21 @@
 //!
 //! Not here: the list of active faults, which every screen needs ([`super::ActiveFault`]).
 
-use super::{BrokerId, EffectSeverity};
+use super::{BrokerId, CommandEffectSeverity};
 use kafkarium_command::link_faults::LinkFaults;
 
 /// The link and the forecast that the console requests.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct FaultsViewRequest {
+pub struct FaultsScreenDataRequest {
     /// The link to show: sender and receiver; [`CLIENTS`](kafkarium_command::link_faults::CLIENTS) means the clients.
     pub link: Option<(BrokerId, BrokerId)>,
     /// The line of the command language whose effects to predict.
     pub line: Option<String>,
 }
 
-/// See [`FaultsViewRequest`].
+/// See [`FaultsScreenDataRequest`].
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct FaultsView {
+pub struct LinkAndForecastView {
     /// The requested link.
     pub link: Option<NetworkLinkView>,
     /// The effects of the requested line.
@@ -81,12 +81,12 @@ pub struct CommandForecast {
     /// The requested line.
     pub line: String,
     /// Never empty.
-    pub points: Vec<ForecastItem>,
+    pub points: Vec<CommandForecastItem>,
 }
 
 /// One effect of a command.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ForecastItem {
+pub struct CommandForecastItem {
     /// What kind of thing.
     pub kind: ForecastItemKind,
     /// How many, where it counts something.
@@ -113,7 +113,7 @@ pub enum ForecastItemKind {
     /// The quorum can no longer decide.
     NoQuorum,
     /// Any other effect, with its severity.
-    Other(EffectSeverity),
+    Other(CommandEffectSeverity),
     /// It is not known.
     Unknown,
 }

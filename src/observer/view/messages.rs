@@ -24,17 +24,17 @@ pub struct NetworkMessagesRequest {
 
 /// The sender or receiver of a message. Clients come before brokers.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum NetworkEndpoint {
+pub enum CapturedMessageEndpoint {
     /// A client, by its client id.
     Client(Arc<str>),
     Broker(BrokerId),
 }
 
-impl fmt::Display for NetworkEndpoint {
+impl fmt::Display for CapturedMessageEndpoint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            NetworkEndpoint::Client(name) => f.write_str(name),
-            NetworkEndpoint::Broker(id) => write!(f, "broker {id}"),
+            CapturedMessageEndpoint::Client(name) => f.write_str(name),
+            CapturedMessageEndpoint::Broker(id) => write!(f, "broker {id}"),
         }
     }
 }
@@ -73,8 +73,8 @@ pub struct NetworkMessageRow {
     pub id: u64,
     /// When it was sent, in microseconds of the host's time.
     pub sent_us: u64,
-    pub from: NetworkEndpoint,
-    pub to: NetworkEndpoint,
+    pub from: CapturedMessageEndpoint,
+    pub to: CapturedMessageEndpoint,
     /// Kafka's name of the API.
     pub api: &'static str,
     /// The API's version; `None` between brokers, whose messages are typed.

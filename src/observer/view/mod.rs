@@ -28,10 +28,10 @@ pub use crate::rules::{InvariantVerdict, ObservedInvariantViolation};
 pub use attached::{AttachedClusterStatus, ClusterDataKind, UnavailableClusterData};
 pub use backend::*;
 pub use brokers::{BrokerCard, BrokerState, FaultBadge, FaultKind, NextBrokerTimer, QuorumRoleView};
-pub use clock::{ClockMode, ClusterTime, SimulationInfo, to_wall_ms};
+pub use clock::{ClusterTime, SimulationInfo, ViewTimeMode, to_wall_ms};
 pub use faults::{
-    CommandForecast, FaultsView, FaultsViewRequest, ForecastItem, ForecastItemKind, LinkReplicationStats, LinkTraffic,
-    NetworkLinkView,
+    CommandForecast, CommandForecastItem, FaultsScreenDataRequest, ForecastItemKind, LinkAndForecastView,
+    LinkReplicationStats, LinkTraffic, NetworkLinkView,
 };
 pub use groups::{
     BEHIND_MAX_MS, GroupDetail, GroupMember, GroupPartitionView, GroupRebalance, GroupRow, GroupState, GroupsView,
@@ -41,7 +41,7 @@ pub use groups::{
 pub use kafkarium_protocol::ids::BrokerId;
 pub use lesson::{LessonAction, LessonPage, LessonState, LessonView};
 pub use messages::{
-    NetworkEndpoint, NetworkMessageDetail, NetworkMessageField, NetworkMessageRow, NetworkMessageState,
+    CapturedMessageEndpoint, NetworkMessageDetail, NetworkMessageField, NetworkMessageRow, NetworkMessageState,
     NetworkMessagesRequest, NetworkMessagesView, short_client_id,
 };
 pub use partition_detail::{
@@ -53,14 +53,14 @@ pub use pipelines::{
     PipelineTopic, format_client_metrics,
 };
 pub use quorum::{
-    CandidateVotes, InFlightQuorumRequest, LeaderTerm, MetadataRecordRow, QuorumMemberView, QuorumOutage,
+    CandidateVotes, InFlightQuorumRequestView, MetadataRecordRow, QuorumLeaderTerm, QuorumMemberView, QuorumOutage,
     QuorumReachability, QuorumState, QuorumView, VoteHistoryEntry, VoterAnswer,
 };
 pub use recorded::RecordedTimeRange;
 pub use sql::{SqlCell, SqlQueryState, SqlResult};
 pub use topics::{
-    AllTopicsTotals, PartitionCommitsView, PlacementPreview, PlacementPreviewRequest, SettingSource, TopicDetail,
-    TopicRow, TopicSetting, TopicSort, TopicsView, TopicsViewRequest,
+    AllTopicsTotals, PartitionCommitsView, PlacementPreview, PlacementPreviewRequest, TopicConfigSourceView,
+    TopicDetail, TopicRow, TopicSetting, TopicSort, TopicsView, TopicsViewRequest,
 };
 
 use serde::{Deserialize, Serialize};
@@ -79,7 +79,7 @@ pub struct ViewRequest {
     /// Only partitions whose name contains this, ignoring case; a leading `!` inverts. Empty: all.
     pub filter: String,
     /// The order of the rows.
-    pub sort: PartitionSort,
+    pub sort: PartitionRowOrder,
     /// Internal topics whose partitions have a row each. The others have one row per topic, beside partitions with problems, unless a filter
     /// selects some. `None`: every partition has a row.
     pub opened: Option<BTreeSet<Arc<str>>>,
@@ -114,7 +114,7 @@ pub struct ViewRequest {
     /// Include the details of a partition.
     pub partition_detail: Option<PartitionDetailRequest>,
     /// Include the details of a link, and the effects of a command.
-    pub faults: Option<FaultsViewRequest>,
+    pub faults: Option<FaultsScreenDataRequest>,
 }
 
 impl Default for ViewRequest {
@@ -123,7 +123,7 @@ impl Default for ViewRequest {
             first_row: 0,
             row_count: 64,
             filter: String::new(),
-            sort: PartitionSort::WorstFirst,
+            sort: PartitionRowOrder::WorstFirst,
             opened: None,
             selected: None,
             explain: None,
@@ -147,7 +147,7 @@ impl Default for ViewRequest {
 
 /// The order of the partition rows. Whatever the order, rows that need attention come before healthy ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
-pub enum PartitionSort {
+pub enum PartitionRowOrder {
     /// By severity, then by name.
     #[default]
     WorstFirst,
@@ -168,10 +168,10 @@ pub struct ClusterView {
     /// The offset of the user's time zone from UTC, in seconds. 0 if the host does not know it.
     pub utc_offset_s: i32,
     /// Which time this is.
-    pub clock: ClockMode,
-    pub host: HostInfo,
+    pub clock: ViewTimeMode,
+    pub host: ClusterHostView,
     /// Exact counts over all partitions, whatever the filter.
-    pub totals: PartitionTotals,
+    pub totals: PartitionHealthCounts,
     /// All brokers, by id.
     pub brokers: Vec<BrokerCard>,
     /// The requested window of partitions.
@@ -181,7 +181,7 @@ pub struct ClusterView {
     /// The data behind the headline.
     pub health: HealthSummary,
     /// The causes requested in [`ViewRequest::explain`].
-    pub explanation: Option<Explanation>,
+    pub explanation: Option<CausalExplanation>,
     /// The result of the rules for the cluster itself.
     pub verdict: InvariantVerdict,
     /// The result for the records of the host's own producers and consumers. `None`: the host has run no load.
@@ -209,12 +209,12 @@ pub struct ClusterView {
     /// The details of a partition, if they were requested and it exists.
     pub partition_detail: Option<Box<PartitionDetailView>>,
     /// The link and the forecast requested in [`ViewRequest::faults`].
-    pub link_faults: Option<Box<FaultsView>>,
+    pub link_faults: Option<Box<LinkAndForecastView>>,
 }
 
 /// What a host is and what it can do. The console does not offer anything else.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct HostInfo {
+pub struct ClusterHostView {
     /// `local`, or the name of the attached cluster.
     pub name: String,
     /// `HOST:PORT,…` for clients.
@@ -235,7 +235,7 @@ pub struct HostInfo {
     pub attached: Option<AttachedClusterStatus>,
 }
 
-impl HostInfo {
+impl ClusterHostView {
     /// Whether this is only a recording: it can be viewed at any recorded time, and there is no cluster behind it.
     pub fn is_replay(&self) -> bool {
         self.can.recall && !self.can.pause
@@ -283,7 +283,7 @@ pub struct HostCapabilities {
 
 /// Exact counts over all partitions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct PartitionTotals {
+pub struct PartitionHealthCounts {
     pub partitions: u32,
     pub no_leader: u32,
     /// Partitions whose high watermark does not move although records wait above it.
@@ -592,7 +592,7 @@ pub struct HealthSummary {
     /// Records that were lost according to the ledger, with the rule that lost them.
     pub lost: Option<LostRecords>,
     /// The worst loss of records on a disk.
-    pub disk: Option<DiskLoss>,
+    pub disk: Option<DiskRecordLossView>,
     /// There are no topics yet.
     pub no_topics: bool,
 }
@@ -640,7 +640,7 @@ pub struct UnhealthyPartition {
 
 /// Records that were lost on a broker's disk, or may be.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct DiskLoss {
+pub struct DiskRecordLossView {
     pub broker: BrokerId,
     pub name: PartitionName,
     /// First lost offset.
@@ -710,19 +710,19 @@ pub enum ExplanationSubject {
 
 /// A chain of causes, the first cause first.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Explanation {
+pub struct CausalExplanation {
     /// The subject, as in the request.
     pub about: ExplanationSubject,
     /// As a question: `Why does payments-2's high watermark stand at 40,418?`
     pub question: String,
-    pub steps: Vec<ExplanationStep>,
+    pub steps: Vec<CausalExplanationStep>,
     /// The first cause is no longer kept.
     pub truncated: bool,
 }
 
 /// One step in a chain of causes.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ExplanationStep {
+pub struct CausalExplanationStep {
     /// When it happened, or will happen if nothing changes (`expected`).
     pub at_ms: u64,
     pub kind: TimelineEventKind,

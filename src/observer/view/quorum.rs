@@ -24,9 +24,9 @@ pub struct QuorumView {
     /// The last votes that were requested, the newest first.
     pub votes: Vec<VoteHistoryEntry>,
     /// Requests of the quorum that are in flight, elections first.
-    pub messages: Vec<InFlightQuorumRequest>,
+    pub messages: Vec<InFlightQuorumRequestView>,
     /// The leaders and their terms, the oldest first.
-    pub terms: Vec<LeaderTerm>,
+    pub terms: Vec<QuorumLeaderTerm>,
     /// The newest records of the metadata log, the newest first.
     pub records: Vec<MetadataRecordRow>,
 }
@@ -195,7 +195,7 @@ pub struct VoteHistoryEntry {
 
 /// A request of the quorum that is in flight.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct InFlightQuorumRequest {
+pub struct InFlightQuorumRequestView {
     pub from: BrokerId,
     pub to: BrokerId,
     /// Its name: `VoterAnswer`.
@@ -208,7 +208,7 @@ pub struct InFlightQuorumRequest {
 
 /// The leader of an epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LeaderTerm {
+pub struct QuorumLeaderTerm {
     pub epoch: i32,
     pub leader: BrokerId,
     pub from_ms: u64,

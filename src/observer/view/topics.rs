@@ -120,7 +120,7 @@ pub struct TopicSetting {
     /// Its value; `None` for null.
     pub value: Option<String>,
     /// Where the value was set.
-    pub set_by: SettingSource,
+    pub set_by: TopicConfigSourceView,
     /// Kafka's default.
     pub default: Option<&'static str>,
     pub doc: &'static str,
@@ -128,7 +128,7 @@ pub struct TopicSetting {
 
 /// Where a value was set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum SettingSource {
+pub enum TopicConfigSourceView {
     Topic,
     /// On the brokers, while they run.
     Brokers,

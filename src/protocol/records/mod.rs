@@ -12,7 +12,7 @@ mod scan;
 
 pub use crate::compression::{BatchBodyError, Compression};
 pub use filter::{BatchFilterResult, filter_batch};
-pub use scan::{ScannedRecord, renumber_offsets, scan_records};
+pub use scan::{ValidatedRecordSummary, renumber_offsets, scan_records};
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Record {

@@ -15,7 +15,7 @@ use std::ops::ControlFlow;
 
 /// The fields of a record that a check returns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ScannedRecord {
+pub struct ValidatedRecordSummary {
     /// Its own timestamp, in milliseconds, whatever the batch's timestamp type is.
     pub timestamp: i64,
     /// Its offset, relative to the batch's.
@@ -28,7 +28,10 @@ pub struct ScannedRecord {
 ///
 /// # Errors
 /// If the body cannot be decompressed, or does not have exactly the header's number of readable records.
-pub fn scan_records(batch: &Batch, visit: impl FnMut(ScannedRecord) -> ControlFlow<()>) -> Result<(), BatchBodyError> {
+pub fn scan_records(
+    batch: &Batch,
+    visit: impl FnMut(ValidatedRecordSummary) -> ControlFlow<()>,
+) -> Result<(), BatchBodyError> {
     let codec = batch.header.compression_number();
     let compression = Compression::from_number(codec).ok_or(BatchBodyError::UnknownCompression(codec))?;
     compression.with_decompressed(batch.body(), |plain| scan_body(&batch.header, plain, visit))?
@@ -60,12 +63,12 @@ pub fn renumber_offsets(batch: &Batch) -> Result<Batch, BatchBodyError> {
 fn scan_body(
     header: &BatchHeader,
     plain: &[u8],
-    mut visit: impl FnMut(ScannedRecord) -> ControlFlow<()>,
+    mut visit: impl FnMut(ValidatedRecordSummary) -> ControlFlow<()>,
 ) -> Result<(), BatchBodyError> {
-    let mut rest = RecordScanReader(plain);
+    let mut rest = RecordFieldReader(plain);
     for _ in 0..header.record_count {
         let length = rest.read_length()?.ok_or(BatchBodyError::Malformed)?;
-        let summary = scan_record(header.base_timestamp, RecordScanReader(rest.read_bytes(length)?))?;
+        let summary = scan_record(header.base_timestamp, RecordFieldReader(rest.read_bytes(length)?))?;
         if visit(summary).is_break() {
             return Ok(());
         }
@@ -73,9 +76,9 @@ fn scan_body(
     if rest.0.is_empty() { Ok(()) } else { Err(BatchBodyError::TrailingBytes(rest.0.len())) }
 }
 
-// `scan_body` is compiled in the crate that calls it, which could not inline this and the methods of `RecordScanReader` otherwise.
+// `scan_body` is compiled in the crate that calls it, which could not inline this and the methods of `RecordFieldReader` otherwise.
 #[inline]
-fn scan_record(base_timestamp: i64, mut rest: RecordScanReader<'_>) -> Result<ScannedRecord, BatchBodyError> {
+fn scan_record(base_timestamp: i64, mut rest: RecordFieldReader<'_>) -> Result<ValidatedRecordSummary, BatchBodyError> {
     rest.read_bytes(1)?;
     let timestamp =
         base_timestamp.checked_add(rest.read_varint(varint::MAX_BYTES_64)?).ok_or(BatchBodyError::Malformed)?;
@@ -89,16 +92,16 @@ fn scan_record(base_timestamp: i64, mut rest: RecordScanReader<'_>) -> Result<Sc
         rest.skip_nullable()?;
     }
     if rest.0.is_empty() {
-        Ok(ScannedRecord { timestamp, offset_delta, has_key })
+        Ok(ValidatedRecordSummary { timestamp, offset_delta, has_key })
     } else {
         Err(BatchBodyError::Malformed)
     }
 }
 
 /// Reads the fields of a record from a slice.
-struct RecordScanReader<'a>(&'a [u8]);
+struct RecordFieldReader<'a>(&'a [u8]);
 
-impl<'a> RecordScanReader<'a> {
+impl<'a> RecordFieldReader<'a> {
     #[inline]
     fn read_bytes(&mut self, length: usize) -> Result<&'a [u8], BatchBodyError> {
         let (taken, rest) = self.0.split_at_checked(length).ok_or(BatchBodyError::Malformed)?;
@@ -140,7 +143,7 @@ mod tests {
     use crate::records::{BatchBuilder, decode};
     use bytes::Bytes;
 
-    fn summaries(batch: &Batch) -> Result<Vec<ScannedRecord>, BatchBodyError> {
+    fn summaries(batch: &Batch) -> Result<Vec<ValidatedRecordSummary>, BatchBodyError> {
         let mut all = Vec::new();
         scan_records(batch, |summary| {
             all.push(summary);
@@ -171,9 +174,9 @@ mod tests {
         for codec in Compression::ALL {
             let scanned = summaries(&batch(codec)).expect("readable");
             let read = decode(&batch(codec)).expect("readable");
-            let read: Vec<ScannedRecord> = (0..)
+            let read: Vec<ValidatedRecordSummary> = (0..)
                 .zip(&read)
-                .map(|(offset_delta, record)| ScannedRecord {
+                .map(|(offset_delta, record)| ValidatedRecordSummary {
                     timestamp: record.timestamp,
                     offset_delta,
                     has_key: record.key.is_some(),

@@ -3,7 +3,7 @@
 //!
 //! Invariant: the cost is bounded by the product of the sizes of both schemas, also for recursive records.
 
-use super::super::{CompatibilityOptions, Incompatibility};
+use super::super::{SchemaCompatibilityOptions, SchemaIncompatibility};
 use super::{AvroField, AvroNamedKind, AvroSchema, AvroType};
 use std::collections::HashMap;
 
@@ -16,16 +16,20 @@ type ReaderWriterTypes<'a> = (&'a AvroType, &'a AvroType);
 struct AvroCompatChecker<'a> {
     reader: &'a AvroSchema,
     writer: &'a AvroSchema,
-    context: CompatibilityOptions<'a>,
+    context: SchemaCompatibilityOptions<'a>,
     /// Pairs of named types that were compared, or are being compared, with the first incompatibility.
-    visited: HashMap<(usize, usize), Option<Incompatibility>>,
-    incompatibilities: Vec<Incompatibility>,
+    visited: HashMap<(usize, usize), Option<SchemaIncompatibility>>,
+    incompatibilities: Vec<SchemaIncompatibility>,
     depth: usize,
 }
 
 impl AvroSchema {
     /// Why records of another schema cannot be read with this one. Empty: they can.
-    pub fn incompatibilities(&self, writer: &AvroSchema, context: CompatibilityOptions<'_>) -> Vec<Incompatibility> {
+    pub fn incompatibilities(
+        &self,
+        writer: &AvroSchema,
+        context: SchemaCompatibilityOptions<'_>,
+    ) -> Vec<SchemaIncompatibility> {
         let (visited, incompatibilities) = (HashMap::new(), Vec::new());
         let mut checker = AvroCompatChecker { reader: self, writer, context, visited, incompatibilities, depth: 0 };
         checker.compare((&self.root, &writer.root), "");
@@ -46,7 +50,7 @@ fn simple_name(name: &str) -> &str {
 impl<'a> AvroCompatChecker<'a> {
     fn add_incompatibility(&mut self, kind: &'static str, at: &str, reason: String) {
         let at = if at.is_empty() { "/" } else { at };
-        self.incompatibilities.push(Incompatibility { kind, path: at.to_owned(), reason });
+        self.incompatibilities.push(SchemaIncompatibility { kind, path: at.to_owned(), reason });
     }
 
     /// Whether a pair is compatible, without a report.
@@ -91,7 +95,7 @@ impl<'a> AvroCompatChecker<'a> {
     }
 
     fn report_missing_branch(&mut self, branch: &AvroType, at: &str) {
-        let CompatibilityOptions { reader, writer, .. } = self.context;
+        let SchemaCompatibilityOptions { reader, writer, .. } = self.context;
         let branch = self.writer.type_name(branch);
         self.add_incompatibility(
             "MISSING_UNION_BRANCH",
@@ -101,7 +105,7 @@ impl<'a> AvroCompatChecker<'a> {
     }
 
     fn report_type_mismatch(&mut self, read: &AvroType, written: &AvroType, at: &str) {
-        let CompatibilityOptions { reader, writer, .. } = self.context;
+        let SchemaCompatibilityOptions { reader, writer, .. } = self.context;
         let (read, written) = (self.reader.type_name(read), self.writer.type_name(written));
         self.add_incompatibility(
             "TYPE_MISMATCH",
@@ -136,7 +140,7 @@ impl<'a> AvroCompatChecker<'a> {
 
     fn compare_definitions(&mut self, (read, written): (usize, usize), at: &str) {
         let (one, other) = (self.reader.named_type(read), self.writer.named_type(written));
-        let CompatibilityOptions { reader, writer, .. } = self.context;
+        let SchemaCompatibilityOptions { reader, writer, .. } = self.context;
         if std::mem::discriminant(&one.kind) != std::mem::discriminant(&other.kind) {
             return self.report_type_mismatch(&AvroType::Named(read), &AvroType::Named(written), at);
         }
@@ -163,7 +167,7 @@ impl<'a> AvroCompatChecker<'a> {
     }
 
     fn compare_fields(&mut self, read: &'a [AvroField], written: &'a [AvroField], at: &str) {
-        let CompatibilityOptions { reader, writer, .. } = self.context;
+        let SchemaCompatibilityOptions { reader, writer, .. } = self.context;
         let by_name: HashMap<&str, &AvroField> = written.iter().map(|field| (field.name.as_str(), field)).collect();
         for (index, field) in read.iter().enumerate() {
             let names = std::iter::once(&field.name).chain(&field.aliases);

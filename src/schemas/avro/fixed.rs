@@ -8,7 +8,7 @@ use uuid::Uuid;
 
 /// The logical type of an Avro `fixed`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum FixedLogicalType {
+pub(super) enum AvroFixedLogicalType {
     /// Plain bytes, without a logical type.
     Bytes,
     /// A number with this many decimal places
@@ -19,26 +19,26 @@ pub(super) enum FixedLogicalType {
     Duration,
 }
 
-impl FixedLogicalType {
+impl AvroFixedLogicalType {
     /// The logical type of a schema with this size. An invalid one is ignored, as the specification requires.
-    pub fn from_schema(json: &Json, size: usize) -> FixedLogicalType {
+    pub fn from_schema(json: &Json, size: usize) -> AvroFixedLogicalType {
         match (json.get_str("logicalType").unwrap_or_default(), size) {
             ("decimal", _) => {
-                decimal_scale(json).map_or(FixedLogicalType::Bytes, |scale| FixedLogicalType::Decimal { scale })
+                decimal_scale(json).map_or(AvroFixedLogicalType::Bytes, |scale| AvroFixedLogicalType::Decimal { scale })
             }
-            ("uuid", 16) => FixedLogicalType::Uuid,
-            ("duration", 12) => FixedLogicalType::Duration,
-            _ => FixedLogicalType::Bytes,
+            ("uuid", 16) => AvroFixedLogicalType::Uuid,
+            ("duration", 12) => AvroFixedLogicalType::Duration,
+            _ => AvroFixedLogicalType::Bytes,
         }
     }
 
     /// The text of some bytes. `None`: there is no logical type.
     pub fn format(self, bytes: &[u8]) -> Option<String> {
         match self {
-            FixedLogicalType::Bytes => None,
-            FixedLogicalType::Decimal { scale } => format_decimal(bytes, scale),
-            FixedLogicalType::Uuid => Uuid::from_slice(bytes).ok().map(|uuid| uuid.to_string()),
-            FixedLogicalType::Duration => {
+            AvroFixedLogicalType::Bytes => None,
+            AvroFixedLogicalType::Decimal { scale } => format_decimal(bytes, scale),
+            AvroFixedLogicalType::Uuid => Uuid::from_slice(bytes).ok().map(|uuid| uuid.to_string()),
+            AvroFixedLogicalType::Duration => {
                 let part =
                     |at: usize| bytes.get(at..at + 4).and_then(|part| part.try_into().ok()).map(u32::from_le_bytes);
                 let (months, days, millis) = (part(0)?, part(4)?, part(8)?);
@@ -50,10 +50,10 @@ impl FixedLogicalType {
     /// The bytes of a text, with this size.
     pub fn parse(self, text: &str, size: usize) -> Option<Vec<u8>> {
         match self {
-            FixedLogicalType::Bytes => None,
-            FixedLogicalType::Decimal { scale } => sign_extend(parse_decimal(text, scale)?, size),
-            FixedLogicalType::Uuid => text.parse::<Uuid>().ok().map(|uuid| uuid.as_bytes().to_vec()),
-            FixedLogicalType::Duration => {
+            AvroFixedLogicalType::Bytes => None,
+            AvroFixedLogicalType::Decimal { scale } => sign_extend(parse_decimal(text, scale)?, size),
+            AvroFixedLogicalType::Uuid => text.parse::<Uuid>().ok().map(|uuid| uuid.as_bytes().to_vec()),
+            AvroFixedLogicalType::Duration => {
                 let (months, rest) = text.strip_prefix('P')?.split_once('M')?;
                 let (days, rest) = rest.split_once("DT")?;
                 let (seconds, millis) = rest.strip_suffix('S')?.split_once('.')?;
@@ -69,10 +69,10 @@ impl FixedLogicalType {
     /// The expected value, for messages.
     pub fn expected_format(self) -> String {
         match self {
-            FixedLogicalType::Bytes => "a character up to ÿ for each byte".to_owned(),
-            FixedLogicalType::Decimal { scale } => format!("a decimal with {scale} digits behind the point"),
-            FixedLogicalType::Uuid => "a UUID".to_owned(),
-            FixedLogicalType::Duration => "a duration, as P1M2DT3.004S".to_owned(),
+            AvroFixedLogicalType::Bytes => "a character up to ÿ for each byte".to_owned(),
+            AvroFixedLogicalType::Decimal { scale } => format!("a decimal with {scale} digits behind the point"),
+            AvroFixedLogicalType::Uuid => "a UUID".to_owned(),
+            AvroFixedLogicalType::Duration => "a duration, as P1M2DT3.004S".to_owned(),
         }
     }
 }
@@ -93,17 +93,17 @@ mod tests {
     fn formatted_bytes_parse_back() {
         for (logical, bytes, text) in [
             (
-                FixedLogicalType::Uuid,
+                AvroFixedLogicalType::Uuid,
                 &[0x12, 0x34, 0x56, 0x78, 0x9a, 0xbc, 0xde, 0xf0, 1, 2, 3, 4, 5, 6, 7, 8][..],
                 "12345678-9abc-def0-0102-030405060708",
             ),
-            (FixedLogicalType::Duration, &[1, 0, 0, 0, 2, 0, 0, 0, 0xbc, 0x0b, 0, 0], "P1M2DT3.004S"),
-            (FixedLogicalType::Decimal { scale: 2 }, &[0xff, 0xfb, 0x2e], "-12.34"),
+            (AvroFixedLogicalType::Duration, &[1, 0, 0, 0, 2, 0, 0, 0, 0xbc, 0x0b, 0, 0], "P1M2DT3.004S"),
+            (AvroFixedLogicalType::Decimal { scale: 2 }, &[0xff, 0xfb, 0x2e], "-12.34"),
         ] {
             assert_eq!(logical.format(bytes).as_deref(), Some(text));
             assert_eq!(logical.parse(text, bytes.len()).as_deref(), Some(bytes));
             assert_eq!(logical.parse("x", bytes.len()), None);
         }
-        assert_eq!(FixedLogicalType::Decimal { scale: 0 }.parse("40000", 2), None, "it needs three bytes");
+        assert_eq!(AvroFixedLogicalType::Decimal { scale: 0 }.parse("40000", 2), None, "it needs three bytes");
     }
 }

@@ -17,7 +17,7 @@ mod inline;
 mod logical_type;
 
 use super::json::Json;
-use fixed::FixedLogicalType;
+use fixed::AvroFixedLogicalType;
 use logical_type::AvroLogicalType;
 use std::collections::BTreeMap;
 
@@ -54,7 +54,7 @@ struct AvroNamedType {
 enum AvroNamedKind {
     Record(Vec<AvroField>),
     Enum { symbols: Vec<String>, default: Option<String> },
-    Fixed { size: usize, logical_type: FixedLogicalType },
+    Fixed { size: usize, logical_type: AvroFixedLogicalType },
 }
 
 #[derive(Debug, Clone, PartialEq)]
@@ -311,7 +311,7 @@ fn parse_enum(json: &Json) -> Result<AvroNamedKind, String> {
 fn parse_fixed(json: &Json) -> Result<AvroNamedKind, String> {
     let size = json.get("size").and_then(Json::as_i64).and_then(|size| usize::try_from(size).ok());
     let size = size.ok_or_else(|| format!("Invalid or no size: {json}"))?;
-    Ok(AvroNamedKind::Fixed { size, logical_type: FixedLogicalType::from_schema(json, size) })
+    Ok(AvroNamedKind::Fixed { size, logical_type: AvroFixedLogicalType::from_schema(json, size) })
 }
 
 #[cfg(test)]

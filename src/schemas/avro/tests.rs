@@ -1,7 +1,7 @@
 //! Compatible and invalid schemas, and hostile schemas and records.
 
 use super::*;
-use crate::{CompatibilityLevel, CompatibilityOptions, ParsedSchema, RawSchema, SchemaType};
+use crate::{CompatibilityLevel, ParsedSchema, RawSchema, SchemaCompatibilityOptions, SchemaType};
 use proptest::prelude::*;
 
 fn schema(text: &str) -> ParsedSchema {
@@ -113,7 +113,7 @@ fn hostile_schemas_are_compared_in_time() {
         let (schema, others) = records.split_last().expect("some");
         AvroSchema::parse(schema, &others.iter().collect::<Vec<_>>()).expect("a schema")
     };
-    let context = CompatibilityOptions { reader: "one", writer: "other", is_lenient: false };
+    let context = SchemaCompatibilityOptions { reader: "one", writer: "other", is_lenient: false };
     assert!(chain("\"int\"").incompatibilities(&chain("\"int\""), context).is_empty());
     assert!(!chain("\"int\"").incompatibilities(&chain("\"string\""), context).is_empty());
 }

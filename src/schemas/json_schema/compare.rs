@@ -5,7 +5,7 @@
 //! Invariant: a recursive reference is checked once.
 
 use super::super::json::Json;
-use super::super::{CompatibilityOptions, Incompatibility};
+use super::super::{SchemaCompatibilityOptions, SchemaIncompatibility};
 use super::{JsonSchema, SchemaInDocument};
 use kafkarium_command::decimal::Decimal;
 use std::collections::HashMap;
@@ -146,17 +146,21 @@ fn implied_type(schema: &Json) -> &'static str {
 struct JsonCompatChecker<'a> {
     reader: &'a JsonSchema,
     writer: &'a JsonSchema,
-    context: CompatibilityOptions<'a>,
+    context: SchemaCompatibilityOptions<'a>,
     /// Schemas behind references, by their addresses in memory, with the first incompatibility.
-    visited: HashMap<(*const Json, *const Json), Option<Incompatibility>>,
-    incompatibilities: Vec<Incompatibility>,
+    visited: HashMap<(*const Json, *const Json), Option<SchemaIncompatibility>>,
+    incompatibilities: Vec<SchemaIncompatibility>,
     depth: usize,
     steps: usize,
 }
 
 impl JsonSchema {
     /// Why values of another schema may be invalid for this one. Empty: all are valid.
-    pub fn incompatibilities(&self, writer: &JsonSchema, context: CompatibilityOptions<'_>) -> Vec<Incompatibility> {
+    pub fn incompatibilities(
+        &self,
+        writer: &JsonSchema,
+        context: SchemaCompatibilityOptions<'_>,
+    ) -> Vec<SchemaIncompatibility> {
         let (visited, incompatibilities) = (HashMap::new(), Vec::new());
         let mut checker =
             JsonCompatChecker { reader: self, writer, context, visited, incompatibilities, depth: 0, steps: 0 };
@@ -173,7 +177,7 @@ impl JsonCompatChecker<'_> {
         if self.context.is_lenient && IGNORED_IF_LENIENT.contains(&kind) {
             return;
         }
-        self.incompatibilities.push(Incompatibility { kind, path: at.to_owned(), reason });
+        self.incompatibilities.push(SchemaIncompatibility { kind, path: at.to_owned(), reason });
     }
 
     /// Follows references on both sides, and compares each pair of targets once.
@@ -229,7 +233,7 @@ impl JsonCompatChecker<'_> {
     }
 
     fn compare_by_form(&mut self, old: &Json, new: &Json, documents: DocumentIndexes, at: &str) {
-        let CompatibilityOptions { reader, writer, .. } = self.context;
+        let SchemaCompatibilityOptions { reader, writer, .. } = self.context;
         match (classify_schema(old), classify_schema(new)) {
             (_, JsonSchemaShape::Any) | (JsonSchemaShape::Never, _) => {}
             (JsonSchemaShape::Sum(one, _) | JsonSchemaShape::Product(one), _) if one.len() == 1 => {
@@ -329,7 +333,7 @@ impl JsonCompatChecker<'_> {
         documents: DocumentIndexes,
         at: &str,
     ) {
-        let CompatibilityOptions { reader, writer, .. } = self.context;
+        let SchemaCompatibilityOptions { reader, writer, .. } = self.context;
         let is_wider = (before, after) == ("integer", "number") || after.is_empty();
         if before != after && !is_wider {
             let narrowed = (before, after) == ("number", "integer");
@@ -423,7 +427,7 @@ impl JsonCompatChecker<'_> {
     }
 
     fn compare_objects(&mut self, old: &Json, new: &Json, documents: DocumentIndexes, at: &str) {
-        let CompatibilityOptions { reader, writer, .. } = self.context;
+        let SchemaCompatibilityOptions { reader, writer, .. } = self.context;
         self.compare_limits(old, new, ["minProperties", "maxProperties"], at);
         let fields = |schema: &Json| schema.get("properties").map_or_else(Vec::new, |fields| fields.fields().to_vec());
         let is_required = |schema: &Json, name: &str| {

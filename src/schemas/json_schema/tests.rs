@@ -1,7 +1,7 @@
 //! Compatible schemas, and invalid values.
 
 use super::*;
-use crate::CompatibilityOptions;
+use crate::SchemaCompatibilityOptions;
 
 fn schema(text: &str) -> JsonSchema {
     JsonSchema::parse(&Json::parse(text).expect("JSON"), Vec::new()).unwrap_or_else(|reason| panic!("{text}: {reason}"))
@@ -48,7 +48,7 @@ fn compatibility_follows_confluents_rules() {
     ] {
         let found = schema(read).incompatibilities(
             &schema(written),
-            CompatibilityOptions { reader: "the new schema", writer: "version 1", is_lenient: false },
+            SchemaCompatibilityOptions { reader: "the new schema", writer: "version 1", is_lenient: false },
         );
         let first = found.first().map_or("", |difference| difference.kind);
         assert_eq!(first, kind, "{written} read as {read}: {found:?}");
@@ -82,8 +82,8 @@ fn a_schema_error_names_the_field_path() {
 fn self_referencing_schemas_terminate() {
     let endless = schema(r##"{"allOf":[{"$ref":"#"},{"$ref":"#"}]}"##);
     assert!(endless.decode(b"1").is_err());
-    let _ =
-        endless.incompatibilities(&endless, CompatibilityOptions { reader: "one", writer: "other", is_lenient: false });
+    let _ = endless
+        .incompatibilities(&endless, SchemaCompatibilityOptions { reader: "one", writer: "other", is_lenient: false });
     let error_of = |text: &str| JsonSchema::parse(&Json::parse(text).expect("JSON"), Vec::new()).expect_err(text);
     assert!(error_of(r##"{"$ref":"#/definitions/none"}"##).contains("leads nowhere"));
     assert!(error_of(r#"{"type":"text"}"#).contains("is no type") && error_of("7").contains("is no schema"));
@@ -128,7 +128,7 @@ fn annotation_keywords_do_not_affect_compatibility() {
         ),
     );
     assert_eq!(
-        new.incompatibilities(&old, CompatibilityOptions { reader: "new", writer: "old", is_lenient: false }),
+        new.incompatibilities(&old, SchemaCompatibilityOptions { reader: "new", writer: "old", is_lenient: false }),
         []
     );
 }
@@ -152,7 +152,7 @@ fn a_lenient_policy_ignores_undeclared_fields() {
     let old = schema(r#"{"type":"object","properties":{"a":{"type":"string"}}}"#);
     let new = schema(r#"{"type":"object","properties":{"a":{"type":"string"},"b":{"type":"string"}}}"#);
     let found = |is_lenient| {
-        new.incompatibilities(&old, CompatibilityOptions { reader: "new", writer: "old", is_lenient }).len()
+        new.incompatibilities(&old, SchemaCompatibilityOptions { reader: "new", writer: "old", is_lenient }).len()
     };
     assert_eq!((found(false), found(true)), (1, 0));
 }

@@ -15,7 +15,7 @@ const DEPTH_MAX: usize = 200;
 /// The most comparisons for one value: some schemas double them at each level.
 const STEPS_MAX: usize = 1_000_000;
 
-struct JsonValidator<'a> {
+struct JsonSchemaValidator<'a> {
     schema: &'a JsonSchema,
     depth: usize,
     steps: usize,
@@ -61,11 +61,11 @@ impl JsonSchema {
     /// # Errors
     /// What is invalid, and why.
     pub(super) fn validate(&self, value: &Json) -> ValidationResult {
-        JsonValidator { schema: self, depth: 0, steps: 0 }.validate_value(self.root(), value)
+        JsonSchemaValidator { schema: self, depth: 0, steps: 0 }.validate_value(self.root(), value)
     }
 }
 
-impl<'a> JsonValidator<'a> {
+impl<'a> JsonSchemaValidator<'a> {
     fn is_valid(&mut self, located: SchemaInDocument<'a>, value: &Json) -> bool {
         self.validate_value(located, value).is_ok()
     }

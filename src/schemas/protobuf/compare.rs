@@ -3,16 +3,16 @@
 //!
 //! Invariant: each pair of messages is compared once, also if they refer to each other.
 
-use super::super::{CompatibilityOptions, Incompatibility};
+use super::super::{SchemaCompatibilityOptions, SchemaIncompatibility};
 use super::ProtobufSchema;
 use prost_reflect::prost_types::field_descriptor_proto::Label;
 use prost_reflect::{Cardinality, FieldDescriptor, Kind, MessageDescriptor};
 use std::collections::{BTreeMap, HashSet};
 
 struct ProtoCompatChecker<'a> {
-    context: CompatibilityOptions<'a>,
+    context: SchemaCompatibilityOptions<'a>,
     visited: HashSet<(String, String)>,
-    incompatibilities: Vec<Incompatibility>,
+    incompatibilities: Vec<SchemaIncompatibility>,
 }
 
 impl ProtobufSchema {
@@ -20,8 +20,8 @@ impl ProtobufSchema {
     pub fn incompatibilities(
         &self,
         writer: &ProtobufSchema,
-        context: CompatibilityOptions<'_>,
-    ) -> Vec<Incompatibility> {
+        context: SchemaCompatibilityOptions<'_>,
+    ) -> Vec<SchemaIncompatibility> {
         let mut checker = ProtoCompatChecker { context, visited: HashSet::new(), incompatibilities: Vec::new() };
         let (old, new) = (writer.file.package_name(), self.file.package_name());
         if old != new {
@@ -84,7 +84,7 @@ fn local_name(message: &MessageDescriptor) -> &str {
 
 impl ProtoCompatChecker<'_> {
     fn add_incompatibility(&mut self, kind: &'static str, at: &str, reason: String) {
-        self.incompatibilities.push(Incompatibility { kind, path: at.to_owned(), reason });
+        self.incompatibilities.push(SchemaIncompatibility { kind, path: at.to_owned(), reason });
     }
 
     fn compare_messages(&mut self, old: Vec<MessageDescriptor>, new: Vec<MessageDescriptor>, at: &str) {
@@ -114,7 +114,7 @@ impl ProtoCompatChecker<'_> {
         };
         let (before, after) = (by_number(old), by_number(new));
         self.compare_oneofs(&before, new, at);
-        let CompatibilityOptions { reader, writer, .. } = self.context;
+        let SchemaCompatibilityOptions { reader, writer, .. } = self.context;
         for (number, field) in &before {
             let (at, name) = (format!("{at}/{number}"), field.name());
             if let Some(other) = after.get(number) {
@@ -170,7 +170,7 @@ impl ProtoCompatChecker<'_> {
     }
 
     fn compare_field(&mut self, old: &FieldDescriptor, new: &FieldDescriptor, at: &str) {
-        let CompatibilityOptions { reader, writer, .. } = self.context;
+        let SchemaCompatibilityOptions { reader, writer, .. } = self.context;
         let name = new.name();
         let (before, after) = (old.kind(), new.kind());
         if old.is_map() != new.is_map()

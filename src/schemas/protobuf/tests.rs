@@ -1,7 +1,7 @@
 //! Compatible schemas, and values as JSON and back.
 
 use super::*;
-use crate::CompatibilityOptions;
+use crate::SchemaCompatibilityOptions;
 
 fn schema(text: &str) -> ProtobufSchema {
     ProtobufSchema::parse(text, &[]).unwrap_or_else(|reason| panic!("{text}: {reason}")).0
@@ -50,7 +50,7 @@ fn compatibility_follows_confluents_rules() {
         let (old, new) = (schema(&message(written)), schema(&message(read)));
         let found = new.incompatibilities(
             &old,
-            CompatibilityOptions { reader: "the new schema", writer: "version 1", is_lenient: false },
+            SchemaCompatibilityOptions { reader: "the new schema", writer: "version 1", is_lenient: false },
         );
         assert_eq!(
             found.iter().map(|difference| difference.kind).collect::<Vec<_>>(),
@@ -61,7 +61,7 @@ fn compatibility_follows_confluents_rules() {
     let moved = message("").replace("shop", "store");
     let found = schema(&moved).incompatibilities(
         &schema(&message("")),
-        CompatibilityOptions { reader: "new", writer: "old", is_lenient: false },
+        SchemaCompatibilityOptions { reader: "new", writer: "old", is_lenient: false },
     );
     assert_eq!(found.first().map(|difference| difference.kind), Some("PACKAGE_CHANGED"));
 }

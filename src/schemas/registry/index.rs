@@ -12,7 +12,7 @@ type SubjectVersion = (String, i32);
 
 /// A schema, and the versions that have it.
 #[derive(Debug)]
-struct IndexedSchema {
+struct SchemaWithVersions {
     source: Arc<RawSchema>,
     fingerprint: SchemaFingerprint,
     versions: BTreeSet<SubjectVersion>,
@@ -22,7 +22,7 @@ struct IndexedSchema {
 #[derive(Debug, Default)]
 pub(super) struct SchemaIndex {
     subjects: BTreeMap<String, BTreeMap<i32, SchemaVersion>>,
-    schemas: BTreeMap<i32, IndexedSchema>,
+    schemas: BTreeMap<i32, SchemaWithVersions>,
     ids_by_fingerprint: HashMap<SchemaFingerprint, BTreeSet<i32>>,
     /// The versions whose references name another version.
     referenced_by: BTreeMap<SubjectVersion, BTreeSet<SubjectVersion>>,
@@ -39,7 +39,8 @@ impl SchemaIndex {
             Some(known) if known.fingerprint != fingerprint => return,
             Some(known) => new.source = Arc::clone(&known.source),
             None => {
-                let known = IndexedSchema { source: Arc::clone(&new.source), fingerprint, versions: BTreeSet::new() };
+                let known =
+                    SchemaWithVersions { source: Arc::clone(&new.source), fingerprint, versions: BTreeSet::new() };
                 self.schemas.insert(new.id, known);
                 self.ids_by_fingerprint.entry(fingerprint).or_default().insert(new.id);
             }

@@ -22,7 +22,7 @@ use error::registry_error;
 use std::io;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
-use topic_client::{RegistryWrite, SchemasTopicThread};
+use topic_client::{SchemaTopicWrite, SchemasTopicThread};
 
 pub const SCHEMAS_TOPIC: &str = "_schemas";
 /// How long a request waits until the topic is read, or a change is written.
@@ -42,12 +42,12 @@ struct ReplayedRegistry {
 
 /// The state that the threads share.
 #[derive(Default)]
-struct RegistryShared {
+struct SharedSchemaRegistryState {
     replayed: Mutex<ReplayedRegistry>,
     changed: Condvar,
 }
 
-impl RegistryShared {
+impl SharedSchemaRegistryState {
     fn lock(&self) -> MutexGuard<'_, ReplayedRegistry> {
         // Consistent after every record, even after a panic.
         self.replayed.lock().unwrap_or_else(PoisonError::into_inner)
@@ -74,7 +74,7 @@ impl RegistryShared {
 
 /// A registry of a cluster, until it is dropped.
 pub struct SchemaRegistry {
-    shared: Arc<RegistryShared>,
+    shared: Arc<SharedSchemaRegistryState>,
     store: SchemasTopicThread,
     servers: String,
     /// Locked by the current change.
@@ -87,7 +87,7 @@ impl SchemaRegistry {
     /// # Errors
     /// If the operating system cannot start a thread.
     pub fn open(servers: &str, replicas: i16) -> io::Result<SchemaRegistry> {
-        let shared = Arc::new(RegistryShared::default());
+        let shared = Arc::new(SharedSchemaRegistryState::default());
         let store = SchemasTopicThread::start(servers, replicas, Arc::clone(&shared))?;
         Ok(SchemaRegistry { shared, store, servers: servers.to_owned(), write_lock: Mutex::default() })
     }
@@ -120,7 +120,7 @@ impl SchemaRegistry {
         let PlannedRegistryWrite { records, response } = self.query(decide)?;
         if !records.is_empty() {
             let (done, written) = std::sync::mpsc::channel();
-            self.store.submit(RegistryWrite { entries: records, done });
+            self.store.submit(SchemaTopicWrite { entries: records, done });
             let timeout_error = |_| registry_error(50002, format!("no write to {SCHEMAS_TOPIC} succeeded in time"));
             let last = written.recv_timeout(STORE_TIMEOUT).map_err(timeout_error)?;
             let last =

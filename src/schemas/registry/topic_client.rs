@@ -3,7 +3,7 @@
 //! Invariant: it ends when its value is dropped, whatever the state of the cluster is.
 
 use super::super::Json;
-use super::{RegistryShared, SCHEMAS_TOPIC, SchemasTopicKey, SchemasTopicRecord};
+use super::{SCHEMAS_TOPIC, SchemasTopicKey, SchemasTopicRecord, SharedSchemaRegistryState};
 use bytes::Bytes;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use kafka_protocol::messages::{CreateTopicsRequest, MetadataRequest, TopicName};
@@ -13,7 +13,7 @@ use kafkarium_client::RequestTarget;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, StartOffset};
 use kafkarium_client::producer::{Producer, ProducerOptions, ProducerRecord};
 use kafkarium_net::tcp_transport::TcpTransport;
-use kafkarium_net::{TcpDriver, wall_ms};
+use kafkarium_net::{TcpClientDriver, wall_ms};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
 use std::collections::VecDeque;
@@ -34,7 +34,7 @@ const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 const DELIVERY_TIMEOUT_MS: u64 = 12_000;
 
 /// Records to be written together.
-pub(super) struct RegistryWrite {
+pub(super) struct SchemaTopicWrite {
     pub(super) entries: Vec<SchemasTopicRecord>,
     /// Gets the offset of the last one, or why they may not be written.
     pub(super) done: channel::Sender<Result<i64, String>>,
@@ -43,13 +43,17 @@ pub(super) struct RegistryWrite {
 /// The thread that writes to `_schemas` and reads it back.
 pub(super) struct SchemasTopicThread {
     /// Dropped to end the thread.
-    requests: Option<mpsc::UnboundedSender<RegistryWrite>>,
+    requests: Option<mpsc::UnboundedSender<SchemaTopicWrite>>,
     is_stopped: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
 }
 
 impl SchemasTopicThread {
-    pub(super) fn start(servers: &str, replicas: i16, shared: Arc<RegistryShared>) -> io::Result<SchemasTopicThread> {
+    pub(super) fn start(
+        servers: &str,
+        replicas: i16,
+        shared: Arc<SharedSchemaRegistryState>,
+    ) -> io::Result<SchemasTopicThread> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let (requests, receiver) = mpsc::unbounded_channel();
         let is_stopped = Arc::new(AtomicBool::new(false));
@@ -66,7 +70,7 @@ impl SchemasTopicThread {
         Ok(SchemasTopicThread { requests: Some(requests), is_stopped, thread: Some(thread) })
     }
 
-    pub(super) fn submit(&self, request: RegistryWrite) {
+    pub(super) fn submit(&self, request: SchemaTopicWrite) {
         // If the thread has ended, `done` is dropped.
         let _ = self.requests.as_ref().expect("there until it is dropped").send(request);
     }
@@ -115,7 +119,7 @@ pub(super) fn fetch_cluster_id(servers: &str) -> Result<String, String> {
 
 /// A write request whose records are in flight.
 struct PendingRegistryWrite {
-    request: RegistryWrite,
+    request: SchemaTopicWrite,
     /// The records that are not acknowledged yet.
     unacked: Vec<u64>,
     last_offset: i64,
@@ -125,17 +129,18 @@ struct PendingRegistryWrite {
 /// Reads and writes until all senders of write requests are dropped.
 async fn run_topic_client(
     servers: &str,
-    shared: &RegistryShared,
-    mut requests: mpsc::UnboundedReceiver<RegistryWrite>,
+    shared: &SharedSchemaRegistryState,
+    mut requests: mpsc::UnboundedReceiver<SchemaTopicWrite>,
 ) {
     let consumer_options = ConsumerOptions { start: StartOffset::Earliest, ..ConsumerOptions::default() };
-    let mut reader = TcpDriver::new(Consumer::new(&[SCHEMAS_TOPIC.to_owned()], consumer_options), servers, CLIENT_ID);
+    let mut reader =
+        TcpClientDriver::new(Consumer::new(&[SCHEMAS_TOPIC.to_owned()], consumer_options), servers, CLIENT_ID);
     let producer_options = ProducerOptions {
         delivery_timeout_ms: DELIVERY_TIMEOUT_MS,
         creates_topics: false,
         ..ProducerOptions::default()
     };
-    let mut writer = TcpDriver::new(Producer::new(producer_options), servers, CLIENT_ID);
+    let mut writer = TcpClientDriver::new(Producer::new(producer_options), servers, CLIENT_ID);
     let mut in_flight: VecDeque<PendingRegistryWrite> = VecDeque::new();
     loop {
         tokio::select! {
@@ -153,7 +158,7 @@ async fn run_topic_client(
     }
 }
 
-fn start_write(request: RegistryWrite, writer: &mut TcpDriver<Producer>) -> PendingRegistryWrite {
+fn start_write(request: SchemaTopicWrite, writer: &mut TcpClientDriver<Producer>) -> PendingRegistryWrite {
     let now_ms = writer.now_ms();
     let record = |entry: &SchemasTopicRecord| ProducerRecord {
         topic: SCHEMAS_TOPIC.to_owned(),
@@ -185,7 +190,7 @@ fn on_delivery(in_flight: &mut VecDeque<PendingRegistryWrite>, record: u64, outc
 }
 
 /// Applies new records.
-fn apply_records(reader: &mut TcpDriver<Consumer>, shared: &RegistryShared) {
+fn apply_records(reader: &mut TcpClientDriver<Consumer>, shared: &SharedSchemaRegistryState) {
     let records = reader.client.take_records();
     let error = reader.client.take_errors().into_iter().next().map(|error| error.message);
     let error = error.or_else(|| reader.last_failure().map(str::to_owned));

@@ -8,7 +8,7 @@ use super::super::range::TopicScanRange;
 use super::super::statement::{quote_identifier, sqlite_message};
 use super::super::topic_reader::PartitionOffsetRanges;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, ConsumerRecord, StartOffset};
-use kafkarium_net::TcpDriver;
+use kafkarium_net::TcpClientDriver;
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_protocol::records::Record;
 use rusqlite::{Connection, params};
@@ -42,7 +42,7 @@ async fn run_update_reader(
     updates: mpsc::Sender<Result<Vec<ConsumerRecord>, String>>,
 ) {
     let options = ConsumerOptions { read_committed: true, ..ConsumerOptions::default() };
-    let mut driver = TcpDriver::from_config(Consumer::new_unassigned(options), config);
+    let mut driver = TcpClientDriver::from_config(Consumer::new_unassigned(options), config);
     for (partition, (_, end)) in ends {
         driver.client.assign(partition, StartOffset::Offset(end), -1);
     }

@@ -17,7 +17,7 @@ use kafkarium_client::consumer::OffsetResetStrategy;
 use kafkarium_client::producer::ProducerRecord;
 use kafkarium_workload::any_consumer::new_member_id;
 use lookup::CompactedTopicTable;
-use processor::{ProcessorPollResult, TransactionalProcessor};
+use processor::{SqlTransactionalProcessor, StreamQueryPollResult};
 use rusqlite::{Batch, Statement};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -43,7 +43,7 @@ struct StreamQueryPlan {
 }
 
 impl SqlSession {
-    /// Runs a statement for every existing and new record, as a member of a group, until the session's [`QueryMonitor`](crate::QueryMonitor) ends it.
+    /// Runs a statement for every existing and new record, as a member of a group, until the session's [`SqlQueryProgressHandle`](crate::SqlQueryProgressHandle) ends it.
     /// `on_progress` gets the progress, and errors that led to a restart.
     ///
     /// # Errors
@@ -62,7 +62,7 @@ impl SqlSession {
         let mut progress = StreamQueryProgress::default();
         while !self.shared.monitor.should_stop() {
             let mut processor =
-                TransactionalProcessor::open(&self.shared.config, &plan.stream, group, reset, &transactional_id);
+                SqlTransactionalProcessor::open(&self.shared.config, &plan.stream, group, reset, &transactional_id);
             let ended = self.process_stream(&mut processor, &mut plan, &mut statement, &mut progress, on_progress);
             self.shared.runtime.block_on(processor.leave());
             if let Some(reason) = ended.map_err(QueryError::Query)? {
@@ -76,7 +76,7 @@ impl SqlSession {
     /// Processes until the user ends it, or a restart is needed: then it returns why.
     fn process_stream(
         &self,
-        processor: &mut TransactionalProcessor,
+        processor: &mut SqlTransactionalProcessor,
         plan: &mut StreamQueryPlan,
         statement: &mut Statement<'_>,
         progress: &mut StreamQueryProgress,
@@ -91,12 +91,12 @@ impl SqlSession {
                 }
             }
             match self.shared.runtime.block_on(processor.poll())? {
-                ProcessorPollResult::Continue => {}
-                ProcessorPollResult::Committed(count) => {
+                StreamQueryPollResult::Continue => {}
+                StreamQueryPollResult::Committed(count) => {
                     progress.read += count as u64;
                     progress.written += in_flight;
                 }
-                ProcessorPollResult::Restart(reason) => return Ok(Some(reason)),
+                StreamQueryPollResult::Restart(reason) => return Ok(Some(reason)),
             }
             on_progress(*progress, None);
             if leaving.is_some() {

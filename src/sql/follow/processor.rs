@@ -8,16 +8,16 @@
 
 use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord, OffsetResetStrategy};
 use kafkarium_client::group::GroupConsumer;
-use kafkarium_client::member::{MemberOptions, MembershipEvent, OffsetAndEpoch};
+use kafkarium_client::member::{GroupMemberClientEvent, GroupMembershipOptions, OffsetAndEpoch};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::producer::ProducerRecord;
 use kafkarium_client::transaction::{TransactionOutcome, TransactionalProducer, TxnGroupOffsets, TxnProducerOptions};
-use kafkarium_net::TcpDriver;
+use kafkarium_net::TcpClientDriver;
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::records::BatchBuilder;
 use kafkarium_workload::any_consumer::LEAVE_TIMEOUT_MS;
-use kafkarium_workload::transfer::{TransferOutcome, outcome_after_abort};
+use kafkarium_workload::transfer::{CopyOrResendOutcome, outcome_after_abort};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
 
@@ -37,7 +37,7 @@ const POLL_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// The group membership and the offsets of the open transaction.
 #[derive(Debug)]
-struct ProcessorTransaction {
+struct SqlProcessorTransaction {
     member: String,
     generation: i32,
     positions: BTreeMap<TopicPartition, OffsetAndEpoch>,
@@ -46,7 +46,7 @@ struct ProcessorTransaction {
 
 /// The outcome of one poll.
 #[derive(Debug, PartialEq, Eq)]
-pub enum ProcessorPollResult {
+pub enum StreamQueryPollResult {
     Continue,
     /// A transaction with this many records of the stream is committed.
     Committed(usize),
@@ -55,16 +55,16 @@ pub enum ProcessorPollResult {
 }
 
 /// A group consumer with the transactional producer that writes its results.
-pub struct TransactionalProcessor {
+pub struct SqlTransactionalProcessor {
     group: String,
-    source: TcpDriver<GroupConsumer>,
-    target: TcpDriver<TransactionalProducer>,
+    source: TcpClientDriver<GroupConsumer>,
+    target: TcpClientDriver<TransactionalProducer>,
     /// Read, and not processed yet.
     waiting: VecDeque<ConsumerRecord>,
     waiting_bytes: usize,
     /// Processed, and not committed yet.
     batch: Vec<ConsumerRecord>,
-    attempt: Option<ProcessorTransaction>,
+    attempt: Option<SqlProcessorTransaction>,
     /// Whether partitions of the open transaction were revoked since it began.
     has_lost_partitions: bool,
 }
@@ -75,8 +75,8 @@ fn record_size(record: &ConsumerRecord) -> usize {
 }
 
 /// Whether an event takes a partition away.
-fn revokes_partition(event: &MembershipEvent, partition: &TopicPartition) -> bool {
-    matches!(event, MembershipEvent::Revoked(revoked) | MembershipEvent::Lost(revoked) if revoked.contains(partition))
+fn revokes_partition(event: &GroupMemberClientEvent, partition: &TopicPartition) -> bool {
+    matches!(event, GroupMemberClientEvent::Revoked(revoked) | GroupMemberClientEvent::Lost(revoked) if revoked.contains(partition))
 }
 
 fn build_batches(records: &[ProducerRecord]) -> Result<BTreeMap<TopicPartition, Vec<Batch>>, String> {
@@ -99,7 +99,7 @@ fn build_batches(records: &[ProducerRecord]) -> Result<BTreeMap<TopicPartition, 
     open.into_iter().map(close).collect()
 }
 
-impl TransactionalProcessor {
+impl SqlTransactionalProcessor {
     /// Joins a group that reads a topic. `transactional_id` belongs to this process: a later producer with it aborts the open transaction.
     pub fn open(
         config: &ConnectionConfig,
@@ -107,12 +107,12 @@ impl TransactionalProcessor {
         group: &str,
         reset: OffsetResetStrategy,
         transactional_id: &str,
-    ) -> TransactionalProcessor {
-        let member = MemberOptions {
+    ) -> SqlTransactionalProcessor {
+        let member = GroupMembershipOptions {
             session_timeout_ms: SESSION_TIMEOUT_MS,
             heartbeat_interval_ms: SESSION_TIMEOUT_MS / 10,
             auto_commit_interval_ms: None,
-            ..MemberOptions::new(group, &[topic.to_owned()])
+            ..GroupMembershipOptions::new(group, &[topic.to_owned()])
         };
         let consumer_options = ConsumerOptions { read_committed: true, reset, ..ConsumerOptions::default() };
         let producer_options = TxnProducerOptions {
@@ -121,10 +121,10 @@ impl TransactionalProcessor {
             request_timeout_ms: 10_000,
             retry_backoff_ms: 20,
         };
-        TransactionalProcessor {
+        SqlTransactionalProcessor {
             group: group.to_owned(),
-            source: TcpDriver::from_config(GroupConsumer::new(member, consumer_options), config.clone()),
-            target: TcpDriver::from_config(
+            source: TcpClientDriver::from_config(GroupConsumer::new(member, consumer_options), config.clone()),
+            target: TcpClientDriver::from_config(
                 TransactionalProducer::new(producer_options).with_transactions_v1(),
                 config.clone(),
             ),
@@ -140,7 +140,7 @@ impl TransactionalProcessor {
     ///
     /// # Errors
     /// A permanent error.
-    pub async fn poll(&mut self) -> Result<ProcessorPollResult, String> {
+    pub async fn poll(&mut self) -> Result<StreamQueryPollResult, String> {
         let in_transaction = self.target.client.has_transaction();
         self.source.client.set_paused(self.waiting_bytes > READ_AHEAD_BYTES);
         tokio::select! {
@@ -149,7 +149,7 @@ impl TransactionalProcessor {
         }
         let events = self.source.client.take_events();
         if self.handle_rebalance(&events) {
-            return Ok(ProcessorPollResult::Restart(
+            return Ok(StreamQueryPollResult::Restart(
                 "partitions came back while what was made of them was under way".to_owned(),
             ));
         }
@@ -167,7 +167,7 @@ impl TransactionalProcessor {
 
     /// Drops records of partitions that were given up. True if the member has come back in the generation of the open transaction, after it gave up partitions
     /// whose records are in it: that would still be committed although it reads them again. In any other generation the coordinator refuses it.
-    fn handle_rebalance(&mut self, events: &[MembershipEvent]) -> bool {
+    fn handle_rebalance(&mut self, events: &[GroupMemberClientEvent]) -> bool {
         let mut must_restart = false;
         for event in events {
             self.waiting.retain(|read| !revokes_partition(event, &read.partition));
@@ -177,8 +177,8 @@ impl TransactionalProcessor {
                     self.has_lost_partitions |=
                         attempt.positions.keys().any(|partition| revokes_partition(event, partition));
                     let is_back = match event {
-                        MembershipEvent::Joined { generation, .. } => *generation == attempt.generation,
-                        MembershipEvent::Assigned(assigned) => {
+                        GroupMemberClientEvent::Joined { generation, .. } => *generation == attempt.generation,
+                        GroupMemberClientEvent::Assigned(assigned) => {
                             self.source.client.member().generation() == attempt.generation
                                 && assigned.keys().any(|partition| attempt.positions.contains_key(partition))
                         }
@@ -210,21 +210,21 @@ impl TransactionalProcessor {
         });
     }
 
-    fn handle_transaction_outcome(&mut self) -> Result<ProcessorPollResult, String> {
-        let Some(outcome) = self.target.client.take_outcome() else { return Ok(ProcessorPollResult::Continue) };
+    fn handle_transaction_outcome(&mut self) -> Result<StreamQueryPollResult, String> {
+        let Some(outcome) = self.target.client.take_outcome() else { return Ok(StreamQueryPollResult::Continue) };
         let attempt = self.attempt.take().expect("a transaction was under way");
         match outcome {
             TransactionOutcome::Committed(_) => {
                 let count = self.batch.len();
                 self.batch.clear();
-                Ok(ProcessorPollResult::Committed(count))
+                Ok(StreamQueryPollResult::Committed(count))
             }
-            TransactionOutcome::Unknown(error) => Ok(ProcessorPollResult::Restart(error.to_string())),
+            TransactionOutcome::Unknown(error) => Ok(StreamQueryPollResult::Restart(error.to_string())),
             TransactionOutcome::Aborted => {
                 match outcome_after_abort(self.target.client.last_abort_reason(), attempt.started_at.elapsed()) {
-                    TransferOutcome::Failed(reason) => Err(reason),
+                    CopyOrResendOutcome::Failed(reason) => Err(reason),
                     // Records of partitions that it still owns are tried again.
-                    _ => Ok(ProcessorPollResult::Continue),
+                    _ => Ok(StreamQueryPollResult::Continue),
                 }
             }
         }
@@ -257,7 +257,7 @@ impl TransactionalProcessor {
             let position = OffsetAndEpoch { offset: read.record.offset + 1, leader_epoch: read.leader_epoch };
             (read.partition.clone(), position)
         };
-        self.attempt = Some(ProcessorTransaction {
+        self.attempt = Some(SqlProcessorTransaction {
             member: member.id().to_owned(),
             generation,
             positions: self.batch.iter().map(next_position).collect(),

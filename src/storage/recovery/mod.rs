@@ -12,12 +12,12 @@ mod boot;
 mod repair;
 
 use crate::backlog::limit_open_files;
-use crate::flush::{FlushChanges, StoredLogInfo};
+use crate::flush::{FlushChanges, LogDatabaseEntry};
 use crate::full_segment::SealedJournalSegment;
 use crate::journal::{JournalIndex, JournalReadError, JournalSegment, JournalSegmentHeader, ParsedJournalSegment};
-use crate::redb::{self, DatabaseError, DatabaseMetadata, LogDatabase, OpenedDatabase};
+use crate::redb::{self, DatabaseError, LogDatabase, LogDatabaseMetadata, OpenedDatabase};
 use crate::start_offsets::SyncedLogStarts;
-use crate::tail::{CachedLog, StoreCache};
+use crate::tail::{CachedLog, LogStoreCache};
 use crate::{Durability, StoreError, StoreOptions, WriteSeq, durable_file, files};
 use kafkarium_protocol::ids::LogId;
 use repair::JournalReplayer;
@@ -50,11 +50,11 @@ pub(super) fn segment_paths(directory: &Path) -> io::Result<Vec<PathBuf>> {
 pub struct RecoveredStore {
     pub tables: LogDatabase,
     /// What the database holds.
-    pub rows: BTreeMap<LogId, StoredLogInfo>,
+    pub rows: BTreeMap<LogId, LogDatabaseEntry>,
     /// The last write in the database.
     pub flushed_op: WriteSeq,
     /// Memory, with everything recovered in it.
-    pub cache: StoreCache,
+    pub cache: LogStoreCache,
     /// The segments whose writes are not in the database, oldest first.
     pub waiting: VecDeque<SealedJournalSegment>,
     /// Where each of these writes lies.
@@ -92,10 +92,11 @@ pub fn recover(directory: &Path, options: &StoreOptions) -> Result<RecoveredStor
         true => count_older_segments(&heads, options.backlog_bytes).map_err(io_error_at(directory))?,
         false => 0,
     };
-    let DatabaseMetadata { mut rows, meta, flushed: mut flushed_op } = contents;
+    let LogDatabaseMetadata { mut rows, meta, flushed: mut flushed_op } = contents;
     let begin = |meta| {
         let logs = rows.iter().map(|(id, row)| (*id, CachedLog::new_uncached(row.partition, &row.topic, row.bounds)));
-        let mut repair = JournalReplayer::new(StoreCache::new_evicting(logs.collect(), meta), flushed_op, lost.clone());
+        let mut repair =
+            JournalReplayer::new(LogStoreCache::new_evicting(logs.collect(), meta), flushed_op, lost.clone());
         repair.record_holes(&tables.first_holes());
         repair
     };

@@ -10,7 +10,7 @@
 
 use crate::WriteSeq;
 use crate::journal::{JournalRecord, ParsedJournalSegment};
-use crate::tail::StoreCache;
+use crate::tail::LogStoreCache;
 use kafkarium_engine::data_loss::{LostLogRange, StoreDataLoss};
 use kafkarium_engine::io::StorageOp;
 use kafkarium_protocol::ids::{LogId, PartitionId};
@@ -28,7 +28,7 @@ struct JournalGap {
 #[derive(Debug)]
 pub struct JournalReplayer {
     /// The recovered state.
-    pub cache: StoreCache,
+    pub cache: LogStoreCache,
     /// The writes of the journal that count and are not in the database, in order. They are flushed before newer ones.
     pub unflushed: Vec<StorageOp>,
     /// The number of the last write, even if it is missing.
@@ -46,7 +46,7 @@ pub struct JournalReplayer {
 
 impl JournalReplayer {
     /// Begins with what the database holds, and what is missing there.
-    pub fn new(cache: StoreCache, flushed: WriteSeq, lost: StoreDataLoss) -> JournalReplayer {
+    pub fn new(cache: LogStoreCache, flushed: WriteSeq, lost: StoreDataLoss) -> JournalReplayer {
         JournalReplayer {
             cache,
             unflushed: Vec::new(),

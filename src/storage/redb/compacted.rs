@@ -27,7 +27,7 @@ pub(super) fn open_run_table(read: &ReadTransaction) -> Result<Option<CompactedR
 }
 
 /// A run within the wanted offsets.
-pub(super) struct CompactedRun {
+pub(super) struct StoredCompactedBatches {
     /// The offset of its first batch.
     pub(super) first: i64,
     /// The offset after its last batch.
@@ -37,26 +37,30 @@ pub(super) struct CompactedRun {
 }
 
 /// The runs of a log within some offsets, one after another.
-pub(super) struct CompactedRunCursor<'t, T> {
+pub(super) struct StoredCompactedBatchCursor<'t, T> {
     table: &'t T,
     log: LogId,
     within: Range<i64>,
     next_key: Option<i64>,
 }
 
-impl<'t, T: ReadableTable<(u64, i64), &'static [u8]>> CompactedRunCursor<'t, T> {
+impl<'t, T: ReadableTable<(u64, i64), &'static [u8]>> StoredCompactedBatchCursor<'t, T> {
     /// From the run that may hold the first offset on.
-    pub(super) fn starting_at(table: &'t T, log: LogId, within: Range<i64>) -> Result<CompactedRunCursor<'t, T>> {
+    pub(super) fn starting_at(
+        table: &'t T,
+        log: LogId,
+        within: Range<i64>,
+    ) -> Result<StoredCompactedBatchCursor<'t, T>> {
         let before = table.range((log.0, i64::MIN)..=(log.0, within.start))?.next_back().transpose()?;
         let next_key = match before {
             Some((key, _)) => Some(key.value().1),
             None => Some(within.start),
         };
-        Ok(CompactedRunCursor { table, log, within, next_key })
+        Ok(StoredCompactedBatchCursor { table, log, within, next_key })
     }
 
     /// The next run within the wanted offsets.
-    pub(super) fn next_run(&mut self) -> Result<Option<CompactedRun>> {
+    pub(super) fn next_run(&mut self) -> Result<Option<StoredCompactedBatches>> {
         while let Some(key) = self.next_key.filter(|key| *key < self.within.end) {
             let found = self.table.range((self.log.0, key)..(self.log.0, self.within.end))?.next().transpose()?;
             let Some((key, value)) = found else { break };
@@ -69,7 +73,7 @@ impl<'t, T: ReadableTable<(u64, i64), &'static [u8]>> CompactedRunCursor<'t, T> 
             };
             let batches = all.into_iter().filter(is_wanted).collect::<Vec<_>>();
             if next > self.within.start {
-                return Ok(Some(CompactedRun { first, next, batches }));
+                return Ok(Some(StoredCompactedBatches { first, next, batches }));
             }
         }
         self.next_key = None;

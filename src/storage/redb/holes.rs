@@ -1,7 +1,7 @@
 //! The unreadable offsets of each log. They are stored in the database until other data replaces them.
 
 use super::Result;
-use crate::flush::LogFlushChange;
+use crate::flush::UnflushedLogChanges;
 use kafkarium_protocol::ids::LogId;
 use redb::{ReadTransaction, ReadableTable, Table, TableDefinition, TableError};
 use std::collections::BTreeMap;
@@ -68,7 +68,7 @@ impl DamagedOffsetRanges {
     }
 
     /// Removes the holes that a flush deletes or replaces.
-    pub(super) fn remove_overwritten(&mut self, log: LogId, change: &LogFlushChange) {
+    pub(super) fn remove_overwritten(&mut self, log: LogId, change: &UnflushedLogChanges) {
         if change.cleared {
             self.remove_log(log);
         }

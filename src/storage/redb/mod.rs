@@ -21,7 +21,7 @@ mod snapshot;
 mod stream;
 mod writer;
 
-use crate::flush::{FlushChanges, StoredLogInfo};
+use crate::flush::{FlushChanges, LogDatabaseEntry};
 use redb::{Database, ReadOnlyTable, ReadableDatabase, ReadableTable, TableDefinition, TableError};
 pub use salvage::{OpenedDatabase, open_or_repair};
 
@@ -125,8 +125,8 @@ from_redb!(
 
 /// Everything but the batches.
 #[derive(Debug, Default)]
-pub struct DatabaseMetadata {
-    pub rows: BTreeMap<LogId, StoredLogInfo>,
+pub struct LogDatabaseMetadata {
+    pub rows: BTreeMap<LogId, LogDatabaseEntry>,
     /// The named values.
     pub meta: BTreeMap<String, Bytes>,
     /// The number of the last write that is in here.
@@ -224,12 +224,12 @@ impl LogDatabase {
     ///
     /// # Errors
     /// The disk's error, or another format.
-    pub fn load_metadata(&self) -> Result<DatabaseMetadata> {
+    pub fn load_metadata(&self) -> Result<LogDatabaseMetadata> {
         catch_redb_panic(|| self.load_metadata_unguarded())
     }
 
-    fn load_metadata_unguarded(&self) -> Result<DatabaseMetadata> {
-        let mut contents = DatabaseMetadata::default();
+    fn load_metadata_unguarded(&self) -> Result<LogDatabaseMetadata> {
+        let mut contents = LogDatabaseMetadata::default();
         let Some(database) = self.database() else { return Ok(contents) };
         let read = database.begin_read()?;
         let store = match read.open_table(STORE) {
@@ -246,8 +246,8 @@ impl LogDatabase {
         for entry in read.open_table(LOGS)?.iter()? {
             let (id, row) = entry?;
             let id = id.value();
-            let row =
-                StoredLogInfo::decode(row.value()).ok_or_else(|| DatabaseError::Damaged(format!("row of log {id}")))?;
+            let row = LogDatabaseEntry::decode(row.value())
+                .ok_or_else(|| DatabaseError::Damaged(format!("row of log {id}")))?;
             contents.rows.insert(LogId(id), row);
         }
         for entry in read.open_table(META)?.iter()? {
@@ -308,7 +308,7 @@ impl LogDatabase {
                 found = compacted::corrupt_batch_in_run(&mut write.open_table(REWRITTEN)?, log, offset)?;
             }
             let mut data = write.open_table(DATA)?;
-            let end = write.open_table(LOGS)?.get(log.0)?.and_then(|row| StoredLogInfo::decode(row.value()));
+            let end = write.open_table(LOGS)?.get(log.0)?.and_then(|row| LogDatabaseEntry::decode(row.value()));
             let end = end.map_or(0, |row| row.end_position);
             let from = lookup_position(&write.open_table(INDEX)?, log, offset.unwrap_or(i64::MAX))?;
             let from = if found.is_some() { None } else { from };
@@ -379,7 +379,7 @@ impl LogDatabase {
     ///
     /// # Errors
     /// The disk's error; the database refuses further writes then.
-    pub fn commit(&self, changes: &FlushChanges, rows: &mut BTreeMap<LogId, StoredLogInfo>) -> Result<()> {
+    pub fn commit(&self, changes: &FlushChanges, rows: &mut BTreeMap<LogId, LogDatabaseEntry>) -> Result<()> {
         let touched = changes.deleted.iter().chain(changes.logs.keys());
         let before: Vec<_> = touched.map(|log| (*log, rows.get(log).cloned())).collect();
         match catch_redb_panic(|| self.commit_without_repair(changes, rows)) {
@@ -398,7 +398,11 @@ impl LogDatabase {
         }
     }
 
-    fn commit_without_repair(&self, changes: &FlushChanges, rows: &mut BTreeMap<LogId, StoredLogInfo>) -> Result<()> {
+    fn commit_without_repair(
+        &self,
+        changes: &FlushChanges,
+        rows: &mut BTreeMap<LogId, LogDatabaseEntry>,
+    ) -> Result<()> {
         let database = self.open_or_create()?;
         let mut holes = lock_unpoisoned(&self.holes).clone();
         let had_holes = !holes.is_empty();

@@ -8,10 +8,10 @@
 //! page is damaged. A kill during a repair hides no loss: the new file has the loss markers, or the old one is still there.
 
 use super::{
-    DatabaseError, DatabaseMetadata, INDEX, LOGS, LogDatabase, META, REWRITTEN, Result, catch_redb_panic, io_error,
+    DatabaseError, INDEX, LOGS, LogDatabase, LogDatabaseMetadata, META, REWRITTEN, Result, catch_redb_panic, io_error,
 };
 use crate::checksummed_file::checksums_path;
-use crate::flush::{FlushChanges, LogFlushChange, StoredLogInfo};
+use crate::flush::{FlushChanges, LogDatabaseEntry, UnflushedLogChanges};
 use crate::tail::{LogOffsetBounds, collect_up_to, meta_prefix, visit_headers};
 use crate::{WriteSeq, batch_size, files, lock_unpoisoned};
 use bytes::Bytes;
@@ -35,7 +35,7 @@ const DAMAGED_EXTENSION: &str = "redb.damaged";
 pub struct OpenedDatabase {
     pub tables: LogDatabase,
     /// What is in it besides batches.
-    pub contents: DatabaseMetadata,
+    pub contents: LogDatabaseMetadata,
     /// Lost values, and lost logs whose names are unknown.
     pub lost: StoreDataLoss,
 }
@@ -71,7 +71,7 @@ pub fn open_or_repair(path: &Path, cache_bytes: usize) -> Result<OpenedDatabase>
             let everything = Some(format!("the database could not be opened: {reason}"));
             Ok(OpenedDatabase {
                 tables,
-                contents: DatabaseMetadata::default(),
+                contents: LogDatabaseMetadata::default(),
                 lost: StoreDataLoss { everything, ..StoreDataLoss::default() },
             })
         }
@@ -228,8 +228,8 @@ impl LogDatabase {
     }
 
     /// Everything but the batches, as far as it can be read, and what is missing.
-    fn salvage_metadata(&self, reason: &str) -> Result<(DatabaseMetadata, StoreDataLoss)> {
-        let (mut contents, mut lost) = (DatabaseMetadata::default(), StoreDataLoss::default());
+    fn salvage_metadata(&self, reason: &str) -> Result<(LogDatabaseMetadata, StoreDataLoss)> {
+        let (mut contents, mut lost) = (LogDatabaseMetadata::default(), StoreDataLoss::default());
         let Some(database) = self.database() else { return Ok((contents, lost)) };
         let read = catch_redb_panic(|| Ok(database.begin_read()?))?;
         let flushed = catch_redb_panic(|| {
@@ -253,7 +253,7 @@ impl LogDatabase {
     /// `logs_lost` is the reason why logs may be missing in `rows`.
     pub(super) fn rebuild(
         &self,
-        rows: &mut BTreeMap<LogId, StoredLogInfo>,
+        rows: &mut BTreeMap<LogId, LogDatabaseEntry>,
         reason: &str,
         logs_lost: Option<String>,
     ) -> Result<()> {
@@ -291,15 +291,15 @@ impl LogDatabase {
     fn copy_log(
         &self,
         log: LogId,
-        row: &StoredLogInfo,
+        row: &LogDatabaseEntry,
         new: &LogDatabase,
-        new_rows: &mut BTreeMap<LogId, StoredLogInfo>,
+        new_rows: &mut BTreeMap<LogId, LogDatabaseEntry>,
         last_op: WriteSeq,
     ) -> Result<()> {
         let bounds = LogOffsetBounds { start: row.bounds.start, end: row.bounds.start };
-        let mut waiting = LogFlushChange::new(Some((row.partition, row.topic.clone())), bounds);
+        let mut waiting = UnflushedLogChanges::new(Some((row.partition, row.topic.clone())), bounds);
         let mut bytes = 0;
-        let mut write = |change: LogFlushChange| {
+        let mut write = |change: UnflushedLogChanges| {
             let changes = FlushChanges { logs: BTreeMap::from([(log, change)]), last_op, ..FlushChanges::default() };
             new.commit_without_repair(&changes, new_rows)
         };
@@ -314,7 +314,7 @@ impl LogDatabase {
             }
             if bytes >= CHUNK_BYTES {
                 bytes = 0;
-                let next = LogFlushChange::new(None, waiting.bounds);
+                let next = UnflushedLogChanges::new(None, waiting.bounds);
                 write(std::mem::replace(&mut waiting, next))?;
             }
             Ok(true)
@@ -352,11 +352,11 @@ fn first_key<V: redb::Value + 'static>(
 }
 
 /// Copies the rows of all readable logs. Returns whether none is missing.
-fn salvage_log_infos(read: &ReadTransaction, into: &mut BTreeMap<LogId, StoredLogInfo>) -> bool {
+fn salvage_log_infos(read: &ReadTransaction, into: &mut BTreeMap<LogId, LogDatabaseEntry>) -> bool {
     let at = |from: u64| {
         catch_redb_panic(|| {
             let found = read.open_table(LOGS)?.range(from..)?.next().transpose()?;
-            Ok(found.map(|(id, row)| (id.value(), StoredLogInfo::decode(row.value()))))
+            Ok(found.map(|(id, row)| (id.value(), LogDatabaseEntry::decode(row.value()))))
         })
     };
     let (mut is_all, mut from) = (true, 0);

@@ -4,10 +4,10 @@
 //! Invariants: a read after a flush sees its data. No snapshot exists while a flush writes, because its pages could not
 //! be reused.
 
-use super::compacted::{self, CompactedRunCursor};
+use super::compacted::{self, StoredCompactedBatchCursor};
 use super::stream::{read_stream, scan_stream};
 use super::{DATA, DbReadSnapshot, INDEX, LOGS, Result};
-use crate::flush::StoredLogInfo;
+use crate::flush::LogDatabaseEntry;
 use crate::lock_unpoisoned;
 use crate::tail::{collect_up_to, visit_headers};
 use kafkarium_protocol::batch::{Batch, BatchHeader};
@@ -29,7 +29,7 @@ impl DbReadSnapshot {
 
     /// Where a log's stream ends.
     pub(super) fn end_position(&self, log: LogId) -> Result<u64> {
-        let row = self.logs.get(log.0)?.and_then(|row| StoredLogInfo::decode(row.value()));
+        let row = self.logs.get(log.0)?.and_then(|row| LogDatabaseEntry::decode(row.value()));
         Ok(row.map_or(0, |row| row.end_position))
     }
 
@@ -37,7 +37,7 @@ impl DbReadSnapshot {
     pub(super) fn read(&self, log: LogId, within: Range<i64>, max_bytes: usize, into: &mut Vec<Batch>) -> Result<bool> {
         let mut from = within.start;
         if let Some(rewritten) = &self.rewritten {
-            let mut runs = CompactedRunCursor::starting_at(rewritten, log, within.clone())?;
+            let mut runs = StoredCompactedBatchCursor::starting_at(rewritten, log, within.clone())?;
             while let Some(run) = runs.next_run()? {
                 let complete = read_stream(self, log, from..run.first, max_bytes, into)?
                     && collect_up_to(run.batches.iter(), max_bytes, into);
@@ -59,7 +59,7 @@ impl DbReadSnapshot {
     ) -> Result<ControlFlow<()>> {
         let mut from = within.start;
         if let Some(rewritten) = &self.rewritten {
-            let mut runs = CompactedRunCursor::starting_at(rewritten, log, within.clone())?;
+            let mut runs = StoredCompactedBatchCursor::starting_at(rewritten, log, within.clone())?;
             while let Some(run) = runs.next_run()? {
                 if scan_stream(self, log, from..run.first, visit)?.is_break()
                     || visit_headers(run.batches.iter(), visit).is_break()

@@ -4,9 +4,9 @@ use super::sentence::{
     HeadlineSeverity, StatusHeadline, error_span, new_headline, plain_span, strong_span, waiting_span,
 };
 use crate::numbers::format_offset;
-use kafkarium_observer::view::{ClusterView, DiskLoss};
+use kafkarium_observer::view::{ClusterView, DiskRecordLossView};
 
-fn format_lost_offsets(loss: &DiskLoss) -> String {
+fn format_lost_offsets(loss: &DiskRecordLossView) -> String {
     match loss.until {
         Some(until) if until - loss.from == 1 => format!("offset {}", format_offset(loss.from)),
         Some(until) => format!("offsets {} to {}", format_offset(loss.from), format_offset(until - 1)),

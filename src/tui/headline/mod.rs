@@ -22,7 +22,7 @@ use kafkarium_observer::view::{
     PartitionSeverity, UnhealthyPartition,
 };
 use sentence::{
-    HeadlineSeverity, StatusHeadline, StyledSentence, TextEmphasis, error_span, key_hint_span, new_headline,
+    HeadlineSeverity, HeadlineTextTone, StatusHeadline, StyledSentence, error_span, key_hint_span, new_headline,
     plain_span, strong_span, waiting_span,
 };
 
@@ -34,7 +34,7 @@ pub fn cluster_headline(view: &ClusterView) -> StatusHeadline {
     let mut selected = select_headline(view);
     if view.host.attached.is_some() {
         // The keys that heal a fault work only on the user's own cluster.
-        selected.variants.iter_mut().for_each(|sentence| sentence.retain(|(tone, _)| *tone != TextEmphasis::Keys));
+        selected.variants.iter_mut().for_each(|sentence| sentence.retain(|(tone, _)| *tone != HeadlineTextTone::Keys));
     }
     selected
 }

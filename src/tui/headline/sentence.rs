@@ -4,7 +4,7 @@ use kafkarium_observer::view::ExplanationSubject;
 
 /// The tone of a part of a headline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum TextEmphasis {
+pub enum HeadlineTextTone {
     /// As plain text.
     Plain,
     /// The subject.
@@ -31,7 +31,7 @@ pub enum HeadlineSeverity {
 }
 
 /// A sentence in parts.
-pub type StyledSentence = Vec<(TextEmphasis, String)>;
+pub type StyledSentence = Vec<(HeadlineTextTone, String)>;
 
 /// What the headline row shows.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -62,25 +62,25 @@ impl StatusHeadline {
 
     /// The longest variant as plain text, without key hints.
     pub fn to_text(&self) -> String {
-        let parts = self.variants[2].iter().filter(|(tone, _)| *tone != TextEmphasis::Keys);
+        let parts = self.variants[2].iter().filter(|(tone, _)| *tone != HeadlineTextTone::Keys);
         parts.map(|(_, text)| &text[..]).collect::<String>().trim_end().to_owned()
     }
 }
 
-pub(crate) fn plain_span(text: impl Into<String>) -> (TextEmphasis, String) {
-    (TextEmphasis::Plain, text.into())
+pub(crate) fn plain_span(text: impl Into<String>) -> (HeadlineTextTone, String) {
+    (HeadlineTextTone::Plain, text.into())
 }
-pub(crate) fn strong_span(text: impl Into<String>) -> (TextEmphasis, String) {
-    (TextEmphasis::Strong, text.into())
+pub(crate) fn strong_span(text: impl Into<String>) -> (HeadlineTextTone, String) {
+    (HeadlineTextTone::Strong, text.into())
 }
-pub(crate) fn error_span(text: impl Into<String>) -> (TextEmphasis, String) {
-    (TextEmphasis::Bad, text.into())
+pub(crate) fn error_span(text: impl Into<String>) -> (HeadlineTextTone, String) {
+    (HeadlineTextTone::Bad, text.into())
 }
-pub(crate) fn waiting_span(text: impl Into<String>) -> (TextEmphasis, String) {
-    (TextEmphasis::Waiting, text.into())
+pub(crate) fn waiting_span(text: impl Into<String>) -> (HeadlineTextTone, String) {
+    (HeadlineTextTone::Waiting, text.into())
 }
-pub(crate) fn key_hint_span(text: impl Into<String>) -> (TextEmphasis, String) {
-    (TextEmphasis::Keys, text.into())
+pub(crate) fn key_hint_span(text: impl Into<String>) -> (HeadlineTextTone, String) {
+    (HeadlineTextTone::Keys, text.into())
 }
 
 pub(crate) fn new_headline(

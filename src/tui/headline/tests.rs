@@ -2,9 +2,9 @@
 
 use super::*;
 use kafkarium_observer::view::{
-    AttachedClusterStatus, BrokerCard, BrokerId, DiskLoss, GroupsView, HealthSummary, LeaderTerm, LostRecords,
-    OpenTransaction, PartitionName, PartitionTotals, QuorumMemberView, QuorumOutage, QuorumReachability,
-    QuorumRoleView, QuorumView, StuckGroup, TransactionRow,
+    AttachedClusterStatus, BrokerCard, BrokerId, DiskRecordLossView, GroupsView, HealthSummary, LostRecords,
+    OpenTransaction, PartitionHealthCounts, PartitionName, QuorumLeaderTerm, QuorumMemberView, QuorumOutage,
+    QuorumReachability, QuorumRoleView, QuorumView, StuckGroup, TransactionRow,
 };
 
 fn card(id: i32, state: BrokerState) -> BrokerCard {
@@ -34,8 +34,12 @@ fn card(id: i32, state: BrokerState) -> BrokerCard {
 
 fn view(states: [BrokerState; 3]) -> ClusterView {
     let brokers = states.into_iter().zip(1..).map(|(state, id)| card(id, state)).collect();
-    let totals =
-        PartitionTotals { partitions: 28, all_in_sync: 28, records_in_per_s: 3_412, ..PartitionTotals::default() };
+    let totals = PartitionHealthCounts {
+        partitions: 28,
+        all_in_sync: 28,
+        records_in_per_s: 3_412,
+        ..PartitionHealthCounts::default()
+    };
     ClusterView { at_ms: 3_600_000, brokers, totals, ..ClusterView::default() }
 }
 
@@ -68,8 +72,8 @@ fn quorum(reach: QuorumReachability, from_ms: u64) -> ClusterView {
     let voter = |(broker, reach)| QuorumMemberView::unreported(BrokerId(broker), true, reach);
     let replicas =
         [(1, QuorumReachability::Majority), (2, QuorumReachability::Majority), (3, reach)].map(voter).to_vec();
-    let before = LeaderTerm { epoch: 1_010, leader: BrokerId(3), from_ms: 3_000, until_ms: Some(from_ms - 412) };
-    let terms = vec![before, LeaderTerm { epoch: 1_011, leader: BrokerId(1), from_ms, until_ms: None }];
+    let before = QuorumLeaderTerm { epoch: 1_010, leader: BrokerId(3), from_ms: 3_000, until_ms: Some(from_ms - 412) };
+    let terms = vec![before, QuorumLeaderTerm { epoch: 1_011, leader: BrokerId(1), from_ms, until_ms: None }];
     let quorum = QuorumView { epoch: 1_011, needed: 2, replicas, terms, ..QuorumView::default() };
     ClusterView { quorum: Some(Box::new(quorum)), ..healthy_view() }
 }
@@ -100,8 +104,10 @@ fn quorum_cases() -> Vec<(&'static str, ClusterView)> {
         health: contested(QuorumOutage { up: 1, reachable: 1, ..contest() }),
         ..view([BrokerState::Running, BrokerState::Killed, BrokerState::Killed])
     };
-    let leaderless =
-        ClusterView { totals: PartitionTotals { no_leader: 1_064, ..PartitionTotals::default() }, ..lost.clone() };
+    let leaderless = ClusterView {
+        totals: PartitionHealthCounts { no_leader: 1_064, ..PartitionHealthCounts::default() },
+        ..lost.clone()
+    };
     vec![
         ("NO CONTROLLER", lost),
         ("NO CONTROLLER", leaderless),
@@ -122,9 +128,9 @@ fn stuck() -> StuckGroup {
     StuckGroup { name, partition, partitions: 5, stalled_ms: 42_100, behind: 1_214 }
 }
 
-fn disk_loss(is_permanent: bool) -> DiskLoss {
+fn disk_loss(is_permanent: bool) -> DiskRecordLossView {
     let name = PartitionName::new("payments", 2);
-    DiskLoss { broker: BrokerId(2), name, from: 12_840, until: Some(12_854), is_certain: true, is_permanent }
+    DiskRecordLossView { broker: BrokerId(2), name, from: 12_840, until: Some(12_854), is_certain: true, is_permanent }
 }
 
 #[test]
@@ -136,7 +142,7 @@ fn before_any_election_the_headline_counts_leaderless_partitions() {
             worst,
             ..HealthSummary::default()
         };
-        let totals = PartitionTotals { partitions: 28, no_leader, ..PartitionTotals::default() };
+        let totals = PartitionHealthCounts { partitions: 28, no_leader, ..PartitionHealthCounts::default() };
         let view = ClusterView { health, totals, ..healthy_view() };
         let [_, _, long] = failover_headline(&view, view.health.last_outage.as_ref().expect("a loss")).variants;
         long.iter().map(|(_, text)| &**text).collect::<String>().trim_end().to_owned()
@@ -148,14 +154,14 @@ fn before_any_election_the_headline_counts_leaderless_partitions() {
 
 /// A view for every headline, with its chip.
 fn headline_cases() -> Vec<(&'static str, ClusterView)> {
-    let with = |health: HealthSummary, totals: PartitionTotals| ClusterView { health, totals, ..healthy_view() };
-    let totals = |no_leader, stalled, missing_copy| PartitionTotals {
+    let with = |health: HealthSummary, totals: PartitionHealthCounts| ClusterView { health, totals, ..healthy_view() };
+    let totals = |no_leader, stalled, missing_copy| PartitionHealthCounts {
         partitions: 28,
         no_leader,
         stalled,
         missing_copy,
         records_in_per_s: 9_999,
-        ..PartitionTotals::default()
+        ..PartitionHealthCounts::default()
     };
     let none = HealthSummary::default;
     let offline = || vec![worst(PartitionSeverity::NoLeader, 2), worst(PartitionSeverity::Stalled, 5)];
@@ -190,12 +196,12 @@ fn headline_cases() -> Vec<(&'static str, ClusterView)> {
         ("CATCHING UP", with(HealthSummary { catching_up: back(14), ..none() }, totals(0, 0, 5))),
         ("HW STALLED", with(HealthSummary { worst: stalled(), ..none() }, totals(0, 3, 0))),
         ("COMMITS NOTHING", with(HealthSummary { stuck: Some(stuck()), ..none() }, totals(0, 0, 28))),
-        ("REASSIGNING", with(none(), PartitionTotals { moving: 1, ..totals(0, 0, 2) })),
+        ("REASSIGNING", with(none(), PartitionHealthCounts { moving: 1, ..totals(0, 0, 2) })),
         (
             "REASSIGNING",
             with(
                 none(),
-                PartitionTotals {
+                PartitionHealthCounts {
                     moving: 1_204,
                     moving_copied: 650_000_000,
                     moving_bytes: 1_000_000_000,
@@ -229,7 +235,7 @@ fn every_headline_has_three_lengths() {
 fn a_broker_that_was_down_at_attach_has_no_failure_time() {
     let state = BrokerState::Silent { reason: "connection refused".into() };
     let health = HealthSummary { last_outage: outage(state, 1_200, 0), ..HealthSummary::default() };
-    let totals = PartitionTotals { partitions: 28, missing_copy: 15, ..PartitionTotals::default() };
+    let totals = PartitionHealthCounts { partitions: 28, missing_copy: 15, ..PartitionHealthCounts::default() };
     let mut view = ClusterView { health, totals, ..healthy_view() };
     view.host.attached = Some(AttachedClusterStatus::default());
     assert!(cluster_headline(&view).to_text().contains("1.2 s"), "{}", cluster_headline(&view).to_text());
@@ -250,8 +256,12 @@ fn a_broker_that_was_down_at_attach_has_no_failure_time() {
 
 #[test]
 fn partitions_with_consumer_lag_are_not_called_readable() {
-    let totals =
-        PartitionTotals { partitions: 28, missing_copy: 3, records_in_per_s: 100, ..PartitionTotals::default() };
+    let totals = PartitionHealthCounts {
+        partitions: 28,
+        missing_copy: 3,
+        records_in_per_s: 100,
+        ..PartitionHealthCounts::default()
+    };
     let text = |readable| {
         let ledger = Some(kafkarium_observer::view::LedgerView { acked: 9_000, readable, ..Default::default() });
         cluster_headline(&ClusterView { totals, ledger, ..healthy_view() }).to_text()

@@ -7,7 +7,7 @@ use crate::msg::{Cmd, DialogResponse};
 use crate::pen::{Pen, split_to_width, styled, width, wrap};
 use crate::text_input::{edit_input, insert_text};
 use crate::theme::ColorRole;
-use kafkarium_observer::view::DeletionPreview;
+use kafkarium_observer::view::DeleteCommandPreview;
 use ratatui::layout::Rect;
 use tui_input::Input;
 
@@ -35,7 +35,7 @@ pub struct ConfirmDialog {
 #[derive(Debug, Clone, Default)]
 pub struct DeletionConfirmation {
     /// The request; without a name it cannot be confirmed.
-    pub preview: DeletionPreview,
+    pub preview: DeleteCommandPreview,
     /// The time of the last preview, in real time.
     pub previewed_ms: u64,
     input: Input,
@@ -55,7 +55,7 @@ impl DeletionConfirmation {
 
     /// Its users, the request, and the same command of Kafka's tools.
     fn detail_lines(&self) -> Vec<(&'static str, String)> {
-        let DeletionPreview { users, request, to, same_as: kafka_command, .. } = &self.preview;
+        let DeleteCommandPreview { users, request, to, same_as: kafka_command, .. } = &self.preview;
         let users = users.iter().map(|user| ("Used", user.clone()));
         let sent = [("Request", request.clone()), ("To", to.clone()), ("Same as", kafka_command.clone())];
         users.chain(sent).filter(|(_, text)| !text.is_empty()).collect()

@@ -5,7 +5,7 @@
 use super::draw_input;
 use crate::glyphs;
 use crate::pen::{Pen, truncate_words};
-use crate::theme::{BackgroundRole, ColorRole};
+use crate::theme::{ColorRole, ThemeBackground};
 use ratatui::layout::Rect;
 use tui_input::Input;
 
@@ -30,7 +30,7 @@ pub(super) struct FormField {
 
 /// The validation of a field's value.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum FieldValidationResult {
+pub enum FormFieldValidation {
     Valid,
     /// It is valid, and means this.
     Info(String),
@@ -40,14 +40,14 @@ pub enum FieldValidationResult {
     Invalid(String),
 }
 
-impl FieldValidationResult {
+impl FormFieldValidation {
     /// The glyph, the message and the colour role of the result.
     pub(super) fn glyph_message_color(&self) -> (&'static str, &str, ColorRole) {
         match self {
-            FieldValidationResult::Valid => (glyphs::DONE, "", ColorRole::Sync),
-            FieldValidationResult::Info(message) => (glyphs::DONE, message, ColorRole::Sync),
-            FieldValidationResult::Warning(message) => (glyphs::ATTENTION, message, ColorRole::Lag),
-            FieldValidationResult::Invalid(message) => (glyphs::DEAD, message, ColorRole::Dead),
+            FormFieldValidation::Valid => (glyphs::DONE, "", ColorRole::Sync),
+            FormFieldValidation::Info(message) => (glyphs::DONE, message, ColorRole::Sync),
+            FormFieldValidation::Warning(message) => (glyphs::ATTENTION, message, ColorRole::Lag),
+            FormFieldValidation::Invalid(message) => (glyphs::DEAD, message, ColorRole::Dead),
         }
     }
 }
@@ -84,7 +84,7 @@ impl FormField {
         pen: &mut Pen<'_>,
         row: Rect,
         [label_cells, cells]: [u16; 2],
-        validation: &FieldValidationResult,
+        validation: &FormFieldValidation,
         has_focus: bool,
     ) {
         let theme = *pen.theme;
@@ -101,7 +101,7 @@ impl FormField {
             }
             FormFieldValue::Choice(options, chosen) => {
                 if has_focus {
-                    pen.set_background(Rect { x, y: row.y, width: cells, height: 1 }, BackgroundRole::Selection);
+                    pen.set_background(Rect { x, y: row.y, width: cells, height: 1 }, ThemeBackground::Selection);
                 }
                 let shown = options[*chosen];
                 let shown = if has_focus { format!("‹ {shown} ›") } else { shown.to_owned() };

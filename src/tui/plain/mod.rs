@@ -1,7 +1,7 @@
 //! Plain mode: the console as lines, for screen readers, logs and pipes.
 //!
-//! The snapshots that the screens show ([`ClusterView`]) become sentences: first a summary ([`PlainTextReporter::report_summary`]), then a line for each change
-//! ([`PlainTextReporter::report_changes`]). `terminal::session` is the loop around it.
+//! The snapshots that the screens show ([`ClusterView`]) become sentences: first a summary ([`PlainModeReporter::report_summary`]), then a line for each change
+//! ([`PlainModeReporter::report_changes`]). `terminal::session` is the loop around it.
 //!
 //! Invariants: there are no colours, borders and keys, and words replace symbols that a screen reader cannot read. There are at most `BURST` lines
 //! at once, then `LINES_PER_SECOND`; omitted lines are counted.
@@ -14,7 +14,7 @@ pub mod sentences;
 use super::headline::sentence::HeadlineSeverity;
 use super::headline::{self};
 use super::numbers::{format_cluster_time, format_count, format_event_time, pluralize};
-use kafkarium_observer::view::{ClockMode, ClusterView, LedgerView, TimelineEvent, TimelineEventKind};
+use kafkarium_observer::view::{ClusterView, LedgerView, TimelineEvent, TimelineEventKind, ViewTimeMode};
 use std::collections::BTreeMap;
 
 /// The most lines of changes at once.
@@ -26,14 +26,14 @@ const SAME_KIND_MAX: usize = 4;
 
 /// Turns snapshots into lines.
 #[derive(Debug, Clone, Default)]
-pub struct PlainTextReporter {
+pub struct PlainModeReporter {
     /// The newest event that was printed.
     last_event: Option<u64>,
     at_ms: u64,
     chip: String,
-    clock: ClockMode,
+    clock: ViewTimeMode,
     ledger_counts: Option<LedgerCounts>,
-    limiter: LineRateLimiter,
+    limiter: PrintedLineRateLimiter,
     /// The number of changes above the limit.
     suppressed: u64,
 }
@@ -45,7 +45,7 @@ fn ledger_counts(ledger: &LedgerView) -> LedgerCounts {
     (ledger.lost, ledger.duplicated, ledger.reordered, ledger.unknown_since_ms.is_some())
 }
 
-impl PlainTextReporter {
+impl PlainModeReporter {
     /// Describes the cluster. Later calls of `changes` start from this state.
     pub fn report_summary(&mut self, view: &ClusterView) -> Vec<String> {
         let headline = headline::cluster_headline(view);
@@ -99,11 +99,13 @@ impl PlainTextReporter {
     fn report_clock_change(&mut self, view: &ClusterView, is_rewound: bool) -> Option<(u64, String)> {
         let was = std::mem::replace(&mut self.clock, view.clock);
         let text = match (was, view.clock) {
-            (ClockMode::Live { .. }, ClockMode::Live { .. }) => return None,
-            (_, ClockMode::Live { .. }) => "Time runs.",
-            (ClockMode::Live { .. }, ClockMode::Paused { stale_ms: None }) => "Time is paused.",
-            (ClockMode::Live { .. }, ClockMode::Paused { .. }) => "This view is paused; the cluster keeps running.",
-            (ClockMode::Live { .. }, ClockMode::Rewound { .. }) if !is_rewound => "Time is paused in the past.",
+            (ViewTimeMode::Live { .. }, ViewTimeMode::Live { .. }) => return None,
+            (_, ViewTimeMode::Live { .. }) => "Time runs.",
+            (ViewTimeMode::Live { .. }, ViewTimeMode::Paused { stale_ms: None }) => "Time is paused.",
+            (ViewTimeMode::Live { .. }, ViewTimeMode::Paused { .. }) => {
+                "This view is paused; the cluster keeps running."
+            }
+            (ViewTimeMode::Live { .. }, ViewTimeMode::Rewound { .. }) if !is_rewound => "Time is paused in the past.",
             _ => return None,
         };
         Some((view.at_ms, text.to_owned()))
@@ -253,18 +255,18 @@ fn event_kind_label(kind: TimelineEventKind) -> &'static str {
 
 /// A token bucket that limits the rate of printed lines. It counts thousandths of a line.
 #[derive(Debug, Clone)]
-struct LineRateLimiter {
+struct PrintedLineRateLimiter {
     thousandths: u64,
     at_ms: u64,
 }
 
-impl Default for LineRateLimiter {
-    fn default() -> LineRateLimiter {
-        LineRateLimiter { thousandths: BURST * 1_000, at_ms: 0 }
+impl Default for PrintedLineRateLimiter {
+    fn default() -> PrintedLineRateLimiter {
+        PrintedLineRateLimiter { thousandths: BURST * 1_000, at_ms: 0 }
     }
 }
 
-impl LineRateLimiter {
+impl PrintedLineRateLimiter {
     fn refill(&mut self, now_ms: u64) {
         let earned = now_ms.saturating_sub(self.at_ms).saturating_mul(LINES_PER_SECOND);
         self.thousandths = self.thousandths.saturating_add(earned).min(BURST * 1_000);

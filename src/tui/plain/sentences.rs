@@ -3,7 +3,7 @@
 //!
 //! Invariants: pure functions with one sentence per line. Lists are bounded, and name the number of omitted items.
 //!
-//! Not here: changes ([`super::PlainTextReporter`]).
+//! Not here: changes ([`super::PlainModeReporter`]).
 
 use super::super::headline;
 use super::super::numbers::{UNKNOWN, format_cluster_time, format_count, format_duration, format_offset, pluralize};
@@ -11,8 +11,8 @@ use super::super::widgets::mark;
 use kafkarium_command::{CommandDoc, ConsoleCommandOutcome};
 use kafkarium_observer::rules::RULE_NAMES;
 use kafkarium_observer::view::{
-    BrokerCard, BrokerState, ClusterView, CommandReply, Explanation, GroupState, GroupsView, LedgerView, PartitionRow,
-    QuorumRoleView, SqlCell, SqlResult, UnavailableClusterData,
+    BrokerCard, BrokerState, CausalExplanation, ClusterView, ConsoleCommandReply, GroupState, GroupsView, LedgerView,
+    PartitionRow, QuorumRoleView, SqlCell, SqlResult, UnavailableClusterData,
 };
 use std::fmt::Write;
 
@@ -210,7 +210,7 @@ pub fn describe_groups(groups: &GroupsView) -> Vec<String> {
 }
 
 /// A chain of causes, the first cause first.
-pub fn format_explanation(view: &ClusterView, explanation: Option<&Explanation>) -> Vec<String> {
+pub fn format_explanation(view: &ClusterView, explanation: Option<&CausalExplanation>) -> Vec<String> {
     let Some(explanation) = explanation else { return vec!["Nothing is known of why.".to_owned()] };
     let mut lines = vec![explanation.question.clone()];
     if explanation.truncated {
@@ -224,7 +224,7 @@ pub fn format_explanation(view: &ClusterView, explanation: Option<&Explanation>)
 }
 
 /// The result of a command.
-pub fn format_reply(reply: &CommandReply) -> Vec<String> {
+pub fn format_reply(reply: &ConsoleCommandReply) -> Vec<String> {
     match &reply.outcome {
         ConsoleCommandOutcome::Done { summary, output } => {
             let is_silent = summary.is_empty() && output.is_empty();

@@ -26,7 +26,7 @@ fn view(at_ms: u64, events: &[(u64, TimelineEventKind, &str)]) -> ClusterView {
 
 #[test]
 fn an_event_is_printed_once_with_its_time() {
-    let mut reporter = PlainTextReporter::default();
+    let mut reporter = PlainModeReporter::default();
     reporter.report_summary(&view(1_000, &[(1, TimelineEventKind::BrokerUp, "broker 1 is up")]));
     let events =
         [(1, TimelineEventKind::BrokerUp, "broker 1 is up"), (2, TimelineEventKind::IsrShrunk, "orders-0 ISR 1,2 → 1")];
@@ -37,7 +37,7 @@ fn an_event_is_printed_once_with_its_time() {
 
 #[test]
 fn of_many_events_of_a_kind_a_few_are_listed_and_the_rest_counted() {
-    let mut reporter = PlainTextReporter::default();
+    let mut reporter = PlainModeReporter::default();
     reporter.report_summary(&view(0, &[]));
     let names: Vec<String> = (0..100).map(|number| format!("orders-{number} led by 2, epoch 3")).collect();
     let events: Vec<_> =
@@ -49,7 +49,7 @@ fn of_many_events_of_a_kind_a_few_are_listed_and_the_rest_counted() {
 
 #[test]
 fn the_line_rate_is_bounded_and_omitted_lines_are_counted() {
-    let mut reporter = PlainTextReporter::default();
+    let mut reporter = PlainModeReporter::default();
     reporter.report_summary(&view(0, &[]));
     let kinds = [
         TimelineEventKind::BrokerDied,
@@ -79,7 +79,7 @@ fn the_line_rate_is_bounded_and_omitted_lines_are_counted() {
 
 #[test]
 fn a_rewind_is_printed_and_repeated_events_are_printed_again() {
-    let mut reporter = PlainTextReporter::default();
+    let mut reporter = PlainModeReporter::default();
     reporter.report_summary(&view(1_000, &[]));
     let died = [(3, TimelineEventKind::BrokerDied, "kill −9 broker 1")];
     assert_eq!(reporter.report_changes(&view(2_000, &died), 0), ["T 2.0 s: Kill -9 broker 1."]);
@@ -89,7 +89,7 @@ fn a_rewind_is_printed_and_repeated_events_are_printed_again() {
 
 #[test]
 fn a_change_of_the_ledger_is_printed() {
-    let mut reporter = PlainTextReporter::default();
+    let mut reporter = PlainModeReporter::default();
     let with = |lost, at_ms| {
         let ledger = LedgerView { acked: 10_000, readable: 9_990, lost, ..LedgerView::default() };
         ClusterView { ledger: Some(ledger), ..view(at_ms, &[]) }

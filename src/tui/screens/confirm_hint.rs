@@ -4,7 +4,7 @@ use crate::model::PendingKeyConfirm;
 use crate::pen::{Pen, styled, truncate_words, width};
 use crate::theme::ColorRole;
 use crate::{keymap, overlays};
-use kafkarium_observer::view::EffectSeverity;
+use kafkarium_observer::view::CommandEffectSeverity;
 
 /// `press K to kill 3  ▲ Leaves 1 of 3 voters: no controller until one returns.  u undoes it`
 pub(super) fn draw_confirm_hint(pen: &mut Pen<'_>, pending: &PendingKeyConfirm, x: u16, until: u16, y: u16) {
@@ -14,16 +14,16 @@ pub(super) fn draw_confirm_hint(pen: &mut Pen<'_>, pending: &PendingKeyConfirm, 
     let key = keymap::key_for_command(verb).unwrap_or("");
     let (severity, text) = match &pending.forecast.effect {
         Some(consequence) => (consequence.severity, consequence.text.as_str()),
-        None => (EffectSeverity::Harmless, ""),
+        None => (CommandEffectSeverity::Harmless, ""),
     };
     let (role, glyph) = overlays::palette::severity_color_and_glyph(severity);
     let undo = match (&pending.forecast.undo, severity) {
-        (_, EffectSeverity::Refused) | (None, _) => String::new(),
+        (_, CommandEffectSeverity::Refused) | (None, _) => String::new(),
         (Some(_), _) => "  u undoes it".to_string(),
     };
     let warning = if text.is_empty() { String::new() } else { format!("{glyph} {text}") };
     // Nothing has happened yet: the next press does it, unless it is refused.
-    let (press, to) = if severity == EffectSeverity::Refused { ("", "") } else { ("press ", " to") };
+    let (press, to) = if severity == CommandEffectSeverity::Refused { ("", "") } else { ("press ", " to") };
     let act = format!("{to} {line}  ");
     let fits = x + width(press) + width(key) + width(&act) + width(&warning) <= until;
     let head = [
@@ -34,7 +34,7 @@ pub(super) fn draw_confirm_hint(pen: &mut Pen<'_>, pending: &PendingKeyConfirm, 
     let mut at = pen.draw_styled(x, y, until.saturating_sub(x), &head);
     let available = until.saturating_sub(at);
     at = pen.draw_text(at, y, available, &truncate_words(&warning, available), theme.fg(role));
-    if pending.branches && severity != EffectSeverity::Refused {
+    if pending.branches && severity != CommandEffectSeverity::Refused {
         at = pen.draw_text(
             at,
             y,

@@ -7,7 +7,7 @@ use ratatui::layout::Rect;
 
 /// A port in use, and the alternatives.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PortInUsePage {
+pub struct PortInUseErrorPage {
     pub port: u16,
     /// The process that listens there, if known: `java (pid 4121), probably another Kafka`.
     pub holder: Option<String>,
@@ -54,7 +54,7 @@ pub(crate) fn draw_too_small(pen: &mut Pen<'_>, area: Rect, can_pause: bool) {
 }
 
 /// Draws the page for a port in use.
-pub fn draw_port_in_use(pen: &mut Pen<'_>, area: Rect, page: &PortInUsePage) {
+pub fn draw_port_in_use(pen: &mut Pen<'_>, area: Rect, page: &PortInUseErrorPage) {
     let theme = pen.theme;
     let x = area.x + 3.min(area.width / 10);
     let cells = area.right().saturating_sub(x + 1);

@@ -25,11 +25,11 @@ pub struct TeeStdout {
 
 /// The reader of the copy.
 #[derive(Clone, Default)]
-pub struct OutputCapture(CaptureBuffer);
+pub struct TerminalOutputCapture(CaptureBuffer);
 
 impl TeeStdout {
     /// The output to the terminal, which is copied while `capture` is open.
-    pub fn new(capture: &OutputCapture) -> TeeStdout {
+    pub fn new(capture: &TerminalOutputCapture) -> TeeStdout {
         TeeStdout { out: BufWriter::with_capacity(1 << 16, io::stdout()), captured: Rc::clone(&capture.0) }
     }
 }
@@ -48,7 +48,7 @@ impl Write for TeeStdout {
     }
 }
 
-impl OutputCapture {
+impl TerminalOutputCapture {
     fn start(&self) {
         *self.0.borrow_mut() = Some(Vec::new());
     }
@@ -66,7 +66,7 @@ impl OutputCapture {
 pub struct ScreenRecording {
     path: PathBuf,
     recorder: AsciicastWriter<File>,
-    capture: OutputCapture,
+    capture: TerminalOutputCapture,
     /// The last scene of the lesson that has a marker.
     scene: Option<usize>,
 }
@@ -76,7 +76,12 @@ impl ScreenRecording {
     ///
     /// # Errors
     /// If the file cannot be made or written; the reason names it.
-    pub fn start(path: &Path, size: (u16, u16), capture: &OutputCapture, now_ms: u64) -> io::Result<ScreenRecording> {
+    pub fn start(
+        path: &Path,
+        size: (u16, u16),
+        capture: &TerminalOutputCapture,
+        now_ms: u64,
+    ) -> io::Result<ScreenRecording> {
         let named = |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()));
         let mut recorder = asciicast::create(path, size, now_ms).map_err(named)?;
         // The console's cursor is hidden before the recording begins.

@@ -5,7 +5,7 @@
 //!
 //! Not here: the handling of a message (`update`), when a frame is due (`driver`), and drawing (`draw`).
 
-use super::recording::{OutputCapture, ScreenRecording, TeeStdout};
+use super::recording::{ScreenRecording, TeeStdout, TerminalOutputCapture};
 use super::saving::{self, LessonReplayFn};
 use super::{events, scores};
 use crate::draw::{downgrade_for_terminal, draw};
@@ -13,7 +13,7 @@ use crate::driver::{ConsoleModelDriver, notice_from_result, render_screenshot, w
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::msg::{Cmd, Msg};
 use crate::pen::Pen;
-use crate::screens::error_pages::{self, PortInUseChoice, PortInUsePage};
+use crate::screens::error_pages::{self, PortInUseChoice, PortInUseErrorPage};
 use crate::screens::learn::LessonScores;
 use crate::terminal::{self, ClipboardKind, TerminalFeatures, UnixSignal};
 use crate::theme::{self, Theme, ThemeName};
@@ -120,7 +120,7 @@ pub fn run(mut backend: impl ConsoleBackend, options: ConsoleOptions) -> io::Res
 ///
 /// # Errors
 /// When the terminal cannot be used.
-pub fn prompt_for_port(page: &PortInUsePage, options: &ConsoleOptions) -> io::Result<PortInUseChoice> {
+pub fn prompt_for_port(page: &PortInUseErrorPage, options: &ConsoleOptions) -> io::Result<PortInUseChoice> {
     let signals = terminal::listen_for_signals()?;
     terminal::enter_raw_mode(false)?;
     let (theme, _) = detect_theme(options);
@@ -130,7 +130,7 @@ pub fn prompt_for_port(page: &PortInUsePage, options: &ConsoleOptions) -> io::Re
 }
 
 fn port_prompt_loop(
-    page: &PortInUsePage,
+    page: &PortInUseErrorPage,
     theme: &Theme,
     signals: &Receiver<UnixSignal>,
 ) -> io::Result<PortInUseChoice> {
@@ -138,7 +138,7 @@ fn port_prompt_loop(
     loop {
         screen.draw(|area, buffer| {
             let mut pen = Pen { buffer, theme };
-            pen.clear(area, theme::BackgroundRole::Canvas);
+            pen.clear(area, theme::ThemeBackground::Canvas);
             error_pages::draw_port_in_use(&mut pen, area, page);
             downgrade_for_terminal(theme, buffer);
         })?;
@@ -187,12 +187,12 @@ fn is_terminal_closed(error: &io::Error) -> bool {
 /// A terminal to show frames on.
 struct TerminalRenderer {
     terminal: Terminal<CrosstermBackend<TeeStdout>>,
-    capture: OutputCapture,
+    capture: TerminalOutputCapture,
 }
 
 impl TerminalRenderer {
     fn new() -> io::Result<TerminalRenderer> {
-        let capture = OutputCapture::default();
+        let capture = TerminalOutputCapture::default();
         let backend = CrosstermBackend::new(TeeStdout::new(&capture));
         let terminal = Terminal::with_options(backend, TerminalOptions::default())?;
         Ok(TerminalRenderer { terminal, capture })
@@ -239,7 +239,7 @@ impl ConsoleApp {
         model.legend = options.legend;
         model.is_presenting = options.is_presenting;
         if options.starts_in_lesson {
-            model.screen = crate::screens::Screen::Learn;
+            model.screen = crate::screen::Screen::Learn;
         }
         model.learn.scores = options.lessons_file.as_deref().map(scores::load).unwrap_or_default();
         model.history = options.history_file.as_deref().map(read_history).unwrap_or_default();

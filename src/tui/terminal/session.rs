@@ -1,7 +1,7 @@
 //! The loop of plain mode: reads commands, and prints text.
 //!
 //! Invariants: the next line is read only after the reply to the last one, so a script in a pipe runs in order. Replies
-//! are printed completely, changes at a limited rate ([`PlainTextReporter`]). A session with input from a pipe ends after
+//! are printed completely, changes at a limited rate ([`PlainModeReporter`]). A session with input from a pipe ends after
 //! the last reply; without any input it runs until a signal.
 //!
 //! Not here: the texts.
@@ -12,15 +12,15 @@ use crate::commands::{self, ConsoleOnlyCommand};
 use crate::driver::{ConsoleModelDriver, render_screenshot, whole_millis};
 use crate::headline;
 use crate::msg::Msg;
-use crate::plain::{PlainTextReporter, replace_symbols, sentences};
+use crate::plain::{PlainModeReporter, replace_symbols, sentences};
 use crate::theme::{Theme, ThemeName};
 use crate::update::update;
 use kafkarium_command::placement::format_kafka_reassign_flags;
 use kafkarium_command::{Command, ConsoleCommandOutcome, TopicCommand, parse_line, redact_line};
 use kafkarium_observer::observation::file::write_new_file;
 use kafkarium_observer::view::{
-    ClusterView, CommandId, ConsoleBackend, EffectSeverity, ExplanationSubject, GroupsViewRequest, PartitionName,
-    SqlQueryState, ViewRequest, ViewUpdateKind,
+    ClusterView, CommandEffectSeverity, ConsoleBackend, ConsoleCommandId, ExplanationSubject, GroupsViewRequest,
+    PartitionName, SqlQueryState, ViewRequest, ViewUpdateKind,
 };
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -65,7 +65,7 @@ pub fn run(
         backend,
         replay,
         out: PlainModeOutput { out, recorder: None, started_at: Instant::now() },
-        reporter: PlainTextReporter::default(),
+        reporter: PlainModeReporter::default(),
         pending_command: None,
         confirmation: None,
         is_interactive,
@@ -161,9 +161,9 @@ struct PlainModeSession<'a, P, W> {
     backend: &'a mut P,
     replay: LessonReplayFn,
     out: PlainModeOutput<W>,
-    reporter: PlainTextReporter,
+    reporter: PlainModeReporter,
     /// The command whose reply the next line waits for.
-    pending_command: Option<CommandId>,
+    pending_command: Option<ConsoleCommandId>,
     /// The line that waits for a confirmation.
     confirmation: Option<UnconfirmedCommand>,
     /// A user types the lines.
@@ -359,7 +359,8 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
             // The users of the topic or group are known by now.
             preview = self.backend.preview_deletion(line);
         }
-        let effect = self.backend.predict_effect(line).filter(|effect| effect.severity > EffectSeverity::Harmless);
+        let effect =
+            self.backend.predict_effect(line).filter(|effect| effect.severity > CommandEffectSeverity::Harmless);
         if let Some(effect) = &effect {
             self.out.print_line(format!("What it means: {}", effect.text))?;
         }
@@ -376,7 +377,7 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
         let Some(command) = command.filter(|_| needs_confirmation && !(is_read_only && preview.is_some())) else {
             return self.submit(line);
         };
-        let would_fail = effect.is_some_and(|effect| effect.severity == EffectSeverity::Refused);
+        let would_fail = effect.is_some_and(|effect| effect.severity == CommandEffectSeverity::Refused);
         let Some(preview) = preview else {
             self.confirmation =
                 Some(UnconfirmedCommand { line: command.to_string(), expected: "yes".to_owned(), would_fail });

@@ -2,7 +2,6 @@
 //!
 //! Not here: actions that change the cluster (`changes`) or the time (`time`).
 
-use super::time;
 use crate::attached;
 use crate::headline::sentence::HeadlineSeverity;
 use crate::model::Model;
@@ -141,25 +140,6 @@ fn open_form(model: &mut Model, kind: TopicActionKind) -> Vec<Cmd> {
     let topic = here.filter(|_| kind != TopicActionKind::NewTopic).unwrap_or_default().to_owned();
     model.overlays.push(Dialog::Form(Box::new(TopicActionForm::new(kind, &topic, &model.view))));
     vec![Cmd::RequestTopics(String::new())]
-}
-
-/// Opens the target of the newest message that has one; without such a message, a mark.
-pub(crate) fn go_to_toast_target(model: &mut Model) -> Vec<Cmd> {
-    let Some(index) = model.toasts.iter().rposition(Toast::has_target) else {
-        return time::go_to_previous_bookmark(model);
-    };
-    let toast = model.toasts.remove(index);
-    model.screen = Screen::Cluster;
-    model.cluster.leave_timeline();
-    if let Some(broker) = toast.broker {
-        model.cluster.broker = Some(broker);
-    }
-    if let Some(partition) = toast.partition {
-        model.cluster.list.filter.clear();
-        model.cluster.list.select_item(partition);
-        model.cluster.is_chosen = true;
-    }
-    Vec::new()
 }
 
 /// Copies the bootstrap servers, if there are any.

@@ -8,7 +8,7 @@ use crate::overlays::{Dialog, confirm, menu};
 use kafkarium_command::placement::format_kafka_reassign_flags;
 use kafkarium_command::values::ConsumeStartPosition;
 use kafkarium_command::{Command, ConsumeCommand, ReassignCommand, TopicCommand, parse_line};
-use kafkarium_observer::view::{BrokerCard, BrokerState, EffectSeverity, TailStart};
+use kafkarium_observer::view::{BrokerCard, BrokerState, CommandEffectSeverity, TailStart};
 
 /// How long the hint row shows an effect.
 const PREVIEW_TTL_MS: u64 = 10_000;
@@ -136,7 +136,7 @@ fn run_on_broker(model: &mut Model, always_preview: bool, line: impl Fn(&BrokerC
 
 fn run_after_preview(model: &mut Model, line: String) -> Vec<Cmd> {
     let refused = |pending: &PendingKeyConfirm| {
-        pending.forecast.effect.as_ref().is_some_and(|c| c.severity == EffectSeverity::Refused)
+        pending.forecast.effect.as_ref().is_some_and(|c| c.severity == CommandEffectSeverity::Refused)
     };
     if model.pending_confirm.as_ref().is_some_and(refused) {
         return Vec::new();
@@ -165,7 +165,7 @@ pub(crate) fn on_forecast(model: &mut Model, forecast: CommandEffectPreview) -> 
         Some(_) => {}
         None => {
             let is_requested = model.pending_change.take_if(|line| *line == forecast.line).is_some();
-            let severe = forecast.effect.as_ref().is_some_and(|c| c.severity >= EffectSeverity::Severe);
+            let severe = forecast.effect.as_ref().is_some_and(|c| c.severity >= CommandEffectSeverity::Severe);
             if is_requested && !severe {
                 model.pending_confirm = None;
                 return vec![Cmd::Run(forecast.line)];
@@ -200,7 +200,7 @@ fn needs_reassignment_plan(command: &Command) -> bool {
 
 /// Shows the planned moves in a confirmation dialog.
 fn show_reassignment_plan(model: &mut Model, command: &Command) -> Vec<Cmd> {
-    if super::reject_if_read_only(model) {
+    if super::actions::reject_if_read_only(model) {
         return Vec::new();
     }
     let line = command.to_string();
@@ -255,7 +255,7 @@ fn irreversible_warning(command: &Command) -> &'static str {
 /// Opens the confirmation of a command that cannot be undone, and shows its effect. On an attached cluster the user
 /// confirms a destructive command with the name.
 fn open_confirm_dialog(model: &mut Model, command: &Command) -> Vec<Cmd> {
-    if super::reject_if_read_only(model) {
+    if super::actions::reject_if_read_only(model) {
         return Vec::new();
     }
     let line = &command.to_string();

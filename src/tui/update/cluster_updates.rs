@@ -9,7 +9,7 @@ use crate::overlays::confirm::CommandOutputDialog;
 use crate::overlays::toast::Toast;
 use crate::screen::Screen;
 use kafkarium_command::{ClockRunLimit, Command, ConsoleCommandOutcome, ConsumeCommand};
-use kafkarium_observer::view::{BrokerState, ClusterView, CommandReply, TimelineEvent, TimelineEventKind};
+use kafkarium_observer::view::{BrokerState, ClusterView, ConsoleCommandReply, TimelineEvent, TimelineEventKind};
 use std::sync::Arc;
 
 /// A new view: new events are announced, and selections follow.
@@ -100,7 +100,7 @@ fn is_clock_command(line: &str) -> bool {
 }
 
 /// The reply to a command.
-pub(super) fn on_reply(model: &mut Model, reply: CommandReply) {
+pub(super) fn on_reply(model: &mut Model, reply: ConsoleCommandReply) {
     match reply.outcome {
         ConsoleCommandOutcome::Done { summary, output } => {
             model.toasts.retain(|old| old.title != reply.line);

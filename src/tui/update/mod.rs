@@ -15,21 +15,17 @@ pub(super) mod time;
 use super::attached;
 use super::commands::{self, ConsoleOnlyCommand};
 use super::headline::sentence::HeadlineSeverity;
-use super::key_binding::{KeyBinding, RequiredCapability};
+use super::key_binding::{KeyBinding, KeyBindingRequirement};
 use super::keymap;
 use super::model::{Model, PressedKeyLabel};
 use super::msg::{Cmd, DialogResponse, Msg};
-use super::overlays::form::{TopicActionForm, TopicActionKind};
-use super::overlays::toast::Toast;
-use super::overlays::{self, Dialog, confirm, help, palette, tail};
+use super::overlays::{self, Dialog, tail};
 use super::screen::Screen;
 use super::screens::{access, cluster, faults, learn, partition, pipelines, query, records};
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::text_input::INPUT_CHARS_MAX;
 use actions::{change_theme, copy_bootstrap_servers, copy_client_config, open_help, quit, show_toast};
-use kafkarium_command::{ClientLibrary, Command, Reply, redact_line};
-use kafkarium_observer::view::ExplanationSubject;
-use std::path::PathBuf;
+use kafkarium_command::{Command, Reply, redact_line};
 use std::sync::Arc;
 
 /// How long an audience sees a key, in real time.
@@ -225,7 +221,7 @@ pub(super) fn press_key(model: &mut Model, name: &str) -> Vec<Cmd> {
 fn run_binding(model: &mut Model, row: &KeyBinding) -> Vec<Cmd> {
     if row.action.is_some() && !row.requirement.is_available(&model.view.host) {
         if let Some((title, reason)) =
-            attached::unavailable_reason(&model.view, row.requirement == RequiredCapability::Change)
+            attached::unavailable_reason(&model.view, row.requirement == KeyBindingRequirement::Change)
         {
             show_toast(model, HeadlineSeverity::Notice, title, reason.to_owned());
         }

@@ -11,10 +11,12 @@ use crate::list::SelectionMove;
 use crate::model::{ClusterPane, Model, PlaybackPosition};
 use crate::msg::Cmd;
 use crate::numbers::format_cluster_time;
+use crate::overlays::toast::Toast;
+use crate::screen::Screen;
 use crate::screens::cluster;
 use crate::widgets::timeline::TimeAxis;
 use kafkarium_command::values::SpeedFactor;
-use kafkarium_observer::view::ClockMode;
+use kafkarium_observer::view::ViewTimeMode;
 
 /// The step of `[` and `]`.
 const SECOND_MS: u64 = 1_000;
@@ -39,7 +41,7 @@ pub(crate) fn toggle_pause(model: &mut Model) -> Vec<Cmd> {
         toggle_playback(model);
         return Vec::new();
     }
-    let line = if matches!(model.view.clock, ClockMode::Live { .. }) { "pause" } else { "run" };
+    let line = if matches!(model.view.clock, ViewTimeMode::Live { .. }) { "pause" } else { "run" };
     vec![Cmd::Submit(line.to_owned())]
 }
 
@@ -95,7 +97,7 @@ pub(crate) fn branch_history(_: &mut Model) -> Vec<Cmd> {
 /// Changes to the next speed.
 pub(crate) fn change_speed(model: &mut Model, is_faster: bool) -> Vec<Cmd> {
     let now = match model.view.clock {
-        ClockMode::Live { speed_permille } => speed_permille,
+        ViewTimeMode::Live { speed_permille } => speed_permille,
         _ => 1_000,
     };
     let speeds: &[u32] = if model.view.host.world.is_some() { &SIM_SPEEDS } else { &SPEEDS };
@@ -313,6 +315,25 @@ pub(super) fn go_to_previous_bookmark(model: &mut Model) -> Vec<Cmd> {
         seek_to(model, at_ms);
     } else if can.rewind {
         return rewind(at_ms);
+    }
+    Vec::new()
+}
+
+/// Opens the target of the newest message that has one; without such a message, a mark.
+pub(crate) fn go_to_toast_target(model: &mut Model) -> Vec<Cmd> {
+    let Some(index) = model.toasts.iter().rposition(Toast::has_target) else {
+        return go_to_previous_bookmark(model);
+    };
+    let toast = model.toasts.remove(index);
+    model.screen = Screen::Cluster;
+    model.cluster.leave_timeline();
+    if let Some(broker) = toast.broker {
+        model.cluster.broker = Some(broker);
+    }
+    if let Some(partition) = toast.partition {
+        model.cluster.list.filter.clear();
+        model.cluster.list.select_item(partition);
+        model.cluster.is_chosen = true;
     }
     Vec::new()
 }

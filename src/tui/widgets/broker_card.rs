@@ -17,7 +17,7 @@ use crate::numbers::{
 };
 use crate::pen::{Pen, StyledText, styled, truncate_middle, width};
 use crate::theme::ColorRole;
-use kafkarium_observer::view::{BrokerCard, BrokerState, ClockMode, ClusterView};
+use kafkarium_observer::view::{BrokerCard, BrokerState, ClusterView, ViewTimeMode};
 use ratatui::layout::Rect;
 use ratatui::style::{Modifier, Style};
 
@@ -50,7 +50,7 @@ pub fn draw(pen: &mut Pen<'_>, area: Rect, view: &ClusterView, card: &BrokerCard
         pen.draw_text_right(after, inside.right(), inside.y, &shown, theme.fg(ColorRole::Dim));
     }
     // At full speed it would flicker.
-    let slow = !matches!(view.clock, ClockMode::Live { speed_permille } if speed_permille > 250);
+    let slow = !matches!(view.clock, ViewTimeMode::Live { speed_permille } if speed_permille > 250);
     if let Some(wake) = card.next_wake.as_ref().filter(|_| slow && selected && area.height >= 6 && !silent) {
         let text = format!(" {} in {} ", wake.why, format_duration(wake.at_ms.saturating_sub(view.at_ms) / 50 * 50));
         if width(&text) + 2 <= area.width {

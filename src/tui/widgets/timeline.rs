@@ -15,12 +15,12 @@
 use super::mark::{self, TimelineLane};
 use super::sparkline;
 use crate::glyphs;
-use crate::key_binding::{RequiredCapability, pause_key_hint};
+use crate::key_binding::{KeyBindingRequirement, pause_key_hint};
 use crate::layout::{ScreenLayout, WidthBreakpoint};
 use crate::numbers::{format_duration, format_event_time, format_round_duration};
 use crate::pen::{Pen, StyledText, styled, styled_width, width};
 use crate::theme::ColorRole;
-use kafkarium_observer::view::{ClockMode, ClusterView, TimelineEvent};
+use kafkarium_observer::view::{ClusterView, TimelineEvent, ViewTimeMode};
 use ratatui::layout::Rect;
 use ratatui::style::Modifier;
 use std::ops::Range;
@@ -96,22 +96,22 @@ pub fn draw(pen: &mut Pen<'_>, frame: &ScreenLayout, view: &ClusterView, cursor:
 }
 
 fn is_live(view: &ClusterView) -> bool {
-    matches!(view.clock, ClockMode::Live { .. })
+    matches!(view.clock, ViewTimeMode::Live { .. })
 }
 
 fn clock_color(view: &ClusterView) -> ColorRole {
     match view.clock {
-        ClockMode::Live { .. } => ColorRole::Sync,
-        ClockMode::Rewound { .. } if view.host.can.recall => ColorRole::Lead,
-        ClockMode::Paused { .. } | ClockMode::Rewound { .. } => ColorRole::Lag,
+        ViewTimeMode::Live { .. } => ColorRole::Sync,
+        ViewTimeMode::Rewound { .. } if view.host.can.recall => ColorRole::Lead,
+        ViewTimeMode::Paused { .. } | ViewTimeMode::Rewound { .. } => ColorRole::Lag,
     }
 }
 
 fn clock_label(view: &ClusterView) -> &'static str {
     match view.clock {
-        ClockMode::Live { .. } => "now",
-        ClockMode::Paused { .. } => "held",
-        ClockMode::Rewound { .. } => "past",
+        ViewTimeMode::Live { .. } => "now",
+        ViewTimeMode::Paused { .. } => "held",
+        ViewTimeMode::Rewound { .. } => "past",
     }
 }
 
@@ -134,13 +134,13 @@ fn draw_title(
     }
     let mut details =
         vec![styled(format!("{} window", format_round_duration(view.timeline.window_ms)), theme.fg(ColorRole::Dim))];
-    let recalled = view.host.can.recall && matches!(view.clock, ClockMode::Rewound { .. });
+    let recalled = view.host.can.recall && matches!(view.clock, ViewTimeMode::Rewound { .. });
     let space = if recalled { "play" } else { pause_key_hint(view) };
     let keys = [
-        ("{ }", "event", RequiredCapability::Nothing, true),
-        ("Space", space, RequiredCapability::Pause, true),
-        ("- =", "speed", RequiredCapability::Slow, !recalled),
-        ("End", "live", RequiredCapability::Nothing, chosen.is_some() || !is_live(view)),
+        ("{ }", "event", KeyBindingRequirement::Nothing, true),
+        ("Space", space, KeyBindingRequirement::Pause, true),
+        ("- =", "speed", KeyBindingRequirement::Slow, !recalled),
+        ("End", "live", KeyBindingRequirement::Nothing, chosen.is_some() || !is_live(view)),
     ];
     for (key, word, need, means_something) in keys {
         if need.is_available(&view.host) && means_something {

@@ -1,8 +1,8 @@
 //! The commands that start, control and stop clients on sockets.
 
-use super::consumer::ConsumerTask;
+use super::consumer::BackgroundConsumerTask;
 use super::reassigner::ReassignerTask;
-use super::{Workload, lock, one_shot};
+use super::{WorkloadTasks, lock, one_shot};
 use crate::COMMAND_TIMEOUT;
 use crate::any_consumer::{AnyConsumer, new_member_id};
 use crate::commands::{ConsumerControlAction, WorkloadClients};
@@ -10,7 +10,7 @@ use crate::consumers::RateLimitedConsumer;
 use crate::one_shot::{ProduceJob, records_reply};
 use kafkarium_admin::reassignment::ReassignmentStateMachine;
 use kafkarium_client::consumer::ConsumerOptions;
-use kafkarium_command::{BackgroundConsumerSpec, ConsumeOptions, ProduceOptions, Reply};
+use kafkarium_command::{BackgroundConsumerSpec, ConsumeOptions, ProduceCommandArgs, Reply};
 use kafkarium_engine::time::Instant;
 use std::sync::mpsc;
 use std::time::Duration;
@@ -18,12 +18,12 @@ use std::time::Duration;
 /// A writer gives up after [`COMMAND_TIMEOUT`], and reports that within this time.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(5);
 
-impl WorkloadClients for &Workload {
+impl WorkloadClients for &WorkloadTasks {
     fn start_demo(&mut self) -> bool {
-        Workload::start_demo(self)
+        WorkloadTasks::start_demo(self)
     }
 
-    fn start_load(&mut self, produce: &ProduceOptions) -> bool {
+    fn start_load(&mut self, produce: &ProduceCommandArgs) -> bool {
         self.spawn_load(produce)
     }
 
@@ -31,7 +31,7 @@ impl WorkloadClients for &Workload {
         self.stop_load(name)
     }
 
-    fn produce_once(&mut self, produce: &ProduceOptions) -> Reply {
+    fn produce_once(&mut self, produce: &ProduceCommandArgs) -> Reply {
         let (done, outcome) = mpsc::channel();
         let written = one_shot::produce_once(
             self.shared.connection_config(one_shot::CLIENT_ID),
@@ -50,7 +50,7 @@ impl WorkloadClients for &Workload {
 
     fn start_consumer(&mut self, join: &BackgroundConsumerSpec) -> bool {
         let mut readers = lock(&self.shared.consumers);
-        if readers.get(&join.name).is_some_and(ConsumerTask::is_running) {
+        if readers.get(&join.name).is_some_and(BackgroundConsumerTask::is_running) {
             return false;
         }
         let ConsumeOptions { read_committed, rack, .. } = &join.consume;
@@ -59,7 +59,7 @@ impl WorkloadClients for &Workload {
         let consumer = AnyConsumer::new(&join.consume, options, new_member_id);
         let reader = RateLimitedConsumer::from_command(join, consumer, Instant::ZERO);
         let config = self.shared.connection_config(&join.name);
-        readers.insert(join.name.clone(), ConsumerTask::spawn(&self.runtime, config, reader, join.rate));
+        readers.insert(join.name.clone(), BackgroundConsumerTask::spawn(&self.runtime, config, reader, join.rate));
         true
     }
 
@@ -118,6 +118,6 @@ impl WorkloadClients for &Workload {
     }
 
     fn on_topic_deleted(&mut self, topic: &str) {
-        Workload::on_topic_deleted(self, topic);
+        WorkloadTasks::on_topic_deleted(self, topic);
     }
 }

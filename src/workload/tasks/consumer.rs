@@ -9,7 +9,7 @@ use crate::consumers::RateLimitedConsumer;
 use kafkarium_command::AcknowledgeTypeArg;
 use kafkarium_command::values::RecordRate;
 use kafkarium_engine::time::Instant;
-use kafkarium_net::TcpDriver;
+use kafkarium_net::TcpClientDriver;
 use kafkarium_net::config::ConnectionConfig;
 use std::time::Duration;
 use tokio::runtime::Handle;
@@ -30,7 +30,7 @@ struct ConsumerDesiredState {
 
 /// The task of a background consumer in a group.
 #[derive(Debug)]
-pub(crate) struct ConsumerTask {
+pub(crate) struct BackgroundConsumerTask {
     task: JoinHandle<()>,
     control: watch::Sender<ConsumerDesiredState>,
     group: String,
@@ -38,7 +38,7 @@ pub(crate) struct ConsumerTask {
     generation: watch::Receiver<Option<i32>>,
 }
 
-impl Drop for ConsumerTask {
+impl Drop for BackgroundConsumerTask {
     fn drop(&mut self) {
         // A member that leaves ends by itself, after it has notified its group.
         if !self.control.borrow().should_leave {
@@ -47,19 +47,19 @@ impl Drop for ConsumerTask {
     }
 }
 
-impl ConsumerTask {
+impl BackgroundConsumerTask {
     /// Starts to read, at full speed or with a limit.
     pub(super) fn spawn(
         runtime: &Handle,
         config: ConnectionConfig,
         reader: RateLimitedConsumer,
         rate: Option<RecordRate>,
-    ) -> ConsumerTask {
+    ) -> BackgroundConsumerTask {
         let (control, control_receiver) =
             watch::channel(ConsumerDesiredState { rate, ..ConsumerDesiredState::default() });
         let (generation_sender, generation) = watch::channel(None);
         let (group, is_share_member) = (reader.group.clone(), reader.is_share_member());
-        ConsumerTask {
+        BackgroundConsumerTask {
             task: runtime.spawn(run_consumer(config, reader, control_receiver, generation_sender)),
             control,
             group,
@@ -108,7 +108,7 @@ async fn run_consumer(
     generation: watch::Sender<Option<i32>>,
 ) {
     let config = ConnectionConfig { client_id: reader.name.clone(), ..config };
-    let mut driver = TcpDriver::from_config(reader, config);
+    let mut driver = TcpClientDriver::from_config(reader, config);
     let mut rate = None;
     while !driver.client.is_done() {
         let control = *control_receiver.borrow_and_update();

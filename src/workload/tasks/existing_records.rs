@@ -9,9 +9,9 @@ use super::one_shot::decode_records;
 use super::tail::to_start_offset;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions};
 use kafkarium_command::DisplayRecord;
-use kafkarium_net::TcpDriver;
+use kafkarium_net::TcpClientDriver;
 use kafkarium_net::config::ConnectionConfig;
-use kafkarium_observer::view::TailRequest;
+use kafkarium_observer::view::TopicTailRequest;
 use kafkarium_schemas::cache::SchemaCache;
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,7 +30,7 @@ const FETCH_MAX_WAIT_MS: u32 = 1;
 /// Why nothing can be read.
 pub(super) async fn read_existing(
     config: ConnectionConfig,
-    request: TailRequest,
+    request: TopicTailRequest,
     max: usize,
     schemas: Option<Arc<SchemaCache>>,
 ) -> Result<Vec<DisplayRecord>, String> {
@@ -41,7 +41,7 @@ pub(super) async fn read_existing(
         max_wait_ms: FETCH_MAX_WAIT_MS,
         ..ConsumerOptions::default()
     };
-    let mut driver = TcpDriver::from_config(Consumer::new(std::slice::from_ref(&request.topic), options), config);
+    let mut driver = TcpClientDriver::from_config(Consumer::new(std::slice::from_ref(&request.topic), options), config);
     let (mut records, mut last_received) = (Vec::new(), Instant::now());
     while records.len() < max && !driver.client.is_at_end() {
         driver.step(POLL_TIMEOUT).await;

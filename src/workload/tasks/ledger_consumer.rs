@@ -6,7 +6,7 @@
 use super::{WorkloadShared, lock};
 use crate::consumers::LedgerConsumer;
 use kafkarium_client::consumer::StartOffset;
-use kafkarium_net::TcpDriver;
+use kafkarium_net::TcpClientDriver;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -24,7 +24,7 @@ pub(super) async fn run_ledger_consumer(
     ready: watch::Sender<bool>,
 ) {
     let consumer = LedgerConsumer::new(topics, partitions, start, client_id.clone());
-    let mut driver = TcpDriver::from_config(consumer, shared.connection_config(&client_id));
+    let mut driver = TcpClientDriver::from_config(consumer, shared.connection_config(&client_id));
     loop {
         driver.step(POLL_TIMEOUT).await;
         let clock_ms = *lock(&shared.clock_ms);

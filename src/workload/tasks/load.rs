@@ -2,7 +2,7 @@
 //!
 //! Not here: which records are written when (`load`), and the ledger (`ledger`).
 
-use super::consumer::ConsumerTask;
+use super::consumer::BackgroundConsumerTask;
 use super::ledger_consumer::run_ledger_consumer;
 use super::{WorkloadShared, lock};
 use crate::consumers::RateLimitedConsumer;
@@ -10,12 +10,12 @@ use crate::load::{LoadProducer, LoadProducerStatus};
 use crate::source::LoadRecordSource;
 use crate::{DEMO, demo};
 use kafkarium_client::RequestTarget;
-use kafkarium_client::admin::RetryingRequest;
+use kafkarium_client::admin::RetryingAdminRequest;
 use kafkarium_client::consumer::StartOffset;
-use kafkarium_client::metadata::MetadataCache;
-use kafkarium_command::ProduceOptions;
+use kafkarium_client::metadata::ClientMetadataCache;
+use kafkarium_command::ProduceCommandArgs;
 use kafkarium_engine::time::Instant;
-use kafkarium_net::{TcpDriver, wall_ms};
+use kafkarium_net::{TcpClientDriver, wall_ms};
 use kafkarium_observer::ledger::WorkloadId;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
@@ -58,7 +58,7 @@ impl LoadProducerTask {
         runtime: &Handle,
         shared: Arc<WorkloadShared>,
         id: WorkloadId,
-        produce: ProduceOptions,
+        produce: ProduceCommandArgs,
     ) -> LoadProducerTask {
         let name = produce.workload_name().to_owned();
         LoadProducerTask::spawn(runtime, shared, id, LoadRecordSource::Command(Box::new(produce)), &name)
@@ -144,7 +144,7 @@ impl LoadTaskRunner {
     async fn prepare_topics(&mut self) -> StartOffset {
         let topics = self.source.topics();
         let are_there = loop {
-            match self.send_request(MetadataCache::build_request(Some(&topics), false)).await {
+            match self.send_request(ClientMetadataCache::build_request(Some(&topics), false)).await {
                 Some(Response::Metadata(response)) => {
                     break response.topics.iter().all(|topic| topic.error_code == 0 && !topic.partitions.is_empty());
                 }
@@ -170,8 +170,8 @@ impl LoadTaskRunner {
 
     async fn send_request(&self, request: Request) -> Option<Response> {
         // If the first broker is down, the next one is tried. This ends with the load.
-        let admin = RetryingRequest::new(RequestTarget::Any, request, u64::MAX);
-        let mut driver = TcpDriver::from_config(admin, self.shared.connection_config(&self.client_id));
+        let admin = RetryingAdminRequest::new(RequestTarget::Any, request, u64::MAX);
+        let mut driver = TcpClientDriver::from_config(admin, self.shared.connection_config(&self.client_id));
         while driver.client.outcome.is_none() {
             driver.step(Duration::from_secs(1)).await;
         }
@@ -205,13 +205,13 @@ impl LoadTaskRunner {
             let consumer = demo::new_consumer(self.shared.session_timeout_ms, start != StartOffset::Latest);
             let reader = RateLimitedConsumer::new(&name, demo::GROUP, consumer, Instant::ZERO);
             let config = self.shared.connection_config(&name);
-            readers.insert(name, ConsumerTask::spawn(&Handle::current(), config, reader, None));
+            readers.insert(name, BackgroundConsumerTask::spawn(&Handle::current(), config, reader, None));
         }
     }
 
     /// Writes until it is stopped or its count is reached, and waits for the records in flight.
     async fn produce_until_done(&self, load: LoadProducer, has_reader: &watch::Receiver<bool>) {
-        let mut driver = TcpDriver::from_config(load, self.shared.connection_config(&self.client_id));
+        let mut driver = TcpClientDriver::from_config(load, self.shared.connection_config(&self.client_id));
         loop {
             let now = Instant::from_millis(driver.now_ms());
             if *self.stopped.borrow() {

@@ -1,4 +1,4 @@
-//! [`Workload`]: the handle of the clients that run on sockets. Each is a state machine, driven by a task of a small runtime that the host provides.
+//! [`WorkloadTasks`]: the handle of the clients that run on sockets. Each is a state machine, driven by a task of a small runtime that the host provides.
 //!
 //! Invariant: each task ends when it is stopped or the handle is dropped.
 
@@ -13,13 +13,13 @@ mod tail;
 
 use crate::one_shot::ProduceJob;
 use crate::{ClockSpeed, DEMO, LoadProducerStatus, demo};
-use consumer::ConsumerTask;
-use kafkarium_command::{DisplayRecord, ProduceFormInput, ProduceOptions};
+use consumer::BackgroundConsumerTask;
+use kafkarium_command::{DisplayRecord, ProduceCommandArgs, ProduceFormInput};
 use kafkarium_net::address::BrokerAddress;
-use kafkarium_net::config::{ConnectionConfig, SchemaRegistryConfig};
+use kafkarium_net::config::{ConnectionConfig, SchemaRegistryClientConfig};
 use kafkarium_net::wall_ms;
 use kafkarium_observer::ledger::{Ledger, LedgerReport, WorkloadId};
-use kafkarium_observer::view::{TailId, TailRequest, TailUpdate};
+use kafkarium_observer::view::{TailId, TailUpdate, TopicTailRequest};
 use kafkarium_schemas::cache::SchemaCache;
 use load::LoadProducerTask;
 use reassigner::ReassignerTask;
@@ -57,7 +57,7 @@ struct WorkloadShared {
     /// The session timeout of members of groups, in milliseconds.
     session_timeout_ms: u32,
     /// Background consumers, by their names: the demo's, and those that commands started.
-    consumers: Mutex<BTreeMap<String, ConsumerTask>>,
+    consumers: Mutex<BTreeMap<String, BackgroundConsumerTask>>,
 }
 
 impl WorkloadShared {
@@ -73,7 +73,7 @@ impl WorkloadShared {
 
 /// The handle of the background producers, consumers and tails that the program runs on a cluster.
 #[derive(Debug)]
-pub struct Workload {
+pub struct WorkloadTasks {
     runtime: Handle,
     shared: Arc<WorkloadShared>,
     loads: Mutex<BTreeMap<String, LoadProducerTask>>,
@@ -85,11 +85,11 @@ pub struct Workload {
     run_id: u64,
 }
 
-impl Workload {
+impl WorkloadTasks {
     /// Clients that run on a runtime and begin with these servers (`HOST:PORT,…`) of a cluster that uses plain text, such as our own.
-    /// Otherwise as [`Workload::with_config`].
-    pub fn new(runtime: Handle, bootstrap_servers: &str, min_session_timeout_ms: u64) -> Workload {
-        Workload::with_config(runtime, plaintext_config(bootstrap_servers), min_session_timeout_ms)
+    /// Otherwise as [`WorkloadTasks::with_config`].
+    pub fn new(runtime: Handle, bootstrap_servers: &str, min_session_timeout_ms: u64) -> WorkloadTasks {
+        WorkloadTasks::with_config(runtime, plaintext_config(bootstrap_servers), min_session_timeout_ms)
     }
 
     /// How a client of this name reaches the cluster.
@@ -104,9 +104,9 @@ impl Workload {
 
     /// Clients on a runtime, for a cluster with this access and this `group.min.session.timeout.ms`: brokers refuse members with shorter sessions. Nothing runs
     /// yet.
-    pub fn with_config(runtime: Handle, config: ConnectionConfig, min_session_timeout_ms: u64) -> Workload {
+    pub fn with_config(runtime: Handle, config: ConnectionConfig, min_session_timeout_ms: u64) -> WorkloadTasks {
         let min_timeout_ms = u32::try_from(min_session_timeout_ms).unwrap_or(u32::MAX);
-        Workload {
+        WorkloadTasks {
             runtime,
             shared: Arc::new(WorkloadShared {
                 // The settings for schemas were checked when the cluster was opened.
@@ -126,7 +126,7 @@ impl Workload {
         }
     }
 
-    /// Tasks that start from now on use these servers, unless they [log in](Workload::set_connection_config).
+    /// Tasks that start from now on use these servers, unless they [log in](WorkloadTasks::set_connection_config).
     pub fn set_bootstrap_servers(&self, servers: &str) {
         let mut config = lock(&self.shared.connection_config);
         if config.tls.is_none() {
@@ -143,7 +143,7 @@ impl Workload {
     ///
     /// # Errors
     /// If it does not answer.
-    pub fn set_schema_registry(&self, registry: SchemaRegistryConfig) -> Result<(), String> {
+    pub fn set_schema_registry(&self, registry: SchemaRegistryClientConfig) -> Result<(), String> {
         *lock(&self.shared.schemas) = Some(SchemaCache::new(Arc::new(registry))?);
         Ok(())
     }
@@ -172,7 +172,7 @@ impl Workload {
         self.start_unless_running(DEMO, || LoadProducerTask::spawn_demo(&self.runtime, shared, id))
     }
 
-    fn spawn_load(&self, produce: &ProduceOptions) -> bool {
+    fn spawn_load(&self, produce: &ProduceCommandArgs) -> bool {
         let id = WorkloadId(self.run_id + self.allocate_id());
         let shared = Arc::clone(&self.shared);
         let name = produce.workload_name();
@@ -200,7 +200,7 @@ impl Workload {
             let readers = lock(&self.shared.consumers);
             (1..=demo::CONSUMER_COUNT)
                 .filter_map(|number| readers.get(&demo::consumer_name(number)))
-                .for_each(ConsumerTask::leave);
+                .for_each(BackgroundConsumerTask::leave);
         }
         names
     }
@@ -235,7 +235,8 @@ impl Workload {
     /// The newest generations of the groups of background consumers.
     pub fn group_generations(&self) -> BTreeMap<String, i32> {
         let mut newest = BTreeMap::new();
-        for (group, generation) in lock(&self.shared.consumers).values().filter_map(ConsumerTask::group_and_generation)
+        for (group, generation) in
+            lock(&self.shared.consumers).values().filter_map(BackgroundConsumerTask::group_and_generation)
         {
             let known = newest.entry(group.to_owned()).or_insert(generation);
             *known = generation.max(*known);
@@ -254,19 +255,19 @@ impl Workload {
         &self,
         draft: &ProduceFormInput,
         done: impl FnOnce(Result<String, String>) + Send + 'static,
-    ) -> CancelHandle {
+    ) -> WorkloadTaskAbortHandle {
         let written =
             one_shot::produce_once(self.shared.connection_config(one_shot::CLIENT_ID), ProduceJob::from_draft(draft));
         let topic = draft.topic.clone();
         let task = self.runtime.spawn(async move { done(written.await.map(|written| written.to_text(&topic))) });
-        CancelHandle(task.abort_handle())
+        WorkloadTaskAbortHandle(task.abort_handle())
     }
 
     /// Reads existing records of a topic, `max` at most, and waits for none.
     ///
     /// # Errors
     /// Why nothing can be read.
-    pub fn read_existing(&self, request: &TailRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
+    pub fn read_existing(&self, request: &TopicTailRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
         let (done, outcome) = mpsc::channel();
         let read = existing_records::read_existing(
             self.shared.connection_config(one_shot::CLIENT_ID),
@@ -282,7 +283,7 @@ impl Workload {
     }
 
     /// Starts reading a topic as a consumer without a group would.
-    pub fn open_tail(&self, request: &TailRequest) -> TailId {
+    pub fn open_tail(&self, request: &TopicTailRequest) -> TailId {
         let id = TailId(self.allocate_id());
         let tail = TailReader::open(
             &self.runtime,
@@ -307,9 +308,9 @@ impl Workload {
 
 /// A task that can be cancelled.
 #[derive(Debug)]
-pub struct CancelHandle(AbortHandle);
+pub struct WorkloadTaskAbortHandle(AbortHandle);
 
-impl CancelHandle {
+impl WorkloadTaskAbortHandle {
     /// Ends it, without its result.
     pub fn cancel(&self) {
         self.0.abort();

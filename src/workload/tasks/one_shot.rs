@@ -8,7 +8,7 @@ use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord};
 use kafkarium_command::{Acks, ConsumeOptions, DisplayRecord};
 use kafkarium_engine::time::Instant;
 use kafkarium_net::config::ConnectionConfig;
-use kafkarium_net::{TcpDriver, wall_ms};
+use kafkarium_net::{TcpClientDriver, wall_ms};
 use kafkarium_schemas::cache::SchemaCache;
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,7 +24,7 @@ const POLL_TIMEOUT: Duration = Duration::from_millis(250);
 /// Why the first one that failed did.
 pub(super) async fn produce_once(config: ConnectionConfig, job: ProduceJob) -> Result<ProduceSummary, String> {
     let is_acks_none = job.acks == Acks::None;
-    let mut driver = TcpDriver::from_config(OneShotProducer::new(job), config);
+    let mut driver = TcpClientDriver::from_config(OneShotProducer::new(job), config);
     loop {
         let now_ms = driver.now_ms();
         driver.client.queue_records(now_ms, wall_ms());
@@ -59,7 +59,7 @@ pub(super) async fn consume_until_done(
         ..ConsumerOptions::default()
     };
     let reader = AnyConsumer::new(&consume, options, new_member_id);
-    let mut driver = TcpDriver::from_config(OneShotConsumer::new(reader, consume, Instant::ZERO), config);
+    let mut driver = TcpClientDriver::from_config(OneShotConsumer::new(reader, consume, Instant::ZERO), config);
     while !driver.client.is_done() {
         let now = Instant::from_millis(driver.now_ms());
         driver.step(driver.client.next_poll_at().since(now).min(POLL_TIMEOUT)).await;

@@ -3,7 +3,7 @@
 //! Not here: the next step (`admin::reassignment`).
 
 use kafkarium_admin::reassignment::{ReassignmentRunner, ReassignmentStateMachine};
-use kafkarium_net::TcpDriver;
+use kafkarium_net::TcpClientDriver;
 use kafkarium_net::config::ConnectionConfig;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -63,7 +63,7 @@ async fn run_reassigner(
     mut stopped: watch::Receiver<bool>,
     throttles_cleared: Arc<AtomicBool>,
 ) {
-    let mut driver = TcpDriver::from_config(ReassignmentRunner::new(reassigner, 0), config);
+    let mut driver = TcpClientDriver::from_config(ReassignmentRunner::new(reassigner, 0), config);
     while !driver.client.is_done() {
         if stopped.has_changed().unwrap_or(false) && *stopped.borrow_and_update() {
             driver.client.cancel_pending_moves();

@@ -11,9 +11,9 @@ use super::one_shot::decode_records;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, StartOffset};
 use kafkarium_client::metadata::INTERACTIVE_MAX_AGE_MS;
 use kafkarium_command::DisplayRecord;
-use kafkarium_net::TcpDriver;
+use kafkarium_net::TcpClientDriver;
 use kafkarium_net::config::ConnectionConfig;
-use kafkarium_observer::view::{TailRequest, TailStart, TailUpdate};
+use kafkarium_observer::view::{TailStart, TailUpdate, TopicTailRequest};
 use kafkarium_schemas::cache::SchemaCache;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
@@ -89,7 +89,7 @@ impl TailReader {
         runtime: &Handle,
         config: ConnectionConfig,
         schemas: Option<Arc<SchemaCache>>,
-        request: &TailRequest,
+        request: &TopicTailRequest,
     ) -> TailReader {
         let shared = Arc::new(TailReaderShared::default());
         let task = runtime.spawn(run_tail(config, schemas, request.clone(), Arc::clone(&shared)));
@@ -117,7 +117,7 @@ pub(super) fn to_start_offset(from: TailStart) -> StartOffset {
 async fn run_tail(
     config: ConnectionConfig,
     schemas: Option<Arc<SchemaCache>>,
-    request: TailRequest,
+    request: TopicTailRequest,
     shared: Arc<TailReaderShared>,
 ) {
     let topic = &request.topic;
@@ -127,7 +127,7 @@ async fn run_tail(
         metadata_max_age_ms: INTERACTIVE_MAX_AGE_MS,
         ..ConsumerOptions::default()
     };
-    let mut driver = TcpDriver::from_config(Consumer::new(std::slice::from_ref(topic), options), config);
+    let mut driver = TcpClientDriver::from_config(Consumer::new(std::slice::from_ref(topic), options), config);
     let started_at = Instant::now();
     let mut last_error: Option<(Instant, String)> = None;
     loop {

@@ -2,7 +2,7 @@
 //!
 //! Invariant: the amount of data between reading and writing is bounded, however slow the other cluster is.
 
-use super::{DRAIN_TIMEOUT, POLL_TIMEOUT, TransferOutcome, new_transfer_producer, outcome_after_abort};
+use super::{CopyOrResendOutcome, DRAIN_TIMEOUT, POLL_TIMEOUT, new_transfer_producer, outcome_after_abort};
 use crate::to_display_record;
 use kafkarium_admin::groups::topic_lock::MemberIdAndGeneration;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, ConsumerRecord, OffsetResetStrategy, StartOffset};
@@ -11,7 +11,7 @@ use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::transaction::{TransactionOutcome, TransactionalProducer, TxnGroupOffsets};
 use kafkarium_client::{ConsumerError, ConsumerErrorKind};
 use kafkarium_command::record_filter::RecordFilter;
-use kafkarium_net::TcpDriver;
+use kafkarium_net::TcpClientDriver;
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::topic_lock::TopicLock;
 use kafkarium_protocol::error::ErrorCode;
@@ -64,9 +64,9 @@ pub async fn run(
     lock: &TopicLock,
     is_ending: &AtomicBool,
     on_progress: &mut dyn FnMut(TopicCopyProgress<'_>),
-) -> TransferOutcome {
-    let mut source = TcpDriver::from_config(new_source_consumer(copier), options.from.clone());
-    let mut target = TcpDriver::from_config(new_transfer_producer(&options.transactional_id), options.to.clone());
+) -> CopyOrResendOutcome {
+    let mut source = TcpClientDriver::from_config(new_source_consumer(copier), options.from.clone());
+    let mut target = TcpClientDriver::from_config(new_transfer_producer(&options.transactional_id), options.to.clone());
     let filter = |read: &ConsumerRecord| options.filter.matches(&to_display_record(read));
     let filter: Option<&dyn Fn(&ConsumerRecord) -> bool> =
         if options.filter.is_match_all() { None } else { Some(&filter) };
@@ -74,7 +74,7 @@ pub async fn run(
     loop {
         let is_busy = target.client.has_transaction();
         if !is_busy && (copier.is_done() || leaving.is_some()) {
-            return if copier.is_done() { TransferOutcome::Done } else { TransferOutcome::Interrupted };
+            return if copier.is_done() { CopyOrResendOutcome::Done } else { CopyOrResendOutcome::Interrupted };
         }
         let has_capacity = copier.buffered_bytes() < READ_AHEAD_BYTES;
         tokio::select! {
@@ -86,7 +86,7 @@ pub async fn run(
         if let Some(ConsumerError { kind, message: reason }) = source.client.take_errors().into_iter().next() {
             // A new run finds out which records are gone, or that the topic was created again.
             let is_lost = kind == ConsumerErrorKind::Broker(ErrorCode::OffsetOutOfRange);
-            return if is_lost { TransferOutcome::Aborted(reason) } else { TransferOutcome::Failed(reason) };
+            return if is_lost { CopyOrResendOutcome::Aborted(reason) } else { CopyOrResendOutcome::Failed(reason) };
         }
         if let Err(end) = advance_transaction(&mut target.client, copier, (&options.group, lock), started_at.elapsed())
         {
@@ -102,7 +102,7 @@ pub async fn run(
             started_at = Instant::now();
         }
         if is_ending.load(Ordering::Acquire) && leaving.get_or_insert_with(Instant::now).elapsed() > DRAIN_TIMEOUT {
-            return TransferOutcome::Interrupted;
+            return CopyOrResendOutcome::Interrupted;
         }
         let has_gathered =
             copier.buffered_bytes() >= bytes || started_at.elapsed() > LINGER || copier.is_fully_fetched();
@@ -113,7 +113,7 @@ pub async fn run(
                     started_at = Instant::now();
                 }
                 Ok(None) => {}
-                Err(reason) => return TransferOutcome::Failed(reason),
+                Err(reason) => return CopyOrResendOutcome::Failed(reason),
             }
         }
         let last_error = source.last_failure().or(target.last_failure());
@@ -148,7 +148,7 @@ fn advance_transaction(
     copier: &mut TopicCopier,
     (group, lock): (&str, &TopicLock),
     elapsed: Duration,
-) -> Result<(), TransferOutcome> {
+) -> Result<(), CopyOrResendOutcome> {
     if let Some(at) = producer.written_offsets() {
         let (positions, metadata) = copier.on_written(&at);
         producer.set_commit_metadata(metadata);
@@ -162,6 +162,6 @@ fn advance_transaction(
             Ok(())
         }
         Some(TransactionOutcome::Aborted) => Err(outcome_after_abort(producer.last_abort_reason(), elapsed)),
-        Some(TransactionOutcome::Unknown(error)) => Err(TransferOutcome::Aborted(error.to_string())),
+        Some(TransactionOutcome::Unknown(error)) => Err(CopyOrResendOutcome::Aborted(error.to_string())),
     }
 }

@@ -24,7 +24,7 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How a transfer ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum TransferOutcome {
+pub enum CopyOrResendOutcome {
     /// Everything that was wanted is done.
     Done,
     /// The user has ended it.
@@ -53,10 +53,10 @@ pub fn detailed_outcome_after_abort(
     error: Option<ErrorCode>,
     elapsed: Duration,
     largest: &LargestRecord,
-) -> TransferOutcome {
+) -> CopyOrResendOutcome {
     match (outcome_after_abort(error, elapsed), largest) {
-        (TransferOutcome::Failed(reason), Some((topic, size))) if error == Some(ErrorCode::MessageTooLarge) => {
-            TransferOutcome::Failed(format!("{reason}: the largest one is for {topic} and has {size} bytes"))
+        (CopyOrResendOutcome::Failed(reason), Some((topic, size))) if error == Some(ErrorCode::MessageTooLarge) => {
+            CopyOrResendOutcome::Failed(format!("{reason}: the largest one is for {topic} and has {size} bytes"))
         }
         (end, _) => end,
     }
@@ -71,12 +71,12 @@ pub fn find_largest_record(records: &[ProducerRecord]) -> LargestRecord {
 }
 
 /// How a transfer ends whose transaction was given up after this time.
-pub fn outcome_after_abort(error: Option<ErrorCode>, elapsed: Duration) -> TransferOutcome {
+pub fn outcome_after_abort(error: Option<ErrorCode>, elapsed: Duration) -> CopyOrResendOutcome {
     let reason = error.map_or_else(|| "the transaction was aborted".to_owned(), |error| error.to_string());
     match error {
         // A timeout fences a producer in the same way as another producer with its id.
         Some(ErrorCode::ProducerFenced | ErrorCode::InvalidProducerEpoch) if elapsed < TIMEOUT_ABORT_MIN_AGE => {
-            TransferOutcome::Replaced
+            CopyOrResendOutcome::Replaced
         }
         None
         | Some(
@@ -87,10 +87,10 @@ pub fn outcome_after_abort(error: Option<ErrorCode>, elapsed: Duration) -> Trans
             | ErrorCode::TransactionAbortable
             | ErrorCode::UnknownProducerId
             | ErrorCode::OutOfOrderSequenceNumber,
-        ) => TransferOutcome::Aborted(reason),
+        ) => CopyOrResendOutcome::Aborted(reason),
         Some(ErrorCode::MessageTooLarge) => {
-            TransferOutcome::Failed(format!("{reason}: a record is larger than max.message.bytes allows there"))
+            CopyOrResendOutcome::Failed(format!("{reason}: a record is larger than max.message.bytes allows there"))
         }
-        Some(_) => TransferOutcome::Failed(reason),
+        Some(_) => CopyOrResendOutcome::Failed(reason),
     }
 }

@@ -4,7 +4,7 @@
 //! an original topic stays, and is counted.
 
 use super::{
-    DRAIN_TIMEOUT, LargestRecord, POLL_TIMEOUT, TransferOutcome, detailed_outcome_after_abort, find_largest_record,
+    CopyOrResendOutcome, DRAIN_TIMEOUT, LargestRecord, POLL_TIMEOUT, detailed_outcome_after_abort, find_largest_record,
     new_transfer_producer,
 };
 use crate::to_display_record;
@@ -15,11 +15,11 @@ use kafkarium_client::dead_letter::{DeadLetterOrigin, ProcessedOffsets, is_error
 use kafkarium_client::member::OffsetAndEpoch;
 use kafkarium_client::metadata::{TopicPartition, partition_for_key};
 use kafkarium_client::producer::ProducerRecord;
-use kafkarium_client::transaction::{TransactionContent, TransactionOutcome, TxnGroupOffsets};
+use kafkarium_client::transaction::{TransactionOutcome, TransactionRecordsAndOffsets, TxnGroupOffsets};
 use kafkarium_command::record_filter::RecordFilter;
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::topic_lock::TopicLock;
-use kafkarium_net::{TcpDriver, wall_ms};
+use kafkarium_net::{TcpClientDriver, wall_ms};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
@@ -36,7 +36,7 @@ type CommitMetadata = BTreeMap<TopicPartition, String>;
 
 /// What is to be sent.
 #[derive(Debug, Clone)]
-pub struct ResendOptions {
+pub struct DeadLetterResendOptions {
     /// How the cluster is reached.
     pub connection: ConnectionConfig,
     /// The topic of dead letters.
@@ -61,7 +61,7 @@ pub struct ResendOptions {
 
 /// A record that was sent.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ResentRecord {
+pub struct ResentDeadLetter {
     /// Where it was.
     pub from: TopicPartition,
     pub offset: i64,
@@ -71,7 +71,7 @@ pub struct ResentRecord {
 
 /// A partition of dead letters.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ResendPartitionState {
+pub struct DeadLetterResendProgress {
     /// Which of them were sent.
     pub done: ProcessedOffsets,
     /// It ends before this offset.
@@ -80,7 +80,7 @@ pub struct ResendPartitionState {
 
 /// The results so far.
 #[derive(Debug, Clone, Default)]
-pub struct ResendStats {
+pub struct DeadLetterResendStats {
     /// Records that were sent.
     pub sent: u64,
     /// Records that were checked and not sent before.
@@ -91,47 +91,48 @@ pub struct ResendStats {
 
 /// The state of a running resend.
 struct DeadLetterResender<'a> {
-    config: &'a ResendOptions,
-    partitions: BTreeMap<TopicPartition, ResendPartitionState>,
+    config: &'a DeadLetterResendOptions,
+    partitions: BTreeMap<TopicPartition, DeadLetterResendProgress>,
     /// Up to here each partition was checked.
     checked_to: BTreeMap<TopicPartition, i64>,
     waiting: VecDeque<ConsumerRecord>,
-    in_flight: Vec<ResentRecord>,
+    in_flight: Vec<ResentDeadLetter>,
     /// The state of the partitions once the transaction is committed.
-    uncommitted: BTreeMap<TopicPartition, ResendPartitionState>,
-    stats: ResendStats,
+    uncommitted: BTreeMap<TopicPartition, DeadLetterResendProgress>,
+    stats: DeadLetterResendStats,
     round_robin: i32,
 }
 
 /// Sends until everything is done, it fails, or `is_ending` becomes true. What it sends is committed only while its
 /// `lock` holds; a dry run needs none. `on_sent` gets each record that was sent.
 pub async fn run(
-    config: &ResendOptions,
+    config: &DeadLetterResendOptions,
     lock: Option<&TopicLock>,
-    partitions: BTreeMap<TopicPartition, ResendPartitionState>,
-    stats: &mut ResendStats,
+    partitions: BTreeMap<TopicPartition, DeadLetterResendProgress>,
+    stats: &mut DeadLetterResendStats,
     is_ending: &AtomicBool,
-    on_sent: &mut dyn FnMut(&ResentRecord) -> bool,
-) -> TransferOutcome {
+    on_sent: &mut dyn FnMut(&ResentDeadLetter) -> bool,
+) -> CopyOrResendOutcome {
     let options = ConsumerOptions { read_committed: true, ..ConsumerOptions::default() };
-    let mut source = TcpDriver::from_config(Consumer::new_unassigned(options), config.connection.clone());
+    let mut source = TcpClientDriver::from_config(Consumer::new_unassigned(options), config.connection.clone());
     for (partition, partition_state) in
         partitions.iter().filter(|(_, partition_state)| partition_state.done.before < partition_state.end)
     {
         source.client.assign(partition.clone(), StartOffset::Offset(partition_state.done.before), -1);
     }
-    let mut target = TcpDriver::from_config(new_transfer_producer(&config.transactional_id), config.connection.clone());
+    let mut target =
+        TcpClientDriver::from_config(new_transfer_producer(&config.transactional_id), config.connection.clone());
     let mut resender = DeadLetterResender::new(config, partitions, std::mem::take(stats));
     let (mut started_at, mut leaving) = (Instant::now(), None);
     let mut largest: LargestRecord = None;
     let end = loop {
         let is_busy = target.client.has_transaction();
         if is_ending.load(Ordering::Acquire) && leaving.get_or_insert_with(Instant::now).elapsed() > DRAIN_TIMEOUT {
-            break TransferOutcome::Interrupted;
+            break CopyOrResendOutcome::Interrupted;
         }
         if !is_busy {
             if leaving.is_some() {
-                break TransferOutcome::Interrupted;
+                break CopyOrResendOutcome::Interrupted;
             }
             match resender.build_next_transaction(&lock.map(TopicLock::member_generation).unwrap_or_default()) {
                 Ok(Some((transaction, metadata))) if !config.is_dry_run => {
@@ -143,13 +144,13 @@ pub async fn run(
                 }
                 Ok(Some(_)) => {
                     if !resender.on_committed(on_sent) {
-                        break TransferOutcome::Interrupted;
+                        break CopyOrResendOutcome::Interrupted;
                     }
                     continue;
                 }
-                Ok(None) if resender.is_done(&source.client) => break TransferOutcome::Done,
+                Ok(None) if resender.is_done(&source.client) => break CopyOrResendOutcome::Done,
                 Ok(None) => {}
-                Err(reason) => break TransferOutcome::Failed(reason),
+                Err(reason) => break CopyOrResendOutcome::Failed(reason),
             }
         }
         tokio::select! {
@@ -159,16 +160,16 @@ pub async fn run(
         }
         resender.waiting.extend(source.client.take_records());
         if let Some(ConsumerError { message: reason, .. }) = source.client.take_errors().into_iter().next() {
-            break TransferOutcome::Failed(reason);
+            break CopyOrResendOutcome::Failed(reason);
         }
         match target.client.take_outcome() {
             None => {}
             Some(TransactionOutcome::Committed(_)) if resender.on_committed(on_sent) => {}
-            Some(TransactionOutcome::Committed(_)) => break TransferOutcome::Interrupted,
+            Some(TransactionOutcome::Committed(_)) => break CopyOrResendOutcome::Interrupted,
             Some(TransactionOutcome::Aborted) => {
                 break detailed_outcome_after_abort(target.client.last_abort_reason(), started_at.elapsed(), &largest);
             }
-            Some(TransactionOutcome::Unknown(error)) => break TransferOutcome::Aborted(error.to_string()),
+            Some(TransactionOutcome::Unknown(error)) => break CopyOrResendOutcome::Aborted(error.to_string()),
         }
     };
     *stats = resender.stats;
@@ -177,9 +178,9 @@ pub async fn run(
 
 impl<'a> DeadLetterResender<'a> {
     fn new(
-        config: &'a ResendOptions,
-        partitions: BTreeMap<TopicPartition, ResendPartitionState>,
-        stats: ResendStats,
+        config: &'a DeadLetterResendOptions,
+        partitions: BTreeMap<TopicPartition, DeadLetterResendProgress>,
+        stats: DeadLetterResendStats,
     ) -> DeadLetterResender<'a> {
         let checked_to =
             partitions.iter().map(|(at, partition_state)| (at.clone(), partition_state.done.before)).collect();
@@ -189,7 +190,7 @@ impl<'a> DeadLetterResender<'a> {
 
     /// Whether everything was checked.
     fn is_done(&self, consumer: &Consumer) -> bool {
-        let is_read = |(at, partition_state): (&TopicPartition, &ResendPartitionState)| {
+        let is_read = |(at, partition_state): (&TopicPartition, &DeadLetterResendProgress)| {
             let read_to = consumer.position(at).map_or(-1, |(next, _)| next);
             partition_state.done.before >= partition_state.end
                 || read_to >= partition_state.end
@@ -202,7 +203,7 @@ impl<'a> DeadLetterResender<'a> {
     fn build_next_transaction(
         &mut self,
         membership: &MemberIdAndGeneration,
-    ) -> Result<Option<(TransactionContent, CommitMetadata)>, String> {
+    ) -> Result<Option<(TransactionRecordsAndOffsets, CommitMetadata)>, String> {
         let (mut records, mut bytes) = (Vec::new(), 0);
         self.uncommitted = BTreeMap::new();
         let left = usize::try_from(self.config.max_records - self.stats.sent).unwrap_or(usize::MAX);
@@ -228,7 +229,7 @@ impl<'a> DeadLetterResender<'a> {
                 self.uncommitted[at].done.before + 1
             ));
         }
-        let position = |partition_state: &ResendPartitionState| OffsetAndEpoch {
+        let position = |partition_state: &DeadLetterResendProgress| OffsetAndEpoch {
             offset: partition_state.done.before,
             leader_epoch: -1,
         };
@@ -243,7 +244,7 @@ impl<'a> DeadLetterResender<'a> {
                 .map(|(at, partition_state)| (at.clone(), position(partition_state)))
                 .collect(),
         };
-        Ok(Some((TransactionContent { records, offsets: Some(offsets), commits: true }, metadata)))
+        Ok(Some((TransactionRecordsAndOffsets { records, offsets: Some(offsets), commits: true }, metadata)))
     }
 
     /// What to send for a dead letter, if it is wanted and was not sent before.
@@ -267,7 +268,7 @@ impl<'a> DeadLetterResender<'a> {
         if let Some(record) = &record {
             partition_state.done.add_range(offset, offset + 1);
             let to = TopicPartition::new(&record.topic, record.partition.expect("a partition was chosen"));
-            self.in_flight.push(ResentRecord { from: at.clone(), offset, to });
+            self.in_flight.push(ResentDeadLetter { from: at.clone(), offset, to });
             self.uncommitted.insert(at.clone(), partition_state);
         } else if let Some(known) = self.uncommitted.get_mut(at).or(self.partitions.get_mut(at)) {
             *known = partition_state;
@@ -312,7 +313,7 @@ impl<'a> DeadLetterResender<'a> {
     }
 
     /// Handles a committed transaction. False if `on_sent` returns false.
-    fn on_committed(&mut self, on_sent: &mut dyn FnMut(&ResentRecord) -> bool) -> bool {
+    fn on_committed(&mut self, on_sent: &mut dyn FnMut(&ResentDeadLetter) -> bool) -> bool {
         self.partitions.append(&mut self.uncommitted);
         let sent = std::mem::take(&mut self.in_flight);
         self.stats.sent += sent.len() as u64;
@@ -326,8 +327,8 @@ mod tests {
     use bytes::Bytes;
     use kafkarium_protocol::records::Record;
 
-    fn config(max_records: u64) -> ResendOptions {
-        ResendOptions {
+    fn config(max_records: u64) -> DeadLetterResendOptions {
+        DeadLetterResendOptions {
             connection: ConnectionConfig::from_addresses(Vec::new(), "test"),
             from: "dead".to_owned(),
             group: "back".to_owned(),
@@ -358,8 +359,8 @@ mod tests {
         config.filter = kafkarium_command::record_filter::parse("value = 3 or value = 6", 0, 0).expect("a condition");
         let at = TopicPartition::new("dead", 0);
         let partitions: BTreeMap<_, _> =
-            [(at.clone(), ResendPartitionState { done: ProcessedOffsets::default(), end: 9 })].into();
-        let mut resender = DeadLetterResender::new(&config, partitions, ResendStats::default());
+            [(at.clone(), DeadLetterResendProgress { done: ProcessedOffsets::default(), end: 9 })].into();
+        let mut resender = DeadLetterResender::new(&config, partitions, DeadLetterResendStats::default());
         // 4 and 5 are markers.
         resender.waiting.extend([1, 2, 3, 6, 7].map(|offset| read(offset, "orders")));
         let (transaction, metadata) =
@@ -376,8 +377,8 @@ mod tests {
         config.filter = RecordFilter::default();
         let mut resender = DeadLetterResender::new(
             &config,
-            [(at.clone(), ResendPartitionState { done, end: 9 })].into(),
-            ResendStats::default(),
+            [(at.clone(), DeadLetterResendProgress { done, end: 9 })].into(),
+            DeadLetterResendStats::default(),
         );
         resender.waiting.extend([1, 2, 3, 6, 7, 8].map(|offset| read(offset, "orders")));
         let (transaction, metadata) =
@@ -391,9 +392,9 @@ mod tests {
     fn a_record_without_origin_is_not_resent() {
         let config = config(1);
         let partitions =
-            [(TopicPartition::new("dead", 0), ResendPartitionState { done: ProcessedOffsets::default(), end: 9 })]
+            [(TopicPartition::new("dead", 0), DeadLetterResendProgress { done: ProcessedOffsets::default(), end: 9 })]
                 .into();
-        let mut resender = DeadLetterResender::new(&config, partitions, ResendStats::default());
+        let mut resender = DeadLetterResender::new(&config, partitions, DeadLetterResendStats::default());
         resender.waiting.extend([read(0, "gone"), read(1, ""), read(2, "orders"), read(3, "orders")]);
         let (transaction, _) =
             resender.build_next_transaction(&MemberIdAndGeneration::default()).expect("possible").expect("something");

@@ -9,7 +9,7 @@ use kafkarium_cluster::control_socket::ControlSocketServer;
 use kafkarium_cluster::data_dir::DataDir;
 use kafkarium_cluster::options::DataDirLocation;
 use kafkarium_command::{Command as Line, Reply};
-use kafkarium_observer::cluster_api::{ClusterApi, ClusterReport, EventPage, ReportScope};
+use kafkarium_observer::cluster_api::{ClusterApi, ClusterReport, ClusterReportScope, EventPage};
 use serde_json::{Value, json};
 use std::io::{Read, Write};
 use std::path::Path;
@@ -48,7 +48,7 @@ impl ClusterApi for OneBroker {
         }
     }
 
-    fn report(&self, _: &ReportScope) -> ClusterReport {
+    fn report(&self, _: &ClusterReportScope) -> ClusterReport {
         unreachable!("the control socket reads no report")
     }
 

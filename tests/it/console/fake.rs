@@ -17,7 +17,7 @@ mod fake_topics;
 mod fake_xray;
 
 use kafkarium_command::{
-    CommandDoc, CompletionCandidate, CompletionSource, ConsoleCommandOutcome, DisplayRecord, LineCompletion,
+    CommandCompletionSource, CommandDoc, CompletionCandidate, ConsoleCommandOutcome, DisplayRecord, LineCompletion,
     ProduceFormInput, command_docs, complete,
 };
 use kafkarium_observer::view::*;
@@ -127,7 +127,7 @@ pub struct FakeCluster {
     /// The number of rows built so far: drawing must not need more than are in view.
     pub rows_built: usize,
     commands: Vec<CommandDoc>,
-    replies: Vec<CommandReply>,
+    replies: Vec<ConsoleCommandReply>,
     next_id: u64,
 }
 
@@ -156,10 +156,10 @@ impl FakeCluster {
         }
     }
 
-    fn reply(&mut self, line: &str, outcome: ConsoleCommandOutcome) -> CommandId {
-        let id = CommandId(self.next_id);
+    fn reply(&mut self, line: &str, outcome: ConsoleCommandOutcome) -> ConsoleCommandId {
+        let id = ConsoleCommandId(self.next_id);
         self.next_id += 1;
-        self.replies.push(CommandReply { id, line: line.to_string(), outcome });
+        self.replies.push(ConsoleCommandReply { id, line: line.to_string(), outcome });
         id
     }
 
@@ -350,7 +350,7 @@ impl FakeCluster {
         PartitionRows { total: TOTAL, attention_total: 0, first: request.first_row, rows, selected_index }
     }
 
-    fn totals(&self) -> PartitionTotals {
+    fn totals(&self) -> PartitionHealthCounts {
         let counts = match self.scenario {
             Scenario::Healthy => (0, 0, 0, 28),
             Scenario::Large => (0, 0, 0, 10_000),
@@ -359,7 +359,7 @@ impl FakeCluster {
             Scenario::CatchingUp => (0, 1, 5, 22),
             _ => (1, 1, 5, 21),
         };
-        PartitionTotals {
+        PartitionHealthCounts {
             partitions: counts.0 + counts.1 + counts.2 + counts.3,
             no_leader: counts.0,
             stalled: counts.1,
@@ -368,7 +368,7 @@ impl FakeCluster {
             bytes_in_per_s: Some(3_100_000),
             bytes_out_per_s: Some(6_400_000),
             records_in_per_s: 3_412,
-            ..PartitionTotals::default()
+            ..PartitionHealthCounts::default()
         }
     }
 
@@ -452,14 +452,14 @@ impl FakeCluster {
         }
     }
 
-    fn explain(&self, about: &ExplanationSubject) -> Option<Explanation> {
-        let step = |ago: u64, kind, text: &str| ExplanationStep {
+    fn explain(&self, about: &ExplanationSubject) -> Option<CausalExplanation> {
+        let step = |ago: u64, kind, text: &str| CausalExplanationStep {
             at_ms: NOW_MS - ago,
             kind,
             text: text.into(),
             expected: false,
         };
-        (self.scenario == Scenario::Failover).then(|| Explanation {
+        (self.scenario == Scenario::Failover).then(|| CausalExplanation {
             about: about.clone(),
             question: "Why does payments-2's high watermark stand at 40,418?".into(),
             steps: vec![
@@ -469,7 +469,7 @@ impl FakeCluster {
                     TimelineEventKind::HighWatermarkStalled,
                     "Its fetches now take 410 ms; it is 412 records behind.",
                 ),
-                ExplanationStep {
+                CausalExplanationStep {
                     at_ms: NOW_MS + 26_900,
                     kind: TimelineEventKind::IsrShrunk,
                     text:
@@ -520,7 +520,7 @@ impl FakeCluster {
         ClusterView {
             at_ms,
             wall_ms: WALL_MS - i64::try_from(behind_ms).expect("a few seconds"),
-            clock: ClockMode::Rewound { behind_ms },
+            clock: ViewTimeMode::Rewound { behind_ms },
             recorded: Some(recording_range(Some(at_ms))),
             timeline: self.timeline(request),
             partition_detail: view.partition_detail.clone().map(|mut xray| {
@@ -569,8 +569,8 @@ impl ConsoleBackend for FakeCluster {
             placement: None,
             partition: None,
             utc_offset_s: 0,
-            clock: if self.paused { ClockMode::Paused { stale_ms: None } } else { ClockMode::default() },
-            host: HostInfo {
+            clock: if self.paused { ViewTimeMode::Paused { stale_ms: None } } else { ViewTimeMode::default() },
+            host: ClusterHostView {
                 world: None,
                 attached: None,
                 http: None,
@@ -617,7 +617,7 @@ impl ConsoleBackend for FakeCluster {
         })
     }
 
-    fn preview_deletion(&self, line: &str) -> Option<DeletionPreview> {
+    fn preview_deletion(&self, line: &str) -> Option<DeleteCommandPreview> {
         self.attached.as_ref().and_then(|_| fake_attached::preview(line))
     }
 
@@ -625,7 +625,7 @@ impl ConsoleBackend for FakeCluster {
         ViewUpdateKind::Nothing
     }
 
-    fn submit(&mut self, line: &str) -> CommandId {
+    fn submit(&mut self, line: &str) -> ConsoleCommandId {
         self.submitted.push(line.to_string());
         match line {
             "pause" => self.paused = true,
@@ -643,17 +643,19 @@ impl ConsoleBackend for FakeCluster {
         self.reply(line, outcome)
     }
 
-    fn take_replies(&mut self) -> Vec<CommandReply> {
+    fn take_replies(&mut self) -> Vec<ConsoleCommandReply> {
         std::mem::take(&mut self.replies)
     }
 
     fn predict_effect(&self, line: &str) -> Option<PredictedEffect> {
         let (severity, text) = match line {
-            "kill 2" if self.has_dead_broker() => (EffectSeverity::Refused, "Broker 2 is dead already."),
-            "kill 3" => (EffectSeverity::Severe, "Leaves 1 of 3 voters: no controller until one returns."),
-            "kill 2" => (EffectSeverity::Notice, "4 partitions get new leaders."),
-            "powerloss 3" => (EffectSeverity::Severe, "31 records that are not synced are lost."),
-            "topic delete orders" => (EffectSeverity::Severe, "This removes 6 partitions and 610 MB of records."),
+            "kill 2" if self.has_dead_broker() => (CommandEffectSeverity::Refused, "Broker 2 is dead already."),
+            "kill 3" => (CommandEffectSeverity::Severe, "Leaves 1 of 3 voters: no controller until one returns."),
+            "kill 2" => (CommandEffectSeverity::Notice, "4 partitions get new leaders."),
+            "powerloss 3" => (CommandEffectSeverity::Severe, "31 records that are not synced are lost."),
+            "topic delete orders" => {
+                (CommandEffectSeverity::Severe, "This removes 6 partitions and 610 MB of records.")
+            }
             _ => return None,
         };
         Some(PredictedEffect { severity, text: text.into() })
@@ -665,7 +667,7 @@ impl ConsoleBackend for FakeCluster {
 
     fn complete_line(&self, line: &str) -> LineCompletion {
         struct FakeNames;
-        impl CompletionSource for FakeNames {
+        impl CommandCompletionSource for FakeNames {
             fn broker_candidates(&self) -> Vec<CompletionCandidate> {
                 let value = |id: i32| CompletionCandidate {
                     text: id.to_string(),
@@ -706,7 +708,7 @@ impl ConsoleBackend for FakeCluster {
         [("clicks", 4), ("orders", 6), ("payments", 4)].into_iter().map(topic).take(limit).collect()
     }
 
-    fn produce(&mut self, draft: &ProduceFormInput) -> CommandId {
+    fn produce(&mut self, draft: &ProduceFormInput) -> ConsoleCommandId {
         self.produced.push(draft.clone());
         self.reply(
             "produce",
@@ -714,7 +716,7 @@ impl ConsoleBackend for FakeCluster {
         )
     }
 
-    fn open_reader(&mut self, _request: &TailRequest) -> TailId {
+    fn open_reader(&mut self, _request: &TopicTailRequest) -> TailId {
         TailId(1)
     }
 
@@ -739,9 +741,9 @@ impl ConsoleBackend for FakeCluster {
         self.tapped.push(line.to_owned());
     }
 
-    fn set_password(&mut self, new: &NewScramCredential) -> Option<CommandId> {
+    fn set_password(&mut self, new: &NewScramCredential) -> Option<ConsoleCommandId> {
         self.passwords.push(new.clone());
-        Some(CommandId(0))
+        Some(ConsoleCommandId(0))
     }
 
     fn set_sql_query(&mut self, query: Option<&str>) {

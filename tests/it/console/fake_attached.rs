@@ -1,7 +1,7 @@
 //! The scripted cluster as a remote one.
 
 use kafkarium_observer::view::{
-    AttachedClusterStatus, BrokerState, ClusterView, DeletionPreview, HostCapabilities, HostInfo,
+    AttachedClusterStatus, BrokerState, ClusterHostView, ClusterView, DeleteCommandPreview, HostCapabilities,
     UnavailableClusterData,
 };
 
@@ -26,20 +26,20 @@ pub fn as_attached(mut view: ClusterView, attached: &AttachedClusterStatus) -> C
     if let Some(death) = &mut view.health.last_outage {
         death.state = BrokerState::Silent { reason: "connection refused".to_owned() };
     }
-    view.host = HostInfo {
+    view.host = ClusterHostView {
         name: "prod-eu".to_owned(),
         bootstrap_servers: "kafka-1.prod-eu:9092".to_owned(),
         can: HostCapabilities { pause: true, refresh: true, ..HostCapabilities::default() },
         attached: Some(attached.clone()),
-        ..HostInfo::default()
+        ..ClusterHostView::default()
     };
     view
 }
 
 /// The effect of a line.
-pub fn preview(line: &str) -> Option<DeletionPreview> {
+pub fn preview(line: &str) -> Option<DeleteCommandPreview> {
     let name = line.strip_prefix("topic delete ")?;
-    Some(DeletionPreview {
+    Some(DeleteCommandPreview {
         name: name.to_owned(),
         users: vec![
             "billing reads it: 2 members, lag 12".to_owned(),

@@ -3,8 +3,8 @@
 use super::NOW_MS;
 use kafkarium_command::link_faults::{CLIENTS, LinkFaults};
 use kafkarium_observer::view::{
-    ActiveFault, BrokerId, CommandForecast, EffectSeverity, FaultKind, FaultsView, FaultsViewRequest, ForecastItem,
-    ForecastItemKind, LinkReplicationStats, LinkTraffic, NetworkLinkView,
+    ActiveFault, BrokerId, CommandEffectSeverity, CommandForecast, CommandForecastItem, FaultKind,
+    FaultsScreenDataRequest, ForecastItemKind, LinkAndForecastView, LinkReplicationStats, LinkTraffic, NetworkLinkView,
 };
 use std::time::Duration;
 
@@ -26,8 +26,8 @@ pub fn link_faults() -> Vec<ActiveFault> {
 }
 
 /// The details that the screen requests.
-pub fn view(request: FaultsViewRequest) -> Box<FaultsView> {
-    Box::new(FaultsView { link: request.link.map(link_view), impact: request.line.map(forecast) })
+pub fn view(request: FaultsScreenDataRequest) -> Box<LinkAndForecastView> {
+    Box::new(LinkAndForecastView { link: request.link.map(link_view), impact: request.line.map(forecast) })
 }
 
 /// The details of a link: the one from 1 to 5 is cut, and so on.
@@ -59,12 +59,12 @@ fn link_view(ends: (BrokerId, BrokerId)) -> NetworkLinkView {
 
 /// The effect of a line; broker 5 has not reported anything.
 fn forecast(line: String) -> CommandForecast {
-    let point = |kind, count: Option<u64>, text: &str| ForecastItem { kind, count, text: text.to_owned() };
+    let point = |kind, count: Option<u64>, text: &str| CommandForecastItem { kind, count, text: text.to_owned() };
     let points = match line.as_str() {
         "kill 5" => vec![point(ForecastItemKind::Unknown, None, "not known: no broker has reported yet")],
         "start 2" => {
             vec![point(
-                ForecastItemKind::Other(EffectSeverity::Notice),
+                ForecastItemKind::Other(CommandEffectSeverity::Notice),
                 None,
                 "It copies what it missed in 11 partitions.",
             )]

@@ -42,9 +42,9 @@ const SETTINGS: [(&str, &str, &str, &str); 10] = [
 
 fn setting((name, value, default, doc): (&'static str, &str, &'static str, &'static str)) -> TopicSetting {
     let set_by = match (name, value == default) {
-        (_, true) => SettingSource::Default,
-        ("min.insync.replicas", _) => SettingSource::Brokers,
-        _ => SettingSource::Topic,
+        (_, true) => TopicConfigSourceView::Default,
+        ("min.insync.replicas", _) => TopicConfigSourceView::Brokers,
+        _ => TopicConfigSourceView::Topic,
     };
     TopicSetting { name, value: Some(value.into()), set_by, default: Some(default), doc }
 }

@@ -1,7 +1,7 @@
 //! Details of the scripted cluster's partitions: the replica on broker 2 has fourteen records that no other has.
 
 use super::Scenario;
-use kafkarium_engine::log::ProducerSummary;
+use kafkarium_engine::log::DescribedProducerState;
 use kafkarium_engine::observe::{BatchSummary, ProducerStateDetail};
 use kafkarium_observer::view::*;
 use std::sync::Arc;
@@ -93,7 +93,7 @@ pub fn view(request: &PartitionDetailRequest, scene: Scenario) -> Option<Box<Par
     }
     let producer = |(id, sequence, at, transaction_start): (i64, i32, i64, Option<i64>)| ProducerDetailView {
         state: ProducerStateDetail {
-            summary: ProducerSummary {
+            summary: DescribedProducerState {
                 producer_id: id,
                 producer_epoch: 0,
                 last_sequence: sequence,

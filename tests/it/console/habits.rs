@@ -2,7 +2,7 @@
 
 use super::fake::Scenario;
 use super::{FakeConsole, theme};
-use kafkarium_observer::view::{ActiveFault, ClusterView, FaultKind, HostInfo, SimulationInfo};
+use kafkarium_observer::view::{ActiveFault, ClusterHostView, ClusterView, FaultKind, SimulationInfo};
 use kafkarium_tui::headline;
 use kafkarium_tui::input::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::Screen;
@@ -147,7 +147,7 @@ fn where_there_is_no_address_the_clipboard_is_left_alone() {
     let mut console = FakeConsole::dark(Scenario::Healthy, 80, 24);
     patch_view(&mut console, |view| {
         let world = Some(SimulationInfo { seed: 1, branch: 1, steps: 0, is_past: false });
-        view.host = HostInfo { bootstrap_servers: String::new(), world, ..view.host.clone() };
+        view.host = ClusterHostView { bootstrap_servers: String::new(), world, ..view.host.clone() };
     });
     let action = kafkarium_tui::update::update(&mut console.model, Msg::Key(KeyCode::Char('y').into()));
     assert!(!action.iter().any(|cmd| matches!(cmd, Cmd::Copy(_))), "{action:?}");

@@ -250,8 +250,8 @@ fn dialogs() {
 #[test]
 fn a_port_that_is_taken() {
     use kafkarium_tui::pen::Pen;
-    use kafkarium_tui::screens::error_pages::{PortInUsePage, draw_port_in_use};
-    let page = PortInUsePage {
+    use kafkarium_tui::screens::error_pages::{PortInUseErrorPage, draw_port_in_use};
+    let page = PortInUseErrorPage {
         port: 9092,
         holder: Some("java (pid 4121), probably another Kafka".into()),
         free: Some((19092, 19094)),

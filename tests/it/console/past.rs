@@ -3,7 +3,7 @@
 use super::fake::NOW_MS;
 use super::*;
 use kafkarium_command::DisplayRecord;
-use kafkarium_observer::view::{ClockMode, TailUpdate};
+use kafkarium_observer::view::{TailUpdate, ViewTimeMode};
 
 /// A failover that is recorded.
 fn console(columns: u16, rows: u16) -> FakeConsole {
@@ -21,7 +21,7 @@ fn snapshot(console: &FakeConsole) -> String {
 /// The distance of the displayed moment from the present; `None`: the present.
 fn behind_ms(console: &FakeConsole) -> Option<u64> {
     match console.model.view.clock {
-        ClockMode::Rewound { behind_ms } => Some(behind_ms),
+        ViewTimeMode::Rewound { behind_ms } => Some(behind_ms),
         _ => None,
     }
 }

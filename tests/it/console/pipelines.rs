@@ -3,7 +3,7 @@
 use super::fake::Scenario;
 use super::{FakeConsole, style_grid, theme};
 use kafkarium_command::Reply;
-use kafkarium_observer::pipelines::record_pairs::{InputOutputPair, InputOutputSample, SampledRecord};
+use kafkarium_observer::pipelines::record_pairs::{PipelineRecordPair, PipelineRecordSample, SampledPipelineRecord};
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::model::Screen;
 use kafkarium_tui::msg::Msg;
@@ -62,24 +62,24 @@ fn keys_follow_the_lines() {
 
 /// What the cluster answers of `enrich`: each order with its country, and one that was left out.
 fn tap_reply() -> Reply {
-    let record = |topic: &str, offset: i64, value: String| SampledRecord {
+    let record = |topic: &str, offset: i64, value: String| SampledPipelineRecord {
         topic: topic.to_owned(),
         offset,
         timestamp: 43_470_000 - 40 * (900 - offset),
         key: Some(format!("eu-44{:02}", offset % 100)),
         value: Some(value),
-        ..SampledRecord::default()
+        ..SampledPipelineRecord::default()
     };
     let passage = |offset: i64| {
         let total = 170 + offset % 7 * 31;
         let after =
             format!(r#"{{"total":{total},"country":"{}","tier":{}}}"#, ["NL", "DE"][offset as usize % 2], offset % 3);
-        InputOutputPair {
+        PipelineRecordPair {
             before: Some(record("orders", offset, format!(r#"{{"total":{total}}}"#))),
             after: (offset != 897).then(|| record("big-orders", offset / 2, after)),
         }
     };
-    let tap = InputOutputSample {
+    let tap = PipelineRecordSample {
         application: "enrich".to_owned(),
         reads: vec!["orders".to_owned()],
         writes: vec!["big-orders".to_owned()],

@@ -4,7 +4,7 @@ use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::parse_line;
 use kafkarium_observer::view::{ConsoleBackend, ViewRequest};
-use kafkarium_tui::plain::PlainTextReporter;
+use kafkarium_tui::plain::PlainModeReporter;
 use std::io::Write;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
@@ -13,7 +13,7 @@ use std::time::Duration;
 /// A cluster in plain mode.
 struct PlainSession {
     stage: InteractiveSim,
-    narrator: PlainTextReporter,
+    narrator: PlainModeReporter,
     now_ms: u64,
     lines: Vec<String>,
 }
@@ -40,7 +40,7 @@ impl PlainSession {
 #[test]
 fn a_failover_in_lines() {
     let stage = InteractiveSim::new(SimRun::interactive(7, 3), 7);
-    let mut session = PlainSession { stage, narrator: PlainTextReporter::default(), now_ms: 0, lines: Vec::new() };
+    let mut session = PlainSession { stage, narrator: PlainModeReporter::default(), now_ms: 0, lines: Vec::new() };
     let view = session.stage.view(&ViewRequest::default());
     session.lines = session.narrator.report_summary(&view);
     session.execute("topic create orders --partitions 3 --replicas 3");

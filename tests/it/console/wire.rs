@@ -5,8 +5,8 @@ use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::parse_line;
 use kafkarium_observer::view::{
-    ClockMode, ConsoleBackend, NetworkMessageRow, NetworkMessageState, NetworkMessagesRequest, NetworkMessagesView,
-    ViewRequest,
+    ConsoleBackend, NetworkMessageRow, NetworkMessageState, NetworkMessagesRequest, NetworkMessagesView, ViewRequest,
+    ViewTimeMode,
 };
 use kafkarium_tui::draw::draw;
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
@@ -70,7 +70,7 @@ impl WireFixture {
 
     /// Pauses the cluster while the next request of a producer is in transit.
     fn pause_on_produce(&mut self) {
-        if !matches!(self.stage.view(&ViewRequest::default()).clock, ClockMode::Paused { .. }) {
+        if !matches!(self.stage.view(&ViewRequest::default()).clock, ViewTimeMode::Paused { .. }) {
             self.execute("pause");
         }
         for _ in 0..5_000 {

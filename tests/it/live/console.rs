@@ -56,12 +56,15 @@ fn messages_are_recorded_only_while_the_wire_screen_is_open() {
     let arrived = |message: &NetworkMessageRow| matches!(message.state, NetworkMessageState::Delivered(_));
     let produces = |message: &NetworkMessageRow| message.api == "Produce" && arrived(message);
     let request = wait_for(&mut backend, "produce", &|message| !message.is_response && produces(message));
-    assert!(matches!(&request.from, NetworkEndpoint::Client(_)) && request.size > 0, "{request:?}");
+    assert!(matches!(&request.from, CapturedMessageEndpoint::Client(_)) && request.size > 0, "{request:?}");
     let response = wait_for(&mut backend, "produce", &|message| message.is_response && produces(message));
     assert_eq!(response.correlation_id, request.correlation_id);
     let records = wait_for(&mut backend, "fetch", &|message| message.summary.contains("record") && arrived(message));
     assert!(
-        matches!((&records.from, &records.to), (NetworkEndpoint::Broker(_), NetworkEndpoint::Broker(_))),
+        matches!(
+            (&records.from, &records.to),
+            (CapturedMessageEndpoint::Broker(_), CapturedMessageEndpoint::Broker(_))
+        ),
         "{records:?}"
     );
     // What is sent to a broker that has died never arrives.

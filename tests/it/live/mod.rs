@@ -7,14 +7,14 @@ mod large;
 
 use crate::support::TIMEOUT;
 use kafkarium_cluster::data_dir::DataDir;
-use kafkarium_cluster::live::{BrokerExitReason, ClusterEventKind, HostEvent, LiveBackend, LiveCluster};
+use kafkarium_cluster::live::{BrokerExitReason, BrokerHostEvent, ClusterEventKind, LiveBackend, LiveCluster};
 use kafkarium_cluster::options::{ClusterOptions, DataDirLocation, Durability};
 use kafkarium_command::values::ByteSize;
 use kafkarium_command::{ConsoleCommandOutcome, Reply, parse_line};
 use kafkarium_engine::observe::EventKind;
 use kafkarium_observer::view::{
-    BrokerState, ConsoleBackend, NetworkEndpoint, NetworkMessageRow, NetworkMessageState, NetworkMessagesRequest,
-    ViewRequest,
+    BrokerState, CapturedMessageEndpoint, ConsoleBackend, NetworkMessageRow, NetworkMessageState,
+    NetworkMessagesRequest, ViewRequest,
 };
 use kafkarium_protocol::ids::BrokerId;
 use rdkafka::ClientConfig;
@@ -453,7 +453,7 @@ fn a_full_disk_takes_its_broker_down_and_no_other() {
     let crashed = cluster.events_after(0).0.into_iter().any(|event| {
         matches!(
             event.kind,
-            ClusterEventKind::Host(HostEvent::BrokerEnded {
+            ClusterEventKind::Host(BrokerHostEvent::BrokerEnded {
                 broker: BrokerId(2),
                 reason: BrokerExitReason::Crashed { .. }
             })
@@ -706,7 +706,7 @@ fn a_broker_that_cannot_open_its_store_is_reported_at_once() {
     let error = cluster.wait_ready(TIMEOUT).expect_err("broker 2 has no store");
     assert!(error.is_final && error.reason.contains("broker 2 crashed: "), "{error}");
     let ended = |kind: &ClusterEventKind| {
-        matches!(kind, ClusterEventKind::Host(HostEvent::BrokerEnded { broker: BrokerId(2), .. }))
+        matches!(kind, ClusterEventKind::Host(BrokerHostEvent::BrokerEnded { broker: BrokerId(2), .. }))
     };
     assert!(cluster.events_after(0).0.iter().any(|event| ended(&event.kind)));
     // A manual start reports the same, until the broker has a new disk.
@@ -784,8 +784,9 @@ fn hostile_frames_cost_their_own_connection() {
     stream.read_exact(&mut head).expect("an answer");
     assert_eq!(head[4..], [0, 0, 0, 9, 0, 35], "UNSUPPORTED_VERSION");
     let events = cluster.events_after(0).0;
-    let refused =
-        events.iter().filter(|event| matches!(event.kind, ClusterEventKind::Host(HostEvent::ClientRefused { .. })));
+    let refused = events
+        .iter()
+        .filter(|event| matches!(event.kind, ClusterEventKind::Host(BrokerHostEvent::ClientRefused { .. })));
     assert_eq!(refused.count(), hostile.len());
     produce(&cluster, "orders", 10);
 }

@@ -6,7 +6,7 @@ use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::observe::{BrokerSnapshot, QuorumNodeStatus, QuorumRole, ReplicaRole, ReplicaSnapshot};
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::observation::{ClusterTime, Observer, ObserverConfig};
-use kafkarium_observer::view::{BrokerState, ClockMode, HostCapabilities};
+use kafkarium_observer::view::{BrokerState, HostCapabilities, ViewTimeMode};
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, LogId, PartitionId, TopicId};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -64,7 +64,7 @@ impl SnapshotFeed {
 
     fn set_observer_time(&mut self) {
         let (at_ms, wall_ms) = (self.now_ms, i64::try_from(self.now_ms).expect("a few hours"));
-        self.observer.set_time(ClusterTime { at_ms, wall_ms, clock: ClockMode::default() });
+        self.observer.set_time(ClusterTime { at_ms, wall_ms, clock: ViewTimeMode::default() });
     }
 
     /// Advances the time, with reports from all.

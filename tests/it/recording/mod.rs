@@ -5,12 +5,12 @@ mod feed;
 use crate::wire::held_bytes;
 use feed::SnapshotFeed;
 use kafkarium_observer::observation::recorder::{
-    FRAME_INTERVAL_MS, FULL_DETAIL_MS, LIMITS, OLD_FRAME_INTERVAL_MS, StateRecorder,
+    ClusterStateRecorder, FRAME_INTERVAL_MS, FULL_DETAIL_MS, LIMITS, OLD_FRAME_INTERVAL_MS,
 };
 use kafkarium_observer::view::ViewRequest;
 
 /// Half a minute of a cluster: what is held beyond what its observer alone holds, and what the recording says it is.
-fn measure_recording(partitions: usize, busy: usize) -> (usize, usize, StateRecorder, SnapshotFeed) {
+fn measure_recording(partitions: usize, busy: usize) -> (usize, usize, ClusterStateRecorder, SnapshotFeed) {
     let seconds = 30;
     let advance = |feed: &mut SnapshotFeed| feed.advance(FRAME_INTERVAL_MS);
     let before = held_bytes();
@@ -19,7 +19,7 @@ fn measure_recording(partitions: usize, busy: usize) -> (usize, usize, StateReco
     let of_observer = held_bytes() - before;
     drop(alone);
     let before = held_bytes();
-    let (mut feed, mut recorder) = (SnapshotFeed::new(3, partitions, busy), StateRecorder::new(LIMITS));
+    let (mut feed, mut recorder) = (SnapshotFeed::new(3, partitions, busy), ClusterStateRecorder::new(LIMITS));
     for _ in 0..seconds * 4 {
         advance(&mut feed);
         recorder.record_if_due(&feed.observer);

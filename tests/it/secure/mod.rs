@@ -11,8 +11,8 @@ use crate::support::{ServerProcess, eventually};
 use certificates::{TestCa, server_tls_config};
 use kafkarium_admin::Transport;
 use kafkarium_client::RequestTarget;
-use kafkarium_client::metadata::MetadataCache;
-use kafkarium_net::client_config::{ClientProperties, ConnectOverrides};
+use kafkarium_client::metadata::ClientMetadataCache;
+use kafkarium_net::client_config::{ClientConfigOverrides, ClientProperties};
 use kafkarium_net::tcp_transport::TcpTransport;
 use proxy::{ProxyConfig, SaslConfig, SecureProxy};
 use serde_json::Value;
@@ -213,12 +213,12 @@ fn a_session_is_renewed_before_it_ends() {
     let session = Some(Duration::from_millis(500));
     let proxy = fixture.tls_proxy(Some(SaslConfig { session, ..SASL }));
     let path = fixture.write("client.properties", java_config(&proxy, "SCRAM-SHA-512", PASSWORD));
-    let options = ConnectOverrides { client_id: "test", ..ConnectOverrides::default() };
+    let options = ClientConfigOverrides { client_id: "test", ..ClientConfigOverrides::default() };
     let access = ClientProperties::read(&path).expect("read").connection_config(options).expect("it works");
     let mut remote = TcpTransport::from_config(access).expect("a runtime");
     eventually("three logins on one connection", || {
         remote
-            .send(RequestTarget::Any, MetadataCache::build_request(None, false))
+            .send(RequestTarget::Any, ClientMetadataCache::build_request(None, false))
             .expect("the front answers whoever is logged in");
         (proxy.stats.max_logins_per_connection.load(Ordering::SeqCst) >= 3).then_some(())
     });

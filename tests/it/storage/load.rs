@@ -4,7 +4,7 @@ use super::{StoreAction, StoreHarness, StoreModel, batch, create_filled_log, flo
 use crate::support::TIMEOUT;
 use kafkarium_engine::io::{LogReader, StorageOp};
 use kafkarium_protocol::ids::LogId;
-use kafkarium_storage::{BrokerStore, CrashKind, StoreEvent, StoreOptions};
+use kafkarium_storage::{BrokerStore, CrashKind, StorageThreadEvent, StoreOptions};
 use std::collections::BTreeSet;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
@@ -202,7 +202,7 @@ fn clients_wait_while_syncs_fall_behind_and_followers_do_not() {
     }
     assert!(rig.store().has_write_capacity());
     while !rig.store().has_client_capacity() {
-        assert_eq!(rig.notes.recv_timeout(TIMEOUT), Ok(StoreEvent::HasCapacity));
+        assert_eq!(rig.notes.recv_timeout(TIMEOUT), Ok(StorageThreadEvent::HasCapacity));
     }
     assert_eq!(rig.store().synced_end_offset(LogId(0)), Some(end - 1));
     assert_eq!(rig.store().fault_control().flush_count(), 0);

@@ -8,7 +8,9 @@ use bytes::Bytes;
 use kafkarium_engine::io::{LogReader, LogStore, StorageOp, StoreLogSummary};
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::ids::{LogId, PartitionId, TopicId};
-use kafkarium_storage::{BrokerStore, CrashKind, Durability, MemoryStore, StoreEvent, StoreOptions, corrupt_tail};
+use kafkarium_storage::{
+    BrokerStore, CrashKind, Durability, MemoryStore, StorageThreadEvent, StoreOptions, corrupt_tail,
+};
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -169,7 +171,7 @@ struct StoreHarness<'a> {
     directory: Option<&'a Path>,
     options: StoreOptions,
     store: Option<BrokerStore>,
-    notes: Receiver<StoreEvent>,
+    notes: Receiver<StorageThreadEvent>,
     history: Vec<StoreModel>,
     next_log: u64,
     seq: u64,
@@ -235,8 +237,8 @@ impl<'a> StoreHarness<'a> {
         if !self.store().persist(seq, sync) {
             loop {
                 match self.notes.recv_timeout(TIMEOUT).expect("an answer") {
-                    StoreEvent::Persisted { seq: persisted_seq } if persisted_seq >= seq => break,
-                    StoreEvent::Failed { reason } => panic!("{reason}"),
+                    StorageThreadEvent::Persisted { seq: persisted_seq } if persisted_seq >= seq => break,
+                    StorageThreadEvent::Failed { reason } => panic!("{reason}"),
                     _ => {}
                 }
             }
@@ -581,7 +583,7 @@ fn a_full_disk_fails_the_store_until_it_is_opened_again() {
     rig.store().write(StorageOp::Append { log: LogId(0), batch: batch(10, 10, 1_000) });
     assert!(!rig.store().persist(2, true));
     let note = rig.notes.recv_timeout(TIMEOUT).expect("a note");
-    assert!(matches!(note, StoreEvent::Failed { .. }), "{note:?}");
+    assert!(matches!(note, StorageThreadEvent::Failed { .. }), "{note:?}");
     assert!(control.failure().is_some());
     control.set_disk_full(false);
     assert!(rig.store.take().expect("open").close().is_err(), "a failed store is not cleanly closed");
@@ -610,7 +612,7 @@ fn a_full_tail_applies_backpressure_and_notifies_of_free_capacity() {
     rig.persist(false);
     loop {
         // Other notes may come before.
-        if rig.notes.recv_timeout(TIMEOUT).expect("a note") == StoreEvent::HasCapacity {
+        if rig.notes.recv_timeout(TIMEOUT).expect("a note") == StorageThreadEvent::HasCapacity {
             break;
         }
     }
@@ -629,6 +631,6 @@ fn a_memory_store_reports_bytes_beyond_its_limit() {
     assert!(!rig.store().has_write_capacity());
     rig.write(StorageOp::Trim { log: LogId(0), start_offset: 30 });
     rig.persist(false);
-    assert_eq!(rig.notes.try_recv(), Ok(StoreEvent::HasCapacity));
+    assert_eq!(rig.notes.try_recv(), Ok(StorageThreadEvent::HasCapacity));
     assert!(rig.store().has_write_capacity() && rig.store().bytes_over_limit() == 0);
 }

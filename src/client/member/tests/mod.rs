@@ -47,8 +47,8 @@ struct ScriptedMember {
 }
 
 impl ScriptedMember {
-    fn new(change: impl Fn(&mut MemberOptions)) -> ScriptedMember {
-        let mut options = MemberOptions::new(GROUP, &["orders".to_owned()]);
+    fn new(change: impl Fn(&mut GroupMembershipOptions)) -> ScriptedMember {
+        let mut options = GroupMembershipOptions::new(GROUP, &["orders".to_owned()]);
         change(&mut options);
         ScriptedMember { member: GroupMember::new(options), now_ms: 0, calls: Vec::new() }
     }
@@ -73,12 +73,16 @@ impl ScriptedMember {
     }
 
     fn respond(&mut self, call: &OutgoingRequest, response: Response) {
-        self.member.on_result(self.now_ms, call.id, RequestResult::Response(Box::new(response)));
+        self.member.on_result(self.now_ms, call.id, ClientRequestResult::Response(Box::new(response)));
         self.poll();
     }
 
     fn fail(&mut self, call: &OutgoingRequest) {
-        self.member.on_result(self.now_ms, call.id, RequestResult::Failed(RequestError::connection_failed("reset")));
+        self.member.on_result(
+            self.now_ms,
+            call.id,
+            ClientRequestResult::Failed(RequestError::connection_failed("reset")),
+        );
         self.poll();
     }
 
@@ -219,13 +223,13 @@ impl ScriptedMember {
         self.respond(&call, Response::DescribeGroups(m::DescribeGroupsResponse::default().with_groups(vec![group])));
     }
 
-    fn events(&mut self) -> Vec<MembershipEvent> {
+    fn events(&mut self) -> Vec<GroupMemberClientEvent> {
         self.member.take_events()
     }
 }
 
 /// A member of generation 1 that follows and owns these partitions, each committed at 10.
-fn stable_follower(assigned: &[i32], change: impl Fn(&mut MemberOptions)) -> ScriptedMember {
+fn stable_follower(assigned: &[i32], change: impl Fn(&mut GroupMembershipOptions)) -> ScriptedMember {
     let mut script = ScriptedMember::new(change);
     script.respond_find_coordinator(2);
     let protocol = script.member.options.assignors[0].name();
@@ -236,8 +240,8 @@ fn stable_follower(assigned: &[i32], change: impl Fn(&mut MemberOptions)) -> Scr
     script
 }
 
-fn cooperative(options: &mut MemberOptions) {
-    options.assignors = vec![PartitionAssignor::CooperativeSticky];
+fn cooperative(options: &mut GroupMembershipOptions) {
+    options.assignors = vec![ClientSideAssignor::CooperativeSticky];
 }
 
 #[test]
@@ -256,7 +260,7 @@ fn a_member_gets_an_id_joins_syncs_and_fetches_its_offsets() {
     let placed = [0, 1].map(|number| (part(number), Some(position_at(7)))).into_iter().collect();
     assert_eq!(
         script.events(),
-        [MembershipEvent::Joined { generation: 1, partitions: 2 }, MembershipEvent::Assigned(placed)]
+        [GroupMemberClientEvent::Joined { generation: 1, partitions: 2 }, GroupMemberClientEvent::Assigned(placed)]
     );
     assert_eq!(script.member.owned_partitions(), &parts(&[0, 1]));
 }
@@ -327,7 +331,7 @@ fn an_eager_rebalance_commits_and_revokes_everything_before_rejoining() {
     let mut script = stable_follower(&[0, 1], |_| {});
     script.member.mark_processed(&part(0), position_at(25));
     script.respond_heartbeat(ErrorCode::RebalanceInProgress);
-    assert_eq!(script.events(), [MembershipEvent::Revoked(parts(&[0, 1]))]);
+    assert_eq!(script.events(), [GroupMemberClientEvent::Revoked(parts(&[0, 1]))]);
     assert!(!script.has_request(|request| matches!(request, Request::JoinGroup(_))), "the commit comes first");
     assert_eq!(script.respond_commit(ErrorCode::None), (BTreeMap::from([(0, 25)]), 1));
     script.respond_join(2, "range", &[], false);
@@ -346,11 +350,11 @@ fn a_cooperative_rebalance_keeps_partitions_and_rejoins_after_a_revocation() {
     script.member.mark_processed(&part(2), position_at(31));
     script.respond_sync(&[0, 1]);
     let events = script.events();
-    assert_eq!(events[1..], [MembershipEvent::Revoked(parts(&[2]))]);
+    assert_eq!(events[1..], [GroupMemberClientEvent::Revoked(parts(&[2]))]);
     assert_eq!(script.respond_commit(ErrorCode::None), (BTreeMap::from([(2, 31)]), 2), "in the new generation");
     script.respond_join(3, "cooperative-sticky", &[], false);
     script.respond_sync(&[0, 1]);
-    assert_eq!(script.events(), [MembershipEvent::Joined { generation: 3, partitions: 2 }]);
+    assert_eq!(script.events(), [GroupMemberClientEvent::Joined { generation: 3, partitions: 2 }]);
     assert!(!script.has_request(|request| matches!(request, Request::OffsetFetch(_))), "it knows where it is");
 }
 
@@ -454,7 +458,7 @@ fn a_member_that_was_forgotten_loses_everything_and_joins_under_a_new_id() {
     let mut script = stable_follower(&[0, 1], |_| {});
     script.member.mark_processed(&part(0), position_at(40));
     script.respond_heartbeat(ErrorCode::UnknownMemberId);
-    assert_eq!(script.events(), [MembershipEvent::Lost(parts(&[0, 1]))]);
+    assert_eq!(script.events(), [GroupMemberClientEvent::Lost(parts(&[0, 1]))]);
     script.wait(RETRY_BACKOFF_MS);
     assert!(
         !script.has_request(|request| matches!(request, Request::OffsetCommit(_))),
@@ -470,7 +474,7 @@ fn a_member_of_an_old_generation_joins_under_its_old_id() {
     script.member.mark_processed(&part(0), position_at(40));
     script.member.request_commit();
     script.respond_commit(ErrorCode::IllegalGeneration);
-    assert_eq!(script.events(), [MembershipEvent::Lost(parts(&[0]))]);
+    assert_eq!(script.events(), [GroupMemberClientEvent::Lost(parts(&[0]))]);
     script.wait(RETRY_BACKOFF_MS);
     let (_, join) = script.join_call();
     assert_eq!(join.member_id.as_str(), ID);
@@ -482,7 +486,7 @@ fn a_member_of_an_old_generation_joins_under_its_old_id() {
 fn a_replaced_static_member_fails() {
     let mut script = stable_follower(&[0], |options| options.instance_id = Some("till-1".to_owned()));
     script.respond_heartbeat(ErrorCode::FencedInstanceId);
-    assert_eq!(script.events(), [MembershipEvent::Lost(parts(&[0]))]);
+    assert_eq!(script.events(), [GroupMemberClientEvent::Lost(parts(&[0]))]);
     assert!(script.member.has_left());
     assert_eq!(script.member.failure().expect("a failure").message, "billing: FENCED_INSTANCE_ID");
     script.wait(10_000);
@@ -501,7 +505,7 @@ fn a_leaving_member_commits_and_then_sends_leave_group() {
     assert!(!script.member.has_left());
     script.respond(&call, Response::LeaveGroup(m::LeaveGroupResponse::default()));
     assert!(script.member.has_left());
-    assert_eq!((script.events(), script.member.failure()), (vec![MembershipEvent::Revoked(parts(&[0]))], None));
+    assert_eq!((script.events(), script.member.failure()), (vec![GroupMemberClientEvent::Revoked(parts(&[0]))], None));
 }
 
 #[test]

@@ -8,7 +8,7 @@ use uuid::Uuid;
 const ORDERS: Uuid = Uuid::from_u128(77);
 
 impl ScriptedMember {
-    fn reconciling(change: impl Fn(&mut MemberOptions)) -> ScriptedMember {
+    fn reconciling(change: impl Fn(&mut GroupMembershipOptions)) -> ScriptedMember {
         ScriptedMember::new(|options| {
             options.protocol = GroupProtocolChoice::Consumer { member_id: ID.to_owned() };
             change(options);
@@ -65,7 +65,7 @@ fn owned(heartbeat: &m::ConsumerGroupHeartbeatRequest) -> Option<Vec<i32>> {
 }
 
 /// A member in epoch 1 that owns these partitions, each committed at 10.
-fn stable_member(assigned: &[i32], change: impl Fn(&mut MemberOptions)) -> ScriptedMember {
+fn stable_member(assigned: &[i32], change: impl Fn(&mut GroupMembershipOptions)) -> ScriptedMember {
     let mut script = ScriptedMember::reconciling(change);
     script.respond_find_coordinator(2);
     script.respond_assignment(1, Some(assigned));
@@ -100,7 +100,7 @@ fn a_member_joins_in_epoch_zero_and_acknowledges_its_assignment() {
     let placed = [0, 1].map(|number| (part(number), Some(position_at(7)))).into_iter().collect();
     assert_eq!(
         script.events(),
-        [MembershipEvent::Joined { generation: 3, partitions: 2 }, MembershipEvent::Assigned(placed)]
+        [GroupMemberClientEvent::Joined { generation: 3, partitions: 2 }, GroupMemberClientEvent::Assigned(placed)]
     );
     script.wait(500 - 2 * RETRY_BACKOFF_MS);
     assert!(!script.has_heartbeat(), "the coordinator's interval applies: 500 ms after its response");
@@ -115,7 +115,7 @@ fn revoked_partitions_are_committed_and_released_before_the_acknowledgement() {
     script.member.mark_processed(&part(1), position_at(25));
     script.wait(500);
     script.respond_assignment(1, Some(&[0]));
-    assert_eq!(script.events(), [MembershipEvent::Revoked(parts(&[1]))]);
+    assert_eq!(script.events(), [GroupMemberClientEvent::Revoked(parts(&[1]))]);
     assert!(!script.has_heartbeat(), "the commit comes first");
     assert_eq!(script.respond_commit(ErrorCode::None), (BTreeMap::from([(1, 25)]), 1));
     let heartbeat = script.respond_assignment(2, None);
@@ -126,7 +126,7 @@ fn revoked_partitions_are_committed_and_released_before_the_acknowledgement() {
     script.respond_offsets(30);
     assert_eq!(
         script.events().last(),
-        Some(&MembershipEvent::Assigned(BTreeMap::from([(part(2), Some(position_at(30)))])))
+        Some(&GroupMemberClientEvent::Assigned(BTreeMap::from([(part(2), Some(position_at(30)))])))
     );
 }
 
@@ -137,7 +137,7 @@ fn a_fenced_member_loses_everything_and_joins_under_its_id() {
         script.member.mark_processed(&part(0), position_at(25));
         script.wait(500);
         script.respond_error(error);
-        assert_eq!(script.events(), [MembershipEvent::Lost(parts(&[0]))]);
+        assert_eq!(script.events(), [GroupMemberClientEvent::Lost(parts(&[0]))]);
         script.wait(RETRY_BACKOFF_MS);
         let joins = script.respond_assignment(5, Some(&[]));
         assert_eq!((joins.member_epoch, joins.member_id.as_str(), owned(&joins)), (0, ID, Some(Vec::new())));
@@ -150,7 +150,11 @@ fn a_member_of_an_unknown_group_rejoins_unless_it_was_joining() {
     let mut script = stable_member(&[0], |_| {});
     script.wait(5_000);
     script.respond_error(ErrorCode::GroupIdNotFound);
-    assert_eq!(script.events(), [MembershipEvent::Lost(parts(&[0]))], "a former coordinator may return this error");
+    assert_eq!(
+        script.events(),
+        [GroupMemberClientEvent::Lost(parts(&[0]))],
+        "a former coordinator may return this error"
+    );
     script.wait(RETRY_BACKOFF_MS);
     script.respond_assignment(1, Some(&[0]));
     assert_eq!(script.member.failure(), None);

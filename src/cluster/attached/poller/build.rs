@@ -2,10 +2,10 @@
 
 use super::super::remote_state::GroupProtocolKind;
 use super::super::requests::{self, CONSUMER_REPLICA_ID, DEBUGGING_REPLICA_ID, EARLIEST, LATEST, PartitionsByTopic};
-use super::poll_kind::PollRequestKind;
+use super::poll_kind::AttachedClusterPollKind;
 use super::{ClusterPoller, DETAILS_MAX, FULL_POLL_PARTITIONS_MAX, GROUPS_TOPIC, TRANSACTIONS_TOPIC};
 use kafkarium_client::RequestTarget;
-use kafkarium_client::metadata::MetadataCache;
+use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use std::collections::BTreeSet;
@@ -13,7 +13,10 @@ use std::sync::Arc;
 
 impl ClusterPoller {
     /// The request for a kind of poll, and its target; `None`: there is nothing to request.
-    pub(super) fn build_request(&self, poll_kind: PollRequestKind) -> Option<(RequestTarget, Request, Vec<Arc<str>>)> {
+    pub(super) fn build_request(
+        &self,
+        poll_kind: AttachedClusterPollKind,
+    ) -> Option<(RequestTarget, Request, Vec<Arc<str>>)> {
         let some = |partitions: PartitionsByTopic<'_>, replica, timestamp| {
             (!partitions.is_empty()).then(|| requests::build_list_offsets(partitions, replica, timestamp))
         };
@@ -24,43 +27,46 @@ impl ClusterPoller {
         let shows_groups = self.scope.groups.is_some();
         let alone = |to: RequestTarget, request: Request| Some((to, request, Vec::new()));
         match poll_kind {
-            PollRequestKind::Metadata => alone(self.any_broker(), MetadataCache::build_request(None, false)),
-            PollRequestKind::MetadataInView => {
+            AttachedClusterPollKind::Metadata => {
+                alone(self.any_broker(), ClientMetadataCache::build_request(None, false))
+            }
+            AttachedClusterPollKind::MetadataInView => {
                 let is_large = self.partition_count() > FULL_POLL_PARTITIONS_MAX;
                 let topics = self.topics_in_view();
                 let is_due = is_large && !topics.is_empty();
-                is_due.then(|| (self.any_broker(), MetadataCache::build_request(Some(&topics), false), Vec::new()))
+                is_due
+                    .then(|| (self.any_broker(), ClientMetadataCache::build_request(Some(&topics), false), Vec::new()))
             }
-            PollRequestKind::Probe(broker) => {
-                alone(RequestTarget::Broker(broker), MetadataCache::build_request(Some(&[]), false))
+            AttachedClusterPollKind::Probe(broker) => {
+                alone(RequestTarget::Broker(broker), ClientMetadataCache::build_request(Some(&[]), false))
             }
-            PollRequestKind::HighWatermarks(broker) => {
+            AttachedClusterPollKind::HighWatermarks(broker) => {
                 alone(RequestTarget::Broker(broker), some(self.led_partitions(broker), CONSUMER_REPLICA_ID, LATEST)?)
             }
-            PollRequestKind::EndOffsets(broker) => alone(
+            AttachedClusterPollKind::EndOffsets(broker) => alone(
                 RequestTarget::Broker(broker),
                 some(self.hosted_partitions(broker), DEBUGGING_REPLICA_ID, LATEST)?,
             ),
-            PollRequestKind::StartOffsets(broker) => alone(
+            AttachedClusterPollKind::StartOffsets(broker) => alone(
                 RequestTarget::Broker(broker),
                 some(self.hosted_partitions(broker), DEBUGGING_REPLICA_ID, EARLIEST)?,
             ),
-            PollRequestKind::Quorum => {
+            AttachedClusterPollKind::Quorum => {
                 alone(self.failover_target(self.remote.quorum_failure_count()), requests::build_describe_quorum())
             }
-            PollRequestKind::Groups(broker) => {
+            AttachedClusterPollKind::Groups(broker) => {
                 let has_some = self.remote.groups.get(&broker).is_some_and(|groups| !groups.is_empty());
                 let is_due = shows_groups && (has_some || self.may_lead(broker, GROUPS_TOPIC));
                 is_due.then(|| (RequestTarget::Broker(broker), requests::build_list_groups(), Vec::new()))
             }
-            PollRequestKind::ClassicGroups(broker) => {
+            AttachedClusterPollKind::ClassicGroups(broker) => {
                 describe(broker, GroupProtocolKind::Classic, requests::build_describe_groups)
             }
-            PollRequestKind::ConsumerGroups(broker) => {
+            AttachedClusterPollKind::ConsumerGroups(broker) => {
                 describe(broker, GroupProtocolKind::Consumer, requests::build_consumer_group_describe)
             }
-            PollRequestKind::CommittedOffsets(broker) => self.build_offset_fetch(broker),
-            PollRequestKind::TopicConfigs => {
+            AttachedClusterPollKind::CommittedOffsets(broker) => self.build_offset_fetch(broker),
+            AttachedClusterPollKind::TopicConfigs => {
                 // One of them is `min.insync.replicas`, which decides whether a partition accepts writes.
                 let known = self.scope.topics.iter().filter(|name| self.remote.image.topic_ids.contains_key(*name));
                 let mut topics: Vec<String> = known.cloned().chain(self.topics_in_view()).collect();
@@ -70,36 +76,36 @@ impl ClusterPoller {
                 (!topics.is_empty())
                     .then(|| (self.any_broker(), requests::build_describe_topic_configs(&topics), Vec::new()))
             }
-            PollRequestKind::BrokerConfigs => {
+            AttachedClusterPollKind::BrokerConfigs => {
                 let broker = *self.responding.keys().next()?;
                 alone(RequestTarget::Broker(broker), requests::build_describe_broker_configs(broker))
             }
-            PollRequestKind::LogDirs(broker) => {
+            AttachedClusterPollKind::LogDirs(broker) => {
                 let all = self.partition_count() <= FULL_POLL_PARTITIONS_MAX;
                 let partitions = (!all).then(|| self.hosted_partitions(broker));
                 alone(RequestTarget::Broker(broker), requests::build_describe_log_dirs(partitions))
             }
-            PollRequestKind::Reassignments => alone(self.any_broker(), requests::build_list_reassignments()),
+            AttachedClusterPollKind::Reassignments => alone(self.any_broker(), requests::build_list_reassignments()),
             poll_kind => self.build_detail_request(poll_kind),
         }
     }
 
     /// [`ClusterPoller::build_request`] for what only one screen shows.
-    fn build_detail_request(&self, kind: PollRequestKind) -> Option<(RequestTarget, Request, Vec<Arc<str>>)> {
+    fn build_detail_request(&self, kind: AttachedClusterPollKind) -> Option<(RequestTarget, Request, Vec<Arc<str>>)> {
         match kind {
-            PollRequestKind::Transactions(broker) => {
+            AttachedClusterPollKind::Transactions(broker) => {
                 let has_some = self.remote.transactions.get(&broker).is_some_and(|known| !known.is_empty());
                 let is_due = self.scope.transactions && (has_some || self.may_lead(broker, TRANSACTIONS_TOPIC));
                 is_due.then(|| (RequestTarget::Broker(broker), requests::build_list_transactions(), Vec::new()))
             }
-            PollRequestKind::TransactionDetails(broker) => {
+            AttachedClusterPollKind::TransactionDetails(broker) => {
                 let known = self.remote.transactions.get(&broker).filter(|_| self.scope.transactions);
                 let open = known.into_iter().flatten().filter(|(_, one)| one.is_open()).map(|(id, _)| Arc::clone(id));
                 let open: Vec<Arc<str>> = open.take(DETAILS_MAX).collect();
                 let request = (!open.is_empty()).then(|| requests::build_describe_transactions(&open))?;
                 Some((RequestTarget::Broker(broker), request, Vec::new()))
             }
-            PollRequestKind::Producers => {
+            AttachedClusterPollKind::Producers => {
                 let id = self.scope.detail?;
                 let topic = self.remote.image.topics.get(&id.topic)?;
                 let leader = topic.partitions.get(&id.partition)?.leader?;
@@ -112,7 +118,7 @@ impl ClusterPoller {
                     )
                 })
             }
-            PollRequestKind::EligibleLeaders => {
+            AttachedClusterPollKind::EligibleLeaders => {
                 let topics = self.under_replicated_topics();
                 (!topics.is_empty())
                     .then(|| (self.any_broker(), requests::build_describe_topic_partitions(&topics), Vec::new()))

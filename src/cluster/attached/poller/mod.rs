@@ -8,11 +8,12 @@
 mod build;
 mod poll_kind;
 
-use super::budget::RequestRateLimiter;
+use super::budget::PollerRateLimiter;
 use super::remote_state::{GroupProtocolKind, PolledClusterState};
 use super::requests::{CONSUMER_REPLICA_ID, DEBUGGING_REPLICA_ID, EARLIEST, LATEST, PartitionsByTopic};
 use kafkarium_client::{
-    Client, OutgoingRequest, PollOutput, RequestError, RequestErrorKind, RequestResult, RequestTarget,
+    Client, ClientRequestResult, ClientStateMachineOutput, OutgoingRequest, RequestError, RequestErrorKind,
+    RequestTarget,
 };
 use kafkarium_command::ClusterPredicate;
 use kafkarium_engine::controller::record::PartitionState;
@@ -21,7 +22,7 @@ use kafkarium_net::wall_ms;
 use kafkarium_observer::view::ClusterDataKind;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
-use poll_kind::PollRequestKind;
+use poll_kind::AttachedClusterPollKind;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -66,7 +67,7 @@ pub(super) struct AwaitedPredicate {
 
 /// The data in view.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct PollScope {
+pub(super) struct AttachedClusterPollScope {
     /// Partitions whose offsets are shown.
     pub(super) partitions: Vec<PartitionId>,
     /// The partition in the detail view.
@@ -99,7 +100,7 @@ pub(super) struct UnresponsiveBroker {
 /// A poll request that waits for its response.
 struct InFlightPoll {
     at_ms: u64,
-    kind: PollRequestKind,
+    kind: AttachedClusterPollKind,
     to: RequestTarget,
     groups: Vec<Arc<str>>,
     is_full: bool,
@@ -110,10 +111,10 @@ struct InFlightPoll {
 /// Polls an attached cluster for the data in view, within a request budget.
 pub(super) struct ClusterPoller {
     pub(super) remote: PolledClusterState,
-    scope: PollScope,
-    budget: RequestRateLimiter,
+    scope: AttachedClusterPollScope,
+    budget: PollerRateLimiter,
     /// When each was asked last.
-    last_sent_ms: BTreeMap<PollRequestKind, u64>,
+    last_sent_ms: BTreeMap<AttachedClusterPollKind, u64>,
     in_flight: BTreeMap<u64, InFlightPoll>,
     last_request_id: u64,
     /// Requests that this cluster does not support.
@@ -143,8 +144,8 @@ impl ClusterPoller {
     pub(super) fn new(per_second: u32) -> ClusterPoller {
         ClusterPoller {
             remote: PolledClusterState::default(),
-            scope: PollScope::default(),
-            budget: RequestRateLimiter::new(per_second),
+            scope: AttachedClusterPollScope::default(),
+            budget: PollerRateLimiter::new(per_second),
             last_sent_ms: BTreeMap::new(),
             in_flight: BTreeMap::new(),
             last_request_id: 0,
@@ -163,49 +164,53 @@ impl ClusterPoller {
     }
 
     /// Sets the data in view. What was not in view before is requested at once.
-    pub(super) fn set_scope(&mut self, scope: PollScope) {
+    pub(super) fn set_scope(&mut self, scope: AttachedClusterPollScope) {
         if self.scope == scope {
             return;
         }
         let (before, now) = (&self.scope, &scope);
-        let mut fresh: Vec<fn(&PollRequestKind) -> bool> = Vec::new();
+        let mut fresh: Vec<fn(&AttachedClusterPollKind) -> bool> = Vec::new();
         let has_new =
             |now: &[Arc<str>], before: &[Arc<str>]| now.iter().any(|name| before.binary_search(name).is_err());
         if has_new(now.groups.as_deref().unwrap_or(&[]), before.groups.as_deref().unwrap_or(&[])) {
             fresh.push(|kind| {
                 matches!(
                     kind,
-                    PollRequestKind::ClassicGroups(_)
-                        | PollRequestKind::ConsumerGroups(_)
-                        | PollRequestKind::CommittedOffsets(_)
+                    AttachedClusterPollKind::ClassicGroups(_)
+                        | AttachedClusterPollKind::ConsumerGroups(_)
+                        | AttachedClusterPollKind::CommittedOffsets(_)
                 )
             });
         }
         if now.groups.is_some() && before.groups.is_none() {
-            fresh.push(|kind| matches!(kind, PollRequestKind::Groups(_)));
+            fresh.push(|kind| matches!(kind, AttachedClusterPollKind::Groups(_)));
         }
         if now.transactions && !before.transactions {
-            fresh
-                .push(|kind| matches!(kind, PollRequestKind::Transactions(_) | PollRequestKind::TransactionDetails(_)));
+            fresh.push(|kind| {
+                matches!(
+                    kind,
+                    AttachedClusterPollKind::Transactions(_) | AttachedClusterPollKind::TransactionDetails(_)
+                )
+            });
         }
         let is_new_topic =
             |id: &PartitionId| before.partitions.binary_search_by_key(&id.topic, |known| known.topic).is_err();
         if now.topics != before.topics || now.partitions.iter().any(is_new_topic) {
-            fresh.push(|kind| matches!(kind, PollRequestKind::TopicConfigs));
+            fresh.push(|kind| matches!(kind, AttachedClusterPollKind::TopicConfigs));
         }
         if now.detail != before.detail {
-            fresh.push(|kind| matches!(kind, PollRequestKind::Producers));
+            fresh.push(|kind| matches!(kind, AttachedClusterPollKind::Producers));
         }
         if now.quorum && !before.quorum {
-            fresh.push(|kind| matches!(kind, PollRequestKind::Quorum));
+            fresh.push(|kind| matches!(kind, AttachedClusterPollKind::Quorum));
         }
         if now.partitions.iter().any(|id| before.partitions.binary_search(id).is_err()) {
             fresh.push(|kind| {
                 matches!(
                     kind,
-                    PollRequestKind::HighWatermarks(_)
-                        | PollRequestKind::EndOffsets(_)
-                        | PollRequestKind::StartOffsets(_)
+                    AttachedClusterPollKind::HighWatermarks(_)
+                        | AttachedClusterPollKind::EndOffsets(_)
+                        | AttachedClusterPollKind::StartOffsets(_)
                 )
             });
         }
@@ -215,12 +220,13 @@ impl ClusterPoller {
         let known = before.predicates.iter().map(|watched| watched.id).max();
         let predicates: Vec<&AwaitedPredicate> =
             now.predicates.iter().filter(|watched| Some(watched.id) > known).collect();
-        let is_fresh = |kind: &PollRequestKind| {
+        let is_fresh = |kind: &AttachedClusterPollKind| {
             fresh.iter().any(|is_fresh| is_fresh(kind))
-                || matches!(kind, PollRequestKind::HighWatermarks(broker) if leaders.contains(broker))
+                || matches!(kind, AttachedClusterPollKind::HighWatermarks(broker) if leaders.contains(broker))
                 || predicates.iter().any(|watched| self.affects_predicate(*kind, &watched.predicate))
         };
-        let fresh: Vec<PollRequestKind> = self.last_sent_ms.keys().filter(|kind| is_fresh(kind)).copied().collect();
+        let fresh: Vec<AttachedClusterPollKind> =
+            self.last_sent_ms.keys().filter(|kind| is_fresh(kind)).copied().collect();
         fresh.iter().for_each(|kind| _ = self.last_sent_ms.remove(kind));
         // Requests in flight were sent before the data came into view.
         self.in_flight.values_mut().for_each(|pending| pending.is_first |= fresh.contains(&pending.kind));
@@ -228,7 +234,7 @@ impl ClusterPoller {
     }
 
     /// Whether the response to a poll affects a predicate. Only the brokers that the predicate concerns are polled.
-    fn affects_predicate(&self, kind: PollRequestKind, predicate: &ClusterPredicate) -> bool {
+    fn affects_predicate(&self, kind: AttachedClusterPollKind, predicate: &ClusterPredicate) -> bool {
         let hosts = |broker: BrokerId| {
             let named = predicate
                 .partition()
@@ -242,29 +248,29 @@ impl ClusterPoller {
         kind.affects_predicate(predicate)
             && match kind {
                 // With very many partitions, those in view are enough.
-                PollRequestKind::Metadata => {
+                AttachedClusterPollKind::Metadata => {
                     predicate.partition().is_none() || self.partition_count() <= FULL_POLL_PARTITIONS_MAX
                 }
                 // With very many brokers, the metadata shows which are alive.
-                PollRequestKind::Probe(_) => self.remote.nodes.len() <= INITIAL_POLL_BROKERS_MAX,
-                PollRequestKind::HighWatermarks(broker)
-                | PollRequestKind::EndOffsets(broker)
-                | PollRequestKind::StartOffsets(broker) => hosts(broker),
-                PollRequestKind::Groups(broker)
-                | PollRequestKind::ClassicGroups(broker)
-                | PollRequestKind::ConsumerGroups(broker)
-                | PollRequestKind::CommittedOffsets(broker) => coordinates(broker),
+                AttachedClusterPollKind::Probe(_) => self.remote.nodes.len() <= INITIAL_POLL_BROKERS_MAX,
+                AttachedClusterPollKind::HighWatermarks(broker)
+                | AttachedClusterPollKind::EndOffsets(broker)
+                | AttachedClusterPollKind::StartOffsets(broker) => hosts(broker),
+                AttachedClusterPollKind::Groups(broker)
+                | AttachedClusterPollKind::ClassicGroups(broker)
+                | AttachedClusterPollKind::ConsumerGroups(broker)
+                | AttachedClusterPollKind::CommittedOffsets(broker) => coordinates(broker),
                 _ => true,
             }
     }
 
     /// Whether a caller waits for a predicate that depends on this poll.
-    fn is_watched(&self, kind: PollRequestKind) -> bool {
+    fn is_watched(&self, kind: AttachedClusterPollKind) -> bool {
         self.scope.predicates.iter().any(|watched| self.affects_predicate(kind, &watched.predicate))
     }
 
     /// Whether a command may wait for the response to this poll.
-    fn is_awaited(&self, kind: PollRequestKind) -> bool {
+    fn is_awaited(&self, kind: AttachedClusterPollKind) -> bool {
         kind.is_awaited() || self.is_watched(kind)
     }
 
@@ -280,8 +286,8 @@ impl ClusterPoller {
     }
 
     /// Whether every request for `scope` was answered once, except by silent brokers and for rarely requested data, such as sizes.
-    pub(super) fn has_polled_scope(&self, scope: &PollScope) -> bool {
-        let is_pending = |kind: PollRequestKind| {
+    pub(super) fn has_polled_scope(&self, scope: &AttachedClusterPollScope) -> bool {
+        let is_pending = |kind: AttachedClusterPollKind| {
             !self.last_sent_ms.contains_key(&kind)
                 && !self.unsupported.contains(kind.name())
                 && self.is_awaited(kind)
@@ -303,7 +309,7 @@ impl ClusterPoller {
     /// Whether every broker that may coordinate groups has listed them since they are in view.
     pub(super) fn knows_groups(&self) -> bool {
         let is_known = |broker: &BrokerId| {
-            let kind = PollRequestKind::Groups(*broker);
+            let kind = AttachedClusterPollKind::Groups(*broker);
             let is_in_flight = || self.in_flight.values().any(|pending| pending.kind == kind);
             !self.may_lead(*broker, GROUPS_TOPIC) || self.last_sent_ms.contains_key(&kind) && !is_in_flight()
         };
@@ -338,9 +344,9 @@ impl ClusterPoller {
     }
 
     /// How often a kind of request is sent, in milliseconds, if data in view is requested every `view_ms`.
-    fn period_ms(&self, kind: PollRequestKind, view_ms: u64) -> u64 {
+    fn period_ms(&self, kind: AttachedClusterPollKind, view_ms: u64) -> u64 {
         let period_ms = self.base_period_ms(kind, view_ms);
-        let is_infrequent = period_ms > view_ms && kind != PollRequestKind::Metadata;
+        let is_infrequent = period_ms > view_ms && kind != AttachedClusterPollKind::Metadata;
         if is_infrequent && self.is_watched(kind) {
             self.per_broker_period_ms(view_ms).min(period_ms)
         } else {
@@ -349,84 +355,90 @@ impl ClusterPoller {
     }
 
     /// The same while no caller waits for the response.
-    fn base_period_ms(&self, kind: PollRequestKind, view_ms: u64) -> u64 {
+    fn base_period_ms(&self, kind: AttachedClusterPollKind, view_ms: u64) -> u64 {
         match kind {
             // Metadata of very many partitions costs the cluster something.
-            PollRequestKind::Metadata => view_ms * (self.partition_count() / FULL_POLL_PARTITIONS_MAX + 1),
-            PollRequestKind::Probe(broker) if self.suspect.contains(&broker) => SUSPECT_PROBE_MS,
-            PollRequestKind::Probe(_) => SILENT_PROBE_MS,
-            PollRequestKind::MetadataInView => view_ms,
+            AttachedClusterPollKind::Metadata => view_ms * (self.partition_count() / FULL_POLL_PARTITIONS_MAX + 1),
+            AttachedClusterPollKind::Probe(broker) if self.suspect.contains(&broker) => SUSPECT_PROBE_MS,
+            AttachedClusterPollKind::Probe(_) => SILENT_PROBE_MS,
+            AttachedClusterPollKind::MetadataInView => view_ms,
             // Offsets of very many partitions cost it something too.
-            PollRequestKind::HighWatermarks(_) => {
+            AttachedClusterPollKind::HighWatermarks(_) => {
                 let count = self.scope.partitions.len().max(self.scope.ends.len());
                 view_ms * (count as u64 / FULL_POLL_PARTITIONS_MAX + 1)
             }
-            PollRequestKind::EndOffsets(_) => {
+            AttachedClusterPollKind::EndOffsets(_) => {
                 view_ms * (self.scope.partitions.len() as u64 / FULL_POLL_PARTITIONS_MAX + 1)
             }
-            PollRequestKind::CommittedOffsets(broker)
+            AttachedClusterPollKind::CommittedOffsets(broker)
                 if self.one_group_at_a_time && self.first_group_without_offsets(broker).is_some() =>
             {
                 NEXT_GROUP_MS
             }
-            PollRequestKind::Quorum if self.scope.quorum => view_ms,
-            PollRequestKind::ClassicGroups(_)
-            | PollRequestKind::ConsumerGroups(_)
-            | PollRequestKind::CommittedOffsets(_) => 2_000,
-            PollRequestKind::TransactionDetails(_) | PollRequestKind::Producers => 2_000,
+            AttachedClusterPollKind::Quorum if self.scope.quorum => view_ms,
+            AttachedClusterPollKind::ClassicGroups(_)
+            | AttachedClusterPollKind::ConsumerGroups(_)
+            | AttachedClusterPollKind::CommittedOffsets(_) => 2_000,
+            AttachedClusterPollKind::TransactionDetails(_) | AttachedClusterPollKind::Producers => 2_000,
             // The user follows the progress of a move.
-            PollRequestKind::Reassignments if self.is_reassigning() => REASSIGNMENT_POLL_MS,
-            PollRequestKind::LogDirs(_) if self.is_reassigning() => self.per_broker_period_ms(REASSIGNMENT_POLL_MS),
-            PollRequestKind::Groups(_) | PollRequestKind::Transactions(_) => self.per_broker_period_ms(5_000),
-            PollRequestKind::Quorum | PollRequestKind::EligibleLeaders | PollRequestKind::Reassignments => 5_000,
-            PollRequestKind::LogDirs(_) => self.per_broker_period_ms(15_000),
-            PollRequestKind::StartOffsets(_) | PollRequestKind::TopicConfigs => 30_000,
-            PollRequestKind::BrokerConfigs => 60_000,
+            AttachedClusterPollKind::Reassignments if self.is_reassigning() => REASSIGNMENT_POLL_MS,
+            AttachedClusterPollKind::LogDirs(_) if self.is_reassigning() => {
+                self.per_broker_period_ms(REASSIGNMENT_POLL_MS)
+            }
+            AttachedClusterPollKind::Groups(_) | AttachedClusterPollKind::Transactions(_) => {
+                self.per_broker_period_ms(5_000)
+            }
+            AttachedClusterPollKind::Quorum
+            | AttachedClusterPollKind::EligibleLeaders
+            | AttachedClusterPollKind::Reassignments => 5_000,
+            AttachedClusterPollKind::LogDirs(_) => self.per_broker_period_ms(15_000),
+            AttachedClusterPollKind::StartOffsets(_) | AttachedClusterPollKind::TopicConfigs => 30_000,
+            AttachedClusterPollKind::BrokerConfigs => 60_000,
         }
     }
 
     /// Every kind of request with its due time, the longest overdue first.
-    fn due_times(&self, now_ms: u64) -> Vec<(u64, PollRequestKind)> {
+    fn due_times(&self, now_ms: u64) -> Vec<(u64, AttachedClusterPollKind)> {
         let mut kinds = vec![
-            PollRequestKind::Metadata,
-            PollRequestKind::MetadataInView,
-            PollRequestKind::Quorum,
-            PollRequestKind::TopicConfigs,
-            PollRequestKind::BrokerConfigs,
-            PollRequestKind::Producers,
-            PollRequestKind::EligibleLeaders,
-            PollRequestKind::Reassignments,
+            AttachedClusterPollKind::Metadata,
+            AttachedClusterPollKind::MetadataInView,
+            AttachedClusterPollKind::Quorum,
+            AttachedClusterPollKind::TopicConfigs,
+            AttachedClusterPollKind::BrokerConfigs,
+            AttachedClusterPollKind::Producers,
+            AttachedClusterPollKind::EligibleLeaders,
+            AttachedClusterPollKind::Reassignments,
         ];
         let (view_ms, quiet_ms) = (self.view_period_ms(now_ms), self.per_broker_period_ms(IDLE_PROBE_MS));
         for broker in self.remote.nodes.keys().copied() {
             if self.unresponsive.contains_key(&broker) || self.suspect.contains(&broker) {
-                kinds.push(PollRequestKind::Probe(broker));
+                kinds.push(AttachedClusterPollKind::Probe(broker));
                 continue;
             }
             // A broker that gets no other request is probed.
             let is_quiet =
                 self.responding.get(&broker).is_none_or(|last_response_ms| last_response_ms + quiet_ms < now_ms);
-            if is_quiet || self.is_watched(PollRequestKind::Probe(broker)) {
-                kinds.push(PollRequestKind::Probe(broker));
+            if is_quiet || self.is_watched(AttachedClusterPollKind::Probe(broker)) {
+                kinds.push(AttachedClusterPollKind::Probe(broker));
             }
             kinds.extend([
-                PollRequestKind::HighWatermarks(broker),
-                PollRequestKind::EndOffsets(broker),
-                PollRequestKind::StartOffsets(broker),
-                PollRequestKind::LogDirs(broker),
-                PollRequestKind::Groups(broker),
-                PollRequestKind::ClassicGroups(broker),
-                PollRequestKind::ConsumerGroups(broker),
-                PollRequestKind::CommittedOffsets(broker),
-                PollRequestKind::Transactions(broker),
-                PollRequestKind::TransactionDetails(broker),
+                AttachedClusterPollKind::HighWatermarks(broker),
+                AttachedClusterPollKind::EndOffsets(broker),
+                AttachedClusterPollKind::StartOffsets(broker),
+                AttachedClusterPollKind::LogDirs(broker),
+                AttachedClusterPollKind::Groups(broker),
+                AttachedClusterPollKind::ClassicGroups(broker),
+                AttachedClusterPollKind::ConsumerGroups(broker),
+                AttachedClusterPollKind::CommittedOffsets(broker),
+                AttachedClusterPollKind::Transactions(broker),
+                AttachedClusterPollKind::TransactionDetails(broker),
             ]);
         }
-        let is_free = |kind: &PollRequestKind| !self.in_flight.values().any(|pending| pending.kind == *kind);
-        let due = |kind: PollRequestKind| {
+        let is_free = |kind: &AttachedClusterPollKind| !self.in_flight.values().any(|pending| pending.kind == *kind);
+        let due = |kind: AttachedClusterPollKind| {
             (self.last_sent_ms.get(&kind).map_or(0, |at_ms| at_ms + self.period_ms(kind, view_ms)), kind)
         };
-        let mut due_polls: Vec<(u64, PollRequestKind)> = kinds.into_iter().filter(is_free).map(due).collect();
+        let mut due_polls: Vec<(u64, AttachedClusterPollKind)> = kinds.into_iter().filter(is_free).map(due).collect();
         due_polls.sort();
         due_polls
     }
@@ -519,61 +531,67 @@ impl ClusterPoller {
     /// Handles a response.
     fn on_response(&mut self, now_ms: u64, pending: &InFlightPoll, response: &Response) {
         match (pending.kind, response) {
-            (PollRequestKind::Metadata | PollRequestKind::MetadataInView, Response::Metadata(response)) => {
+            (
+                AttachedClusterPollKind::Metadata | AttachedClusterPollKind::MetadataInView,
+                Response::Metadata(response),
+            ) => {
                 self.bootstrap_error = None;
                 let before = Arc::clone(&self.remote.image);
                 self.remote.on_metadata(now_ms, response, pending.is_full);
                 if !Arc::ptr_eq(&before, &self.remote.image) {
                     // Only the list of moves shows whether a replica is missing or being added.
-                    self.last_sent_ms.remove(&PollRequestKind::Reassignments);
+                    self.last_sent_ms.remove(&AttachedClusterPollKind::Reassignments);
                 }
                 let address =
                     |(id, node): (&BrokerId, &super::remote_state::PolledBroker)| (*id, node.host.clone(), node.port);
                 self.addresses = self.remote.nodes.iter().map(address).collect();
             }
-            (PollRequestKind::HighWatermarks(broker), Response::ListOffsets(response)) => {
+            (AttachedClusterPollKind::HighWatermarks(broker), Response::ListOffsets(response)) => {
                 self.remote.on_list_offsets(now_ms, broker, (CONSUMER_REPLICA_ID, LATEST), response);
             }
-            (PollRequestKind::EndOffsets(broker), Response::ListOffsets(response)) => {
+            (AttachedClusterPollKind::EndOffsets(broker), Response::ListOffsets(response)) => {
                 self.remote.on_list_offsets(now_ms, broker, (DEBUGGING_REPLICA_ID, LATEST), response);
             }
-            (PollRequestKind::StartOffsets(broker), Response::ListOffsets(response)) => {
+            (AttachedClusterPollKind::StartOffsets(broker), Response::ListOffsets(response)) => {
                 self.remote.on_list_offsets(now_ms, broker, (DEBUGGING_REPLICA_ID, EARLIEST), response);
             }
-            (PollRequestKind::Quorum, Response::DescribeQuorum(response)) => {
+            (AttachedClusterPollKind::Quorum, Response::DescribeQuorum(response)) => {
                 self.remote.on_describe_quorum(now_ms, wall_ms(), response)
             }
-            (PollRequestKind::Groups(broker), Response::ListGroups(response)) => {
+            (AttachedClusterPollKind::Groups(broker), Response::ListGroups(response)) => {
                 self.remote.on_list_groups(broker, response)
             }
-            (PollRequestKind::ClassicGroups(broker), Response::DescribeGroups(response)) => {
+            (AttachedClusterPollKind::ClassicGroups(broker), Response::DescribeGroups(response)) => {
                 self.remote.on_describe_groups(now_ms, broker, response);
             }
-            (PollRequestKind::ConsumerGroups(broker), Response::ConsumerGroupDescribe(response)) => {
+            (AttachedClusterPollKind::ConsumerGroups(broker), Response::ConsumerGroupDescribe(response)) => {
                 self.remote.on_describe_consumer_groups(now_ms, broker, response);
             }
-            (PollRequestKind::CommittedOffsets(broker), Response::OffsetFetch(response)) => {
+            (AttachedClusterPollKind::CommittedOffsets(broker), Response::OffsetFetch(response)) => {
                 self.remote.on_offset_fetch(now_ms, broker, &pending.groups, response);
             }
-            (PollRequestKind::TopicConfigs | PollRequestKind::BrokerConfigs, Response::DescribeConfigs(response)) => {
+            (
+                AttachedClusterPollKind::TopicConfigs | AttachedClusterPollKind::BrokerConfigs,
+                Response::DescribeConfigs(response),
+            ) => {
                 self.remote.on_describe_configs(response);
             }
-            (PollRequestKind::LogDirs(broker), Response::DescribeLogDirs(response)) => {
+            (AttachedClusterPollKind::LogDirs(broker), Response::DescribeLogDirs(response)) => {
                 self.remote.on_log_dirs(broker, response, pending.is_full);
             }
-            (PollRequestKind::Transactions(broker), Response::ListTransactions(response)) => {
+            (AttachedClusterPollKind::Transactions(broker), Response::ListTransactions(response)) => {
                 self.remote.on_list_transactions(broker, response);
             }
-            (PollRequestKind::TransactionDetails(broker), Response::DescribeTransactions(response)) => {
+            (AttachedClusterPollKind::TransactionDetails(broker), Response::DescribeTransactions(response)) => {
                 self.remote.on_describe_transactions(broker, response);
             }
-            (PollRequestKind::Producers, Response::DescribeProducers(response)) => {
+            (AttachedClusterPollKind::Producers, Response::DescribeProducers(response)) => {
                 self.remote.on_describe_producers(response)
             }
-            (PollRequestKind::EligibleLeaders, Response::DescribeTopicPartitions(response)) => {
+            (AttachedClusterPollKind::EligibleLeaders, Response::DescribeTopicPartitions(response)) => {
                 self.remote.on_describe_topic_partitions(response)
             }
-            (PollRequestKind::Reassignments, Response::ListPartitionReassignments(response)) => {
+            (AttachedClusterPollKind::Reassignments, Response::ListPartitionReassignments(response)) => {
                 self.remote.on_reassignments(response)
             }
             _ => {}
@@ -581,9 +599,9 @@ impl ClusterPoller {
     }
 
     /// Records that the cluster does not support a kind of request.
-    fn mark_unsupported(&mut self, kind: PollRequestKind, reason: String) {
+    fn mark_unsupported(&mut self, kind: AttachedClusterPollKind, reason: String) {
         self.unsupported.insert(kind.name());
-        self.remote.is_zookeeper |= kind == PollRequestKind::Quorum;
+        self.remote.is_zookeeper |= kind == AttachedClusterPollKind::Quorum;
         if let Some(part) = kind.data_kind() {
             self.remote.mark_unavailable(part, reason, "");
         }
@@ -598,7 +616,7 @@ impl ClusterPoller {
             // The broker has responded nevertheless.
             return self.mark_unsupported(pending.kind, error.message);
         }
-        if let PollRequestKind::CommittedOffsets(_) = pending.kind
+        if let AttachedClusterPollKind::CommittedOffsets(_) = pending.kind
             && !self.one_group_at_a_time
             && error.kind == RequestErrorKind::UnsupportedField
         {
@@ -608,7 +626,7 @@ impl ClusterPoller {
         if now_ms >= pending.at_ms + self.timeout_ms() {
             // Either the broker is gone, or the connection has become slower.
             self.slowest_ms = self.slowest_ms.saturating_mul(2).min(TIMEOUT_MS.1);
-            if pending.kind == PollRequestKind::Quorum {
+            if pending.kind == AttachedClusterPollKind::Quorum {
                 self.remote.on_quorum_failure();
             }
         }
@@ -623,7 +641,7 @@ impl ClusterPoller {
                 if self.suspect.insert(broker) {
                     return;
                 }
-                if matches!(pending.kind, PollRequestKind::Probe(_)) {
+                if matches!(pending.kind, AttachedClusterPollKind::Probe(_)) {
                     self.suspect.remove(&broker);
                     let last_response_ms = self.responding.remove(&broker);
                     self.unresponsive.insert(broker, UnresponsiveBroker { error, since_ms: now_ms, last_response_ms });
@@ -631,7 +649,9 @@ impl ClusterPoller {
                     self.last_sent_ms.retain(|kind, _| {
                         !matches!(
                             kind,
-                            PollRequestKind::Metadata | PollRequestKind::Quorum | PollRequestKind::MetadataInView
+                            AttachedClusterPollKind::Metadata
+                                | AttachedClusterPollKind::Quorum
+                                | AttachedClusterPollKind::MetadataInView
                         )
                     });
                 }
@@ -656,8 +676,11 @@ fn short_reason(reason: &str) -> String {
 }
 
 impl Client for ClusterPoller {
-    fn poll(&mut self, now_ms: u64) -> PollOutput {
-        let mut output = PollOutput { addresses: std::mem::take(&mut self.addresses), ..PollOutput::default() };
+    fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
+        let mut output = ClientStateMachineOutput {
+            addresses: std::mem::take(&mut self.addresses),
+            ..ClientStateMachineOutput::default()
+        };
         for (due_ms, kind) in self.due_times(now_ms) {
             if due_ms > now_ms {
                 output.wake_at(due_ms);
@@ -666,7 +689,7 @@ impl Client for ClusterPoller {
             if self.unsupported.contains(kind.name()) {
                 continue;
             }
-            if matches!(kind, PollRequestKind::Probe(broker) if self.awaits_response_from(broker)) {
+            if matches!(kind, AttachedClusterPollKind::Probe(broker) if self.awaits_response_from(broker)) {
                 continue;
             }
             let Some((to, request, groups)) = self.build_request(kind) else { continue };
@@ -677,7 +700,7 @@ impl Client for ClusterPoller {
             self.last_request_id += 1;
             self.request_count += 1;
             let is_first = self.last_sent_ms.insert(kind, now_ms).is_none();
-            if let PollRequestKind::CommittedOffsets(broker) = kind {
+            if let AttachedClusterPollKind::CommittedOffsets(broker) = kind {
                 let is_shown = |name: &&Arc<str>| self.scope.groups.iter().flatten().any(|shown| shown == *name);
                 let shown = groups.iter().filter(is_shown).count();
                 // The turn is of those beyond the view, where there are any.
@@ -703,10 +726,10 @@ impl Client for ClusterPoller {
         output
     }
 
-    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
+    fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult) {
         let Some(pending) = self.in_flight.remove(&call) else { return };
         match result {
-            RequestResult::Response(response) => {
+            ClientRequestResult::Response(response) => {
                 // A slow response counts less with time.
                 self.slowest_ms = now_ms.saturating_sub(pending.at_ms).max(self.slowest_ms * 15 / 16);
                 if let RequestTarget::Broker(broker) = pending.to {
@@ -723,7 +746,7 @@ impl Client for ClusterPoller {
                 }
                 self.on_response(now_ms, &pending, &response);
             }
-            RequestResult::Failed(error) => self.on_failure(now_ms, &pending, error),
+            ClientRequestResult::Failed(error) => self.on_failure(now_ms, &pending, error),
         }
     }
 }

@@ -9,7 +9,7 @@ use kafkarium_protocol::ids::BrokerId;
 
 /// A kind of request that is repeated. In the order in which the first view needs them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum PollRequestKind {
+pub(super) enum AttachedClusterPollKind {
     /// All topics.
     Metadata,
     /// The topics in view, where all are too many for each time.
@@ -34,51 +34,55 @@ pub(super) enum PollRequestKind {
     EligibleLeaders,
 }
 
-impl PollRequestKind {
+impl AttachedClusterPollKind {
     /// Its name, without the broker.
     pub(super) fn name(self) -> &'static str {
         match self {
-            PollRequestKind::Metadata => "metadata",
-            PollRequestKind::MetadataInView => "in view",
-            PollRequestKind::Probe(_) => "probe",
-            PollRequestKind::HighWatermarks(_) => "watermarks",
-            PollRequestKind::EndOffsets(_) => "ends",
-            PollRequestKind::StartOffsets(_) => "starts",
-            PollRequestKind::Quorum => "quorum",
-            PollRequestKind::Groups(_) => "groups",
-            PollRequestKind::ClassicGroups(_) => "classic groups",
-            PollRequestKind::ConsumerGroups(_) => "consumer groups",
-            PollRequestKind::CommittedOffsets(_) => "committed",
-            PollRequestKind::TopicConfigs => "topic settings",
-            PollRequestKind::BrokerConfigs => "broker settings",
-            PollRequestKind::LogDirs(_) => "log dirs",
-            PollRequestKind::Transactions(_) => "transactions",
-            PollRequestKind::TransactionDetails(_) => "transaction details",
-            PollRequestKind::Producers => "producers",
-            PollRequestKind::EligibleLeaders => "eligible",
-            PollRequestKind::Reassignments => "moves",
+            AttachedClusterPollKind::Metadata => "metadata",
+            AttachedClusterPollKind::MetadataInView => "in view",
+            AttachedClusterPollKind::Probe(_) => "probe",
+            AttachedClusterPollKind::HighWatermarks(_) => "watermarks",
+            AttachedClusterPollKind::EndOffsets(_) => "ends",
+            AttachedClusterPollKind::StartOffsets(_) => "starts",
+            AttachedClusterPollKind::Quorum => "quorum",
+            AttachedClusterPollKind::Groups(_) => "groups",
+            AttachedClusterPollKind::ClassicGroups(_) => "classic groups",
+            AttachedClusterPollKind::ConsumerGroups(_) => "consumer groups",
+            AttachedClusterPollKind::CommittedOffsets(_) => "committed",
+            AttachedClusterPollKind::TopicConfigs => "topic settings",
+            AttachedClusterPollKind::BrokerConfigs => "broker settings",
+            AttachedClusterPollKind::LogDirs(_) => "log dirs",
+            AttachedClusterPollKind::Transactions(_) => "transactions",
+            AttachedClusterPollKind::TransactionDetails(_) => "transaction details",
+            AttachedClusterPollKind::Producers => "producers",
+            AttachedClusterPollKind::EligibleLeaders => "eligible",
+            AttachedClusterPollKind::Reassignments => "moves",
         }
     }
 
     /// The part of the view that is missing without a response; `None`: older clusters do not have it, or return it in another way.
     pub(super) fn data_kind(self) -> Option<ClusterDataKind> {
         Some(match self {
-            PollRequestKind::HighWatermarks(_) | PollRequestKind::StartOffsets(_) => ClusterDataKind::Offsets,
-            PollRequestKind::EndOffsets(_) => ClusterDataKind::FollowerOffsets,
-            PollRequestKind::Quorum => ClusterDataKind::Quorum,
-            PollRequestKind::Groups(_) | PollRequestKind::ClassicGroups(_) | PollRequestKind::CommittedOffsets(_) => {
-                ClusterDataKind::Groups
+            AttachedClusterPollKind::HighWatermarks(_) | AttachedClusterPollKind::StartOffsets(_) => {
+                ClusterDataKind::Offsets
             }
-            PollRequestKind::TopicConfigs | PollRequestKind::BrokerConfigs => ClusterDataKind::Settings,
-            PollRequestKind::LogDirs(_) => ClusterDataKind::Sizes,
-            PollRequestKind::Transactions(_) | PollRequestKind::TransactionDetails(_) => ClusterDataKind::Transactions,
-            PollRequestKind::Producers => ClusterDataKind::Producers,
-            PollRequestKind::Reassignments => ClusterDataKind::Reassignments,
-            PollRequestKind::Metadata
-            | PollRequestKind::MetadataInView
-            | PollRequestKind::Probe(_)
-            | PollRequestKind::ConsumerGroups(_)
-            | PollRequestKind::EligibleLeaders => return None,
+            AttachedClusterPollKind::EndOffsets(_) => ClusterDataKind::FollowerOffsets,
+            AttachedClusterPollKind::Quorum => ClusterDataKind::Quorum,
+            AttachedClusterPollKind::Groups(_)
+            | AttachedClusterPollKind::ClassicGroups(_)
+            | AttachedClusterPollKind::CommittedOffsets(_) => ClusterDataKind::Groups,
+            AttachedClusterPollKind::TopicConfigs | AttachedClusterPollKind::BrokerConfigs => ClusterDataKind::Settings,
+            AttachedClusterPollKind::LogDirs(_) => ClusterDataKind::Sizes,
+            AttachedClusterPollKind::Transactions(_) | AttachedClusterPollKind::TransactionDetails(_) => {
+                ClusterDataKind::Transactions
+            }
+            AttachedClusterPollKind::Producers => ClusterDataKind::Producers,
+            AttachedClusterPollKind::Reassignments => ClusterDataKind::Reassignments,
+            AttachedClusterPollKind::Metadata
+            | AttachedClusterPollKind::MetadataInView
+            | AttachedClusterPollKind::Probe(_)
+            | AttachedClusterPollKind::ConsumerGroups(_)
+            | AttachedClusterPollKind::EligibleLeaders => return None,
         })
     }
 
@@ -86,12 +90,16 @@ impl PollRequestKind {
     pub(super) fn is_awaited(self) -> bool {
         let is_infrequent = matches!(
             self,
-            PollRequestKind::StartOffsets(_) | PollRequestKind::LogDirs(_) | PollRequestKind::BrokerConfigs
+            AttachedClusterPollKind::StartOffsets(_)
+                | AttachedClusterPollKind::LogDirs(_)
+                | AttachedClusterPollKind::BrokerConfigs
         );
         !is_infrequent
             && !matches!(
                 self,
-                PollRequestKind::Probe(_) | PollRequestKind::EligibleLeaders | PollRequestKind::Reassignments
+                AttachedClusterPollKind::Probe(_)
+                    | AttachedClusterPollKind::EligibleLeaders
+                    | AttachedClusterPollKind::Reassignments
             )
     }
 
@@ -106,7 +114,7 @@ impl PollRequestKind {
             _ => None,
         };
         match self {
-            PollRequestKind::Metadata | PollRequestKind::MetadataInView => {
+            AttachedClusterPollKind::Metadata | AttachedClusterPollKind::MetadataInView => {
                 predicate.partition().is_some()
                     || matches!(predicate, ClusterPredicate::Controller { .. })
                     || matches!(
@@ -114,28 +122,28 @@ impl PollRequestKind {
                         Some(ClusterMetric::Alive | ClusterMetric::UnderReplicated | ClusterMetric::Leaderless)
                     )
             }
-            PollRequestKind::Probe(_) => count == Some(ClusterMetric::Alive),
-            PollRequestKind::Reassignments => count == Some(ClusterMetric::UnderReplicated),
-            PollRequestKind::Quorum => {
+            AttachedClusterPollKind::Probe(_) => count == Some(ClusterMetric::Alive),
+            AttachedClusterPollKind::Reassignments => count == Some(ClusterMetric::UnderReplicated),
+            AttachedClusterPollKind::Quorum => {
                 matches!(predicate, ClusterPredicate::Controller { .. }) || count == Some(ClusterMetric::QuorumEpoch)
             }
-            PollRequestKind::HighWatermarks(_) => {
+            AttachedClusterPollKind::HighWatermarks(_) => {
                 metric.is_some_and(|metric| metric != PartitionMetric::LeaderEpoch)
                     || matches!(predicate, ClusterPredicate::GroupMetric { metric: GroupMetric::Lag, .. })
             }
-            PollRequestKind::EndOffsets(_) => metric == Some(PartitionMetric::LogEndOffset),
-            PollRequestKind::StartOffsets(_) => metric == Some(PartitionMetric::LogStartOffset),
-            PollRequestKind::Groups(_)
-            | PollRequestKind::ClassicGroups(_)
-            | PollRequestKind::ConsumerGroups(_)
-            | PollRequestKind::CommittedOffsets(_) => predicate.group().is_some(),
-            PollRequestKind::TopicConfigs
-            | PollRequestKind::BrokerConfigs
-            | PollRequestKind::LogDirs(_)
-            | PollRequestKind::Transactions(_)
-            | PollRequestKind::TransactionDetails(_)
-            | PollRequestKind::Producers
-            | PollRequestKind::EligibleLeaders => false,
+            AttachedClusterPollKind::EndOffsets(_) => metric == Some(PartitionMetric::LogEndOffset),
+            AttachedClusterPollKind::StartOffsets(_) => metric == Some(PartitionMetric::LogStartOffset),
+            AttachedClusterPollKind::Groups(_)
+            | AttachedClusterPollKind::ClassicGroups(_)
+            | AttachedClusterPollKind::ConsumerGroups(_)
+            | AttachedClusterPollKind::CommittedOffsets(_) => predicate.group().is_some(),
+            AttachedClusterPollKind::TopicConfigs
+            | AttachedClusterPollKind::BrokerConfigs
+            | AttachedClusterPollKind::LogDirs(_)
+            | AttachedClusterPollKind::Transactions(_)
+            | AttachedClusterPollKind::TransactionDetails(_)
+            | AttachedClusterPollKind::Producers
+            | AttachedClusterPollKind::EligibleLeaders => false,
         }
     }
 }

@@ -4,11 +4,11 @@ use super::super::requests::TOPIC_RESOURCE;
 use super::PolledClusterState;
 use kafka_protocol::messages::DescribeConfigsResponse;
 use kafka_protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult};
-use kafkarium_admin::permissions::{ProtectedResource, RequiredAcl};
+use kafkarium_admin::permissions::{RequiredAcl, RequiredAclResource};
 use kafkarium_engine::controller::config_def::ConfigScope;
 use kafkarium_engine::controller::config_table;
 use kafkarium_engine::controller::record::ConfigResource;
-use kafkarium_observer::view::{ClusterDataKind, SettingSource, TopicSetting};
+use kafkarium_observer::view::{ClusterDataKind, TopicConfigSourceView, TopicSetting};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 
@@ -50,10 +50,10 @@ fn to_topic_setting(entry: &DescribeConfigsResourceResult) -> Option<TopicSettin
         name: def.map(|def| def.name).or_else(|| intern_name(entry.name.as_str()))?,
         value,
         set_by: match entry.config_source {
-            TOPIC_CONFIG => SettingSource::Topic,
-            DYNAMIC_BROKER_CONFIG | DYNAMIC_DEFAULT_BROKER_CONFIG => SettingSource::Brokers,
-            STATIC_BROKER_CONFIG => SettingSource::Start,
-            _ => SettingSource::Default,
+            TOPIC_CONFIG => TopicConfigSourceView::Topic,
+            DYNAMIC_BROKER_CONFIG | DYNAMIC_DEFAULT_BROKER_CONFIG => TopicConfigSourceView::Brokers,
+            STATIC_BROKER_CONFIG => TopicConfigSourceView::Start,
+            _ => TopicConfigSourceView::Default,
         },
         default: def.and_then(|def| def.default),
         doc: def.map_or("A setting of this service, not of Kafka's own", |def| strip_local_doc(def.doc)),
@@ -75,7 +75,7 @@ impl PolledClusterState {
                 let name = result.resource_name.to_string();
                 RequiredAcl::new(
                     "DescribeConfigs",
-                    if is_topic { ProtectedResource::Topic(name) } else { ProtectedResource::Cluster },
+                    if is_topic { RequiredAclResource::Topic(name) } else { RequiredAclResource::Cluster },
                 )
             };
             if is_deleted || !self.record_error_with_acl(ClusterDataKind::Settings, result.error_code, right, remedy) {
@@ -103,9 +103,11 @@ impl PolledClusterState {
             }
         }
         // A topic's settings include its inherited `min.insync.replicas`, even if those of brokers are refused.
-        let is_inherited = |setting: &TopicSetting| setting.name == MIN_ISR && setting.set_by != SettingSource::Default;
-        let own =
-            settings.into_iter().filter(|setting| setting.set_by == SettingSource::Topic || is_inherited(setting));
+        let is_inherited =
+            |setting: &TopicSetting| setting.name == MIN_ISR && setting.set_by != TopicConfigSourceView::Default;
+        let own = settings
+            .into_iter()
+            .filter(|setting| setting.set_by == TopicConfigSourceView::Topic || is_inherited(setting));
         let own = own.map(|setting| (setting.name.to_owned(), setting.value.unwrap_or_default())).collect();
         self.set_configs(ConfigResource::Topic(name), own);
     }

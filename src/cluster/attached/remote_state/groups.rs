@@ -9,7 +9,7 @@ use kafka_protocol::messages::{
     ConsumerGroupDescribeResponse, DescribeGroupsResponse, ListGroupsResponse, OffsetFetchResponse,
     consumer_group_describe_response as newer, describe_groups_response as classic,
 };
-use kafkarium_admin::permissions::{ProtectedResource, RequiredAcl};
+use kafkarium_admin::permissions::{RequiredAcl, RequiredAclResource};
 use kafkarium_engine::group::classic::{ClassicGroupState, RebalanceStart};
 use kafkarium_engine::group::consumer::image::ConsumerGroupState;
 use kafkarium_engine::group::consumer::record::MemberReconciliationState;
@@ -48,7 +48,7 @@ pub(crate) enum GroupProtocolKind {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct PolledGroup {
+pub(crate) struct AttachedClusterGroup {
     pub(crate) snapshot: GroupSnapshot,
     pub(crate) kind: GroupProtocolKind,
     /// When it was described last.
@@ -193,7 +193,7 @@ impl PolledClusterState {
                 "Describe on the topics that they read shows them",
             );
         }
-        let right = || RequiredAcl::new("Describe", ProtectedResource::Group(name.to_owned()));
+        let right = || RequiredAcl::new("Describe", RequiredAclResource::Group(name.to_owned()));
         self.record_error_with_acl(ClusterDataKind::Groups, code, right, PERMISSION_HINT)
     }
 
@@ -219,7 +219,7 @@ impl PolledClusterState {
             };
             // The previous coordinator may have described it already.
             let known = self.groups.values_mut().find_map(|groups| groups.remove(&name));
-            let mut group = known.unwrap_or_else(|| PolledGroup {
+            let mut group = known.unwrap_or_else(|| AttachedClusterGroup {
                 snapshot: empty_group_snapshot(&name, broker),
                 kind,
                 described_ms: None,
@@ -405,7 +405,7 @@ impl PolledClusterState {
     }
 
     /// A group of any coordinator.
-    pub(crate) fn group(&self, name: &str) -> Option<&PolledGroup> {
+    pub(crate) fn group(&self, name: &str) -> Option<&AttachedClusterGroup> {
         self.groups.values().find_map(|groups| groups.get(name))
     }
 }

@@ -15,10 +15,10 @@ pub(super) use groups::GroupProtocolKind;
 pub(super) use quorum::PolledQuorum;
 
 use super::requests::{DEBUGGING_REPLICA_ID, EARLIEST};
-use groups::PolledGroup;
+use groups::AttachedClusterGroup;
 use kafka_protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
 use kafka_protocol::messages::{self as m, MetadataResponse};
-use kafkarium_admin::permissions::{ProtectedResource, RequiredAcl, is_authorization_error};
+use kafkarium_admin::permissions::{RequiredAcl, RequiredAclResource, is_authorization_error};
 use kafkarium_engine::controller::image::{BrokerImage, MetadataImage, TopicImage};
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::observe::{ProducerStateDetail, ReplicaRole, ReplicaSnapshot};
@@ -47,7 +47,7 @@ pub(super) struct PolledBroker {
 
 /// What a broker last returned for its replica of a partition.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-struct ReplicaLogInfo {
+struct PolledReplicaLog {
     log_start: Option<i64>,
     log_end: Option<i64>,
     size_bytes: Option<u64>,
@@ -74,12 +74,12 @@ pub(super) struct PolledClusterState {
     controller: Option<BrokerId>,
     /// The cluster does not support DescribeQuorum, so it uses ZooKeeper.
     pub(super) is_zookeeper: bool,
-    replica_logs: BTreeMap<BrokerId, BTreeMap<PartitionId, ReplicaLogInfo>>,
+    replica_logs: BTreeMap<BrokerId, BTreeMap<PartitionId, PolledReplicaLog>>,
     high_watermarks: BTreeMap<PartitionId, PolledHighWatermark>,
     pub(super) quorum: Option<PolledQuorum>,
     /// How many requests for the quorum failed in a row.
     quorum_failures: u32,
-    pub(super) groups: BTreeMap<BrokerId, BTreeMap<Arc<str>, PolledGroup>>,
+    pub(super) groups: BTreeMap<BrokerId, BTreeMap<Arc<str>, AttachedClusterGroup>>,
     pub(super) transactions: BTreeMap<BrokerId, BTreeMap<Arc<str>, TransactionalIdSnapshot>>,
     pub(super) disks: BTreeMap<BrokerId, DiskUsage>,
     /// The producers of the partition in the detail view.
@@ -148,7 +148,7 @@ fn to_partition_state(reported: &MetadataResponsePartition, known: Option<&Parti
 }
 
 fn cluster_describe_acl() -> RequiredAcl {
-    RequiredAcl::new("Describe", ProtectedResource::Cluster)
+    RequiredAcl::new("Describe", RequiredAclResource::Cluster)
 }
 
 impl PolledClusterState {
@@ -219,7 +219,7 @@ impl PolledClusterState {
                 }
                 ErrorCode::UnknownTopicOrPartition => _ = removed.insert(name),
                 error => {
-                    let right = || RequiredAcl::new("Describe", ProtectedResource::Topic(name));
+                    let right = || RequiredAcl::new("Describe", RequiredAclResource::Topic(name));
                     self.record_error_with_acl(
                         ClusterDataKind::Topics,
                         error.code(),
@@ -322,7 +322,8 @@ impl PolledClusterState {
                         }
                     }
                     ErrorCode::TopicAuthorizationFailed => {
-                        let right = || RequiredAcl::new("Describe", ProtectedResource::Topic(topic.name.0.to_string()));
+                        let right =
+                            || RequiredAcl::new("Describe", RequiredAclResource::Topic(topic.name.0.to_string()));
                         self.record_error_with_acl(
                             ClusterDataKind::Offsets,
                             reported.error_code,
@@ -346,7 +347,7 @@ impl PolledClusterState {
         }
     }
 
-    fn replica_log_mut(&mut self, broker: BrokerId, id: PartitionId) -> &mut ReplicaLogInfo {
+    fn replica_log_mut(&mut self, broker: BrokerId, id: PartitionId) -> &mut PolledReplicaLog {
         self.replica_logs.entry(broker).or_default().entry(id).or_default()
     }
 
@@ -502,7 +503,7 @@ impl PolledClusterState {
         replica_logs.filter_map(|(id, log)| self.replica_snapshot(broker, *id, *log)).collect()
     }
 
-    fn replica_snapshot(&self, broker: BrokerId, id: PartitionId, log: ReplicaLogInfo) -> Option<ReplicaSnapshot> {
+    fn replica_snapshot(&self, broker: BrokerId, id: PartitionId, log: PolledReplicaLog) -> Option<ReplicaSnapshot> {
         let state = self.image.partition(id)?;
         let leads = state.leader == Some(broker);
         let mark = self.high_watermarks.get(&id);

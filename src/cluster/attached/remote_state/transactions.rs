@@ -3,7 +3,7 @@
 use super::PolledClusterState;
 use kafka_protocol::messages::describe_producers_response::ProducerState;
 use kafka_protocol::messages::{DescribeTransactionsResponse, ListTransactionsResponse};
-use kafkarium_engine::log::ProducerSummary;
+use kafkarium_engine::log::DescribedProducerState;
 use kafkarium_engine::observe::ProducerStateDetail;
 use kafkarium_engine::txn::metadata::{TransactionMetadata, TransactionStatus};
 use kafkarium_engine::txn::snapshot::TransactionalIdSnapshot;
@@ -27,7 +27,7 @@ fn parse_status(name: &str) -> TransactionStatus {
 /// A producer of a partition.
 pub(super) fn to_producer_detail(reported: &ProducerState) -> ProducerStateDetail {
     ProducerStateDetail {
-        summary: ProducerSummary {
+        summary: DescribedProducerState {
             producer_id: reported.producer_id.0,
             producer_epoch: i16::try_from(reported.producer_epoch).unwrap_or(i16::MAX),
             last_sequence: reported.last_sequence,

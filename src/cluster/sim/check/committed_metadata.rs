@@ -9,11 +9,11 @@ use std::sync::Arc;
 
 /// The newest metadata that any broker has applied.
 #[derive(Debug, Clone, Default)]
-pub struct CommittedMetadata {
+pub struct NewestAppliedMetadata {
     image: Arc<MetadataImage>,
 }
 
-impl CommittedMetadata {
+impl NewestAppliedMetadata {
     /// Adopts the metadata of the broker that took a step, if it is newer. Returns the metadata before.
     pub(super) fn update(&mut self, world: &World, outcome: &SimStepOutcome) -> Option<Arc<MetadataImage>> {
         let running = || world.nodes[&outcome.stepped?].broker.as_ref().map(|broker| broker.image());

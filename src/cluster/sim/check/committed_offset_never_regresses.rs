@@ -5,7 +5,7 @@
 
 use crate::sim::check::history::NewlyCommittedBatches;
 use crate::sim::check::{CommittedBatchHistory, InvariantViolation};
-use crate::sim::clients::{ObservedOffsetCommit, READERS_GROUP, SimClient, SimClientId};
+use crate::sim::clients::{READERS_GROUP, SimClient, SimClientId, SimMemberCommittedOffset};
 use crate::sim::world::World;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_engine::group::OFFSETS_TOPIC;
@@ -25,7 +25,7 @@ type OffsetCommitRecord = (i64, i64);
 
 /// Checks that the committed offsets of a group never decrease.
 #[derive(Debug, Clone, Default)]
-pub struct CommitRegressionChecker {
+pub struct OffsetCommitRegressionChecker {
     /// The log's state.
     committed: BTreeMap<GroupPartition, OffsetCommitRecord>,
     /// By producer id: what counts once its transaction commits.
@@ -36,7 +36,7 @@ pub struct CommitRegressionChecker {
     acknowledged: BTreeMap<GroupPartition, (i32, i64)>,
 }
 
-impl CommitRegressionChecker {
+impl OffsetCommitRegressionChecker {
     pub(super) fn check(
         &mut self,
         history: &CommittedBatchHistory,
@@ -105,7 +105,8 @@ impl CommitRegressionChecker {
     pub(super) fn check_member(&mut self, client: &SimClient) -> Result<(), InvariantViolation> {
         let Some(membership) = client.as_group_member() else { return Ok(()) };
         let checked = self.checked.entry(client.id()).or_default();
-        for ObservedOffsetCommit { partition, generation, offset, is_fetched } in &membership.known_offsets[*checked..]
+        for SimMemberCommittedOffset { partition, generation, offset, is_fetched } in
+            &membership.known_offsets[*checked..]
         {
             let key = (membership.config.group.clone(), partition.clone());
             let acknowledged = self.acknowledged.entry(key).or_insert((-1, -1));

@@ -23,7 +23,7 @@ type KeyValue = (Option<Bytes>, Option<Bytes>);
 
 /// The committed records of a partition.
 #[derive(Debug, Clone, Default)]
-struct CommittedRecords {
+struct CompactionCheckRecords {
     end: i64,
     records: BTreeMap<i64, KeyValue>,
     /// Those of transactions.
@@ -33,7 +33,7 @@ struct CommittedRecords {
 /// Checks that compaction keeps the last committed record of every key.
 #[derive(Debug, Clone, Default)]
 pub struct CompactionChecker {
-    partitions: BTreeMap<PartitionId, CommittedRecords>,
+    partitions: BTreeMap<PartitionId, CompactionCheckRecords>,
 }
 
 impl CompactionChecker {
@@ -127,7 +127,7 @@ impl CompactionChecker {
     }
 }
 
-impl CommittedRecords {
+impl CompactionCheckRecords {
     /// The offset of each key's last record within a range, if it has to remain.
     fn last_offsets_by_key(&self, from: i64, to: i64) -> BTreeMap<&Bytes, i64> {
         let mut last = BTreeMap::new();

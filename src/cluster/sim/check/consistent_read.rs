@@ -2,14 +2,14 @@
 //! and followers (KIP-392). Compacted batches are not compared.
 
 use crate::sim::check::{CommittedBatchHistory, InvariantViolation};
-use kafkarium_protocol::fetch::FetchReply;
+use kafkarium_protocol::fetch::ClientFetchResponse;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 
 pub(in crate::sim) fn check(
     history: &CommittedBatchHistory,
     broker: BrokerId,
     partition: PartitionId,
-    reply: &FetchReply,
+    reply: &ClientFetchResponse,
 ) -> Result<(), InvariantViolation> {
     if history.was_compacted(partition) {
         return Ok(());

@@ -3,13 +3,13 @@
 //! from time to time, and when the cluster is idle (redpanda#31483).
 
 use crate::sim::check::InvariantViolation;
-use crate::sim::world::disk::SimLog;
+use crate::sim::world::disk::SimDiskPartitionLog;
 use crate::sim::world::{SimBroker, SimStepOutcome, World};
 use bytes::Bytes;
 use kafkarium_engine::group::image::{GroupImageChange, GroupShardImage};
 use kafkarium_engine::group::record::GroupRecord;
 use kafkarium_engine::log::is_commit_marker;
-use kafkarium_engine::observe::{EventKind, GroupEvent, TransactionEvent};
+use kafkarium_engine::observe::{EventKind, GroupCoordinatorEvent, TransactionEvent};
 use kafkarium_engine::time::Instant;
 use kafkarium_engine::txn::record::TransactionLogRecord;
 use kafkarium_protocol::ids::BrokerId;
@@ -37,7 +37,7 @@ impl CoordinatorReplayChecker {
         let has_loaded = |kind: &EventKind| {
             matches!(
                 kind,
-                EventKind::Group(GroupEvent::CoordinatorLoaded { .. })
+                EventKind::Group(GroupCoordinatorEvent::CoordinatorLoaded { .. })
                     | EventKind::Transaction(TransactionEvent::CoordinatorLoaded { .. })
             )
         };
@@ -86,13 +86,13 @@ fn check_broker(id: BrokerId, node: &SimBroker) -> Result<u64, InvariantViolatio
     Ok(u64::try_from(longest).unwrap_or(u64::MAX))
 }
 
-fn build_violation(id: BrokerId, log: &SimLog, partition: i32, what: &str) -> InvariantViolation {
+fn build_violation(id: BrokerId, log: &SimDiskPartitionLog, partition: i32, what: &str) -> InvariantViolation {
     let what = format!("{}-{partition} on broker {id}: its coordinator differs from the log in {what}", log.topic);
     InvariantViolation { rule: RULE, what }
 }
 
 /// The state that a log of `__consumer_offsets` produces.
-fn replay_groups(log: &SimLog) -> GroupShardImage {
+fn replay_groups(log: &SimDiskPartitionLog) -> GroupShardImage {
     let mut image = GroupShardImage::default();
     for batch in log.batches.iter() {
         let producer_id = batch.header.producer_id;
@@ -115,7 +115,7 @@ fn replay_groups(log: &SimLog) -> GroupShardImage {
 }
 
 /// The last state of each transactional id in a log of `__transaction_state`.
-fn replay_transactions(log: &SimLog) -> BTreeMap<String, Bytes> {
+fn replay_transactions(log: &SimDiskPartitionLog) -> BTreeMap<String, Bytes> {
     let mut states = BTreeMap::new();
     for batch in log.batches.iter().filter(|batch| !batch.header.is_control()) {
         for record in records::decode(batch).unwrap_or_default() {

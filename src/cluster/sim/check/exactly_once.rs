@@ -2,7 +2,7 @@
 //! result; at the end for every record (KIP-98, KIP-447).
 
 use crate::sim::check::{CommittedBatchHistory, InvariantViolation};
-use crate::sim::clients::{SimClient, SimClientId, SimClientRole, TxnRecordPayload};
+use crate::sim::clients::{SimClient, SimClientId, SimClientRole, SimTxnTestRecord};
 use crate::sim::world::World;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,7 +23,7 @@ impl ExactlyOnceChecker {
         }
         let checked = self.checked.entry(client.id()).or_default();
         for (partition, offset, checked_record) in &consumer.checked_records[*checked..] {
-            let TxnRecordPayload::Processed(done) = checked_record else { continue };
+            let SimTxnTestRecord::Processed(done) = checked_record else { continue };
             if !self.processed.entry(client.id()).or_default().insert((done.partition, done.offset)) {
                 let what = format!(
                     "the record at {} of partition {} is processed again at {offset} of partition {partition}",

@@ -8,7 +8,7 @@
 
 use crate::sim::check::InvariantViolation;
 use crate::sim::world::chunked_list::ChunkedList;
-use crate::sim::world::disk::SimLog;
+use crate::sim::world::disk::SimDiskPartitionLog;
 use crate::sim::world::{SimBroker, SimStepOutcome, World};
 use kafkarium_engine::controller::configs::min_insync_replicas;
 use kafkarium_engine::observe::{EventKind, PartitionElectionReason};
@@ -112,7 +112,7 @@ impl CommittedBatchHistory {
     }
 
     /// Whether a log has a committed batch, or had it before compaction.
-    pub fn is_in_log(&self, partition: PartitionId, log: Option<&SimLog>, batch: &CommittedBatch) -> bool {
+    pub fn is_in_log(&self, partition: PartitionId, log: Option<&SimDiskPartitionLog>, batch: &CommittedBatch) -> bool {
         let Some(log) = log else { return false };
         let found = log.batches.get(log.batch_index(batch.header.base_offset));
         let is_past = || self.was_compacted(partition) && log.end_offset >= batch.header.next_offset();

@@ -4,7 +4,7 @@
 //! unsynced data is exempt until it is back, because it then registers as unclean.
 
 use crate::sim::check::InvariantViolation;
-use crate::sim::check::committed_metadata::CommittedMetadata;
+use crate::sim::check::committed_metadata::NewestAppliedMetadata;
 use crate::sim::check::history::{CommittedBatchHistory, NewlyCommittedBatches};
 use crate::sim::check::strong_isr::StrongIsrChecker;
 use crate::sim::world::{SimStepOutcome, World};
@@ -14,7 +14,7 @@ use kafkarium_engine::observe::EventKind;
 const RULE: &str = "LeaderCandidateCompleteness";
 
 pub(super) fn check(
-    metadata: &CommittedMetadata,
+    metadata: &NewestAppliedMetadata,
     history: &CommittedBatchHistory,
     strong_isr: &StrongIsrChecker,
     world: &World,
@@ -54,7 +54,7 @@ pub(super) fn check(
 
 /// Replicas that just joined an ISR.
 fn check_new_isr_members(
-    metadata: &CommittedMetadata,
+    metadata: &NewestAppliedMetadata,
     before: &MetadataImage,
     history: &CommittedBatchHistory,
     strong_isr: &StrongIsrChecker,

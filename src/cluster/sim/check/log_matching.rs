@@ -3,7 +3,7 @@
 //! replica that fetches lost records again is not checked until it has them.
 
 use crate::sim::check::{CommittedBatchHistory, InvariantViolation};
-use crate::sim::world::disk::SimLog;
+use crate::sim::world::disk::SimDiskPartitionLog;
 use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_engine::data_loss;
 use kafkarium_engine::io::LogReader;
@@ -65,7 +65,7 @@ fn compare_replicas(
     }
     let note = data_loss::loss_key(partition);
     let intact = world.nodes.iter().filter(|(_, node)| node.disk.meta(&note).is_none());
-    let logs: Vec<(BrokerId, &SimLog)> =
+    let logs: Vec<(BrokerId, &SimDiskPartitionLog)> =
         intact.filter_map(|(id, node)| Some((*id, node.disk.partition_log(partition)?))).collect();
     for (index, (a, log_a)) in logs.iter().enumerate() {
         for (b, log_b) in &logs[index + 1..] {
@@ -92,7 +92,7 @@ fn compare_replicas(
 }
 
 /// The last place where both logs have a batch of the same epoch and offset.
-fn last_common_batch(a: &SimLog, b: &SimLog) -> Option<(usize, usize)> {
+fn last_common_batch(a: &SimDiskPartitionLog, b: &SimDiskPartitionLog) -> Option<(usize, usize)> {
     let (mut at_a, mut at_b) = (a.batches.len().checked_sub(1)?, b.batches.len().checked_sub(1)?);
     loop {
         let (ours, theirs) = (&a.batches[at_a].header, &b.batches[at_b].header);

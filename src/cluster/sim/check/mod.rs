@@ -48,7 +48,7 @@ pub struct InvariantCheckers {
     /// A user gives commands, and may delete anything.
     pub is_interactive: bool,
     history: CommittedBatchHistory,
-    metadata: committed_metadata::CommittedMetadata,
+    metadata: committed_metadata::NewestAppliedMetadata,
     election_safety: election_safety::QuorumElectionChecker,
     metadata_prefix: metadata_prefix::MetadataPrefixChecker,
     high_watermark: high_watermark_monotonic::SimHighWatermarkChecker,
@@ -60,7 +60,7 @@ pub struct InvariantCheckers {
     read_committed: read_committed::ReadCommittedChecker,
     coordinators: coordinators_replay::CoordinatorReplayChecker,
     exactly_once: exactly_once::ExactlyOnceChecker,
-    committed_offset: committed_offset_never_regresses::CommitRegressionChecker,
+    committed_offset: committed_offset_never_regresses::OffsetCommitRegressionChecker,
     share_groups: share_groups::ShareGroupChecker,
     no_disruptive_candidate: no_disruptive_candidate::PreVoteChecker,
     valid_isr_and_elr: valid_isr_and_elr::IsrElrChecker,

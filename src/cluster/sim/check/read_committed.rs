@@ -5,7 +5,7 @@
 //! end both or none, so the sum of all accounts never changes.
 
 use crate::sim::check::{CommittedBatchHistory, InvariantViolation};
-use crate::sim::clients::{SimClient, SimClientId, SimClientRole, SimConsumer, TxnRecordPayload};
+use crate::sim::clients::{SimClient, SimClientId, SimClientRole, SimConsumer, SimTxnTestRecord};
 use crate::sim::world::World;
 use kafkarium_client::transaction::TransactionOutcome;
 use kafkarium_protocol::batch::{Batch, BatchHeader};
@@ -29,7 +29,7 @@ struct PartitionTxnVisibility {
 
 /// How far a reader was checked.
 #[derive(Debug, Clone, Default)]
-struct ConsumerCheckProgress {
+struct ReadCommittedCheckProgress {
     records: usize,
     next: BTreeMap<i32, i64>,
 }
@@ -38,7 +38,7 @@ struct ConsumerCheckProgress {
 #[derive(Debug, Clone, Default)]
 pub struct ReadCommittedChecker {
     partitions: BTreeMap<PartitionId, PartitionTxnVisibility>,
-    readers: BTreeMap<SimClientId, ConsumerCheckProgress>,
+    readers: BTreeMap<SimClientId, ReadCommittedCheckProgress>,
 }
 
 impl ReadCommittedChecker {
@@ -127,7 +127,7 @@ pub(super) fn check_final(world: &World) -> Result<(), InvariantViolation> {
 fn check_transfers(world: &World, consumer: &SimConsumer) -> Result<(), InvariantViolation> {
     let mut read: BTreeMap<(SimClientId, usize), Vec<i64>> = BTreeMap::new();
     for (_, _, piece) in &consumer.checked_records {
-        let TxnRecordPayload::Transfer(leg) = piece else { continue };
+        let SimTxnTestRecord::Transfer(leg) = piece else { continue };
         read.entry((leg.client, leg.number)).or_default().push(leg.amount);
     }
     for (id, client) in &world.clients {

@@ -8,7 +8,7 @@ use kafkarium_engine::config::TopicConfig;
 use kafkarium_engine::controller::image::{MetadataDelta, MetadataImage};
 use kafkarium_engine::controller::record;
 use kafkarium_engine::io::LogReader;
-use kafkarium_engine::log::{PartitionLog, ProducerSummary};
+use kafkarium_engine::log::{DescribedProducerState, PartitionLog};
 use kafkarium_engine::observe::EventKind;
 use kafkarium_protocol::ids::{BrokerId, LogId, PartitionId};
 use kafkarium_protocol::records;
@@ -60,11 +60,11 @@ fn check_producers(world: &World, id: BrokerId, partition: PartitionId) -> Resul
     // only changes when the producer expires.
     let is_compacted =
         world.nodes.values().any(|node| node.disk.compacted_partitions().any(|rewritten| rewritten == partition));
-    let comparable = |producer: ProducerSummary| match is_compacted {
+    let comparable = |producer: DescribedProducerState| match is_compacted {
         false => producer,
-        true => ProducerSummary { last_timestamp: 0, ..producer },
+        true => DescribedProducerState { last_timestamp: 0, ..producer },
     };
-    let (live, replayed): (Vec<ProducerSummary>, Vec<ProducerSummary>) =
+    let (live, replayed): (Vec<DescribedProducerState>, Vec<DescribedProducerState>) =
         (live.producers().map(comparable).collect(), replayed.producers().map(comparable).collect());
     if live == replayed {
         return Ok(());

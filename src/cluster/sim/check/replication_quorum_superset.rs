@@ -3,7 +3,7 @@
 //! a high watermark or the metadata has changed.
 
 use crate::sim::check::InvariantViolation;
-use crate::sim::check::committed_metadata::CommittedMetadata;
+use crate::sim::check::committed_metadata::NewestAppliedMetadata;
 use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_engine::observe::{BrokerSnapshotScope, EventKind, ReplicaRole};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
@@ -11,7 +11,7 @@ use kafkarium_protocol::ids::{BrokerId, PartitionId};
 const RULE: &str = "ReplicationQuorumSuperset";
 
 pub(super) fn check(
-    metadata: &CommittedMetadata,
+    metadata: &NewestAppliedMetadata,
     world: &World,
     outcome: &SimStepOutcome,
     metadata_changed: bool,
@@ -33,7 +33,7 @@ pub(super) fn check(
 }
 
 fn check_leader(
-    metadata: &CommittedMetadata,
+    metadata: &NewestAppliedMetadata,
     world: &World,
     leader: BrokerId,
     id: PartitionId,

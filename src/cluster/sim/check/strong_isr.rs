@@ -2,7 +2,7 @@
 //! of the Kafka replication model). A member that has lost power since it joined is exempt: it registers as unclean and
 //! is removed from the ISR (KIP-966).
 
-use crate::sim::check::committed_metadata::CommittedMetadata;
+use crate::sim::check::committed_metadata::NewestAppliedMetadata;
 use crate::sim::check::history::NewlyCommittedBatches;
 use crate::sim::check::{CommittedBatchHistory, InvariantViolation};
 use crate::sim::world::{SimStepOutcome, World};
@@ -21,7 +21,7 @@ pub struct StrongIsrChecker {
 impl StrongIsrChecker {
     pub(super) fn check(
         &mut self,
-        metadata: &CommittedMetadata,
+        metadata: &NewestAppliedMetadata,
         history: &CommittedBatchHistory,
         world: &World,
         outcome: &SimStepOutcome,

@@ -2,7 +2,7 @@
 //! controller; and a broker that returns after an unclean stop is in neither ISR nor ELR (KIP-966).
 
 use crate::sim::check::InvariantViolation;
-use crate::sim::check::committed_metadata::CommittedMetadata;
+use crate::sim::check::committed_metadata::NewestAppliedMetadata;
 use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::PartitionState;
@@ -38,7 +38,7 @@ impl IsrElrChecker {
     pub(super) fn check(
         &self,
         world: &World,
-        metadata: &CommittedMetadata,
+        metadata: &NewestAppliedMetadata,
         before: &MetadataImage,
         stepped: Option<BrokerId>,
     ) -> Result<(), InvariantViolation> {

@@ -36,7 +36,7 @@ pub struct SimConsumerConfig {
 
 /// A committed record that a rule checks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum TxnRecordPayload {
+pub enum SimTxnTestRecord {
     /// One side of a transfer.
     Transfer(BankTransferLeg),
     /// The result of another record.
@@ -57,7 +57,7 @@ pub struct SimConsumer {
     /// How many records it has read.
     pub records: u64,
     /// The records that it read with read_committed, with partition and offset.
-    pub checked_records: Vec<(i32, i64, TxnRecordPayload)>,
+    pub checked_records: Vec<(i32, i64, SimTxnTestRecord)>,
     committed_topic: Option<String>,
 }
 
@@ -122,8 +122,8 @@ impl SimConsumer {
             let checked_records = records.iter().filter_map(|read| {
                 let value = read.record.value.as_deref()?;
                 let checked = BankTransferLeg::decode(value)
-                    .map(TxnRecordPayload::Transfer)
-                    .or_else(|| ProcessedRecordId::decode(value).map(TxnRecordPayload::Processed))?;
+                    .map(SimTxnTestRecord::Transfer)
+                    .or_else(|| ProcessedRecordId::decode(value).map(SimTxnTestRecord::Processed))?;
                 Some((read.partition.partition, read.record.offset, checked))
             });
             self.checked_records.extend(checked_records);

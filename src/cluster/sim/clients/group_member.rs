@@ -6,12 +6,12 @@
 //!
 //! Not here: the guarantees of groups (`check`).
 
-use super::processor::TransactionalProcessor;
+use super::processor::SimTransactionalProcessor;
 use super::{ClientContext, SimClientId};
 use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord, OffsetResetStrategy};
 use kafkarium_client::group::GroupConsumer;
-use kafkarium_client::member::assignor::PartitionAssignor;
-use kafkarium_client::member::{GroupProtocolChoice, MemberOptions, MembershipEvent};
+use kafkarium_client::member::assignor::ClientSideAssignor;
+use kafkarium_client::member::{GroupMemberClientEvent, GroupMembershipOptions, GroupProtocolChoice};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::transaction::TxnProducerOptions;
 use kafkarium_client::{Client, ConsumerErrorKind};
@@ -81,7 +81,7 @@ pub struct SimMemberConfig {
 
 /// A committed offset that a member knows.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ObservedOffsetCommit {
+pub struct SimMemberCommittedOffset {
     pub partition: TopicPartition,
     /// The member's generation or epoch.
     pub generation: i32,
@@ -104,9 +104,9 @@ pub struct OwnedPartitions<'a> {
 }
 
 #[derive(Debug, Clone)]
-enum SimMemberWorker {
+enum SimGroupMemberClient {
     Consumer(Box<GroupConsumer>),
-    Processor(Box<TransactionalProcessor>),
+    Processor(Box<SimTransactionalProcessor>),
 }
 
 /// A simulated member of a consumer group that joins, leaves, crashes and stalls.
@@ -116,7 +116,7 @@ pub struct SimGroupMember {
     pub config: SimMemberConfig,
     client: SimClientId,
     rng: Prng,
-    worker: Option<SimMemberWorker>,
+    worker: Option<SimGroupMemberClient>,
     /// How often it has started.
     starts: u32,
     /// When it joins or leaves next.
@@ -131,7 +131,7 @@ pub struct SimGroupMember {
     quiet_since: Option<Instant>,
     pub(super) violation: Option<String>,
     /// The committed offsets that it got, in order.
-    pub known_offsets: Vec<ObservedOffsetCommit>,
+    pub known_offsets: Vec<SimMemberCommittedOffset>,
     known: BTreeMap<TopicPartition, i64>,
     /// How many records it has taken.
     pub records: u64,
@@ -186,15 +186,15 @@ impl SimGroupMember {
 
     fn consumer(&self) -> Option<&GroupConsumer> {
         match self.worker.as_ref()? {
-            SimMemberWorker::Consumer(consumer) => Some(consumer),
-            SimMemberWorker::Processor(processor) => Some(&processor.consumer),
+            SimGroupMemberClient::Consumer(consumer) => Some(consumer),
+            SimGroupMemberClient::Processor(processor) => Some(&processor.consumer),
         }
     }
 
     pub(super) fn client_mut(&mut self) -> Option<&mut dyn Client> {
         match self.worker.as_mut()? {
-            SimMemberWorker::Consumer(consumer) => Some(consumer.as_mut()),
-            SimMemberWorker::Processor(processor) => Some(processor.as_mut()),
+            SimGroupMemberClient::Consumer(consumer) => Some(consumer.as_mut()),
+            SimGroupMemberClient::Processor(processor) => Some(processor.as_mut()),
         }
     }
 
@@ -236,8 +236,8 @@ impl SimGroupMember {
             let is_at_end = consumer.is_at_end() && consumer.is_transaction_free_since(settled_ms);
             let is_at_end = consumer.member().owned_partitions().is_empty() || is_at_end;
             let is_idle = match self.worker.as_ref()? {
-                SimMemberWorker::Consumer(consumer) => consumer.member().is_committed(),
-                SimMemberWorker::Processor(processor) => processor.is_idle(),
+                SimGroupMemberClient::Consumer(consumer) => consumer.member().is_committed(),
+                SimGroupMemberClient::Processor(processor) => processor.is_idle(),
             };
             Some(!(is_in && is_at_end && is_idle && self.works_until.is_none()))
         };
@@ -263,13 +263,13 @@ impl SimGroupMember {
         }
         if self.works_until.is_some_and(|at| at <= now) {
             self.works_until = None;
-            if let Some(SimMemberWorker::Consumer(consumer)) = &mut self.worker {
+            if let Some(SimGroupMemberClient::Consumer(consumer)) = &mut self.worker {
                 consumer.mark_processed();
             }
         }
         if self.works_until.is_none()
             && !self.is_leaving
-            && let Some(SimMemberWorker::Processor(processor)) = &mut self.worker
+            && let Some(SimGroupMemberClient::Processor(processor)) = &mut self.worker
         {
             processor.begin_transaction(cx.wall);
         }
@@ -277,8 +277,10 @@ impl SimGroupMember {
 
     fn leave_group(&mut self, now: Instant) {
         match &mut self.worker {
-            Some(SimMemberWorker::Consumer(consumer)) => consumer.leave(now.as_millis(), LEAVE_TIMEOUT_MS),
-            Some(SimMemberWorker::Processor(processor)) => processor.consumer.leave(now.as_millis(), LEAVE_TIMEOUT_MS),
+            Some(SimGroupMemberClient::Consumer(consumer)) => consumer.leave(now.as_millis(), LEAVE_TIMEOUT_MS),
+            Some(SimGroupMemberClient::Processor(processor)) => {
+                processor.consumer.leave(now.as_millis(), LEAVE_TIMEOUT_MS)
+            }
             None => {}
         }
     }
@@ -315,7 +317,7 @@ impl SimGroupMember {
             self.next_change_at = now.plus_millis(membership_ms).min(self.config.until);
             match &mut self.worker {
                 // A member that has not finished leaving loses its connections.
-                Some(SimMemberWorker::Consumer(consumer)) if !self.is_leaving && self.rng.chance(1, 2) => {
+                Some(SimGroupMemberClient::Consumer(consumer)) if !self.is_leaving && self.rng.chance(1, 2) => {
                     consumer.leave(now.as_millis(), LEAVE_TIMEOUT_MS);
                     self.is_leaving = true;
                 }
@@ -326,7 +328,7 @@ impl SimGroupMember {
         }
     }
 
-    fn build_client(&mut self) -> SimMemberWorker {
+    fn build_client(&mut self) -> SimGroupMemberClient {
         self.starts += 1;
         let config = &self.config;
         let protocol = match config.rebalance_protocol {
@@ -336,12 +338,12 @@ impl SimGroupMember {
             },
         };
         let assignors = match config.rebalance_protocol {
-            RebalanceProtocol::Cooperative => vec![PartitionAssignor::CooperativeSticky],
+            RebalanceProtocol::Cooperative => vec![ClientSideAssignor::CooperativeSticky],
             RebalanceProtocol::Eager | RebalanceProtocol::Consumer => {
-                vec![PartitionAssignor::Range, PartitionAssignor::RoundRobin]
+                vec![ClientSideAssignor::Range, ClientSideAssignor::RoundRobin]
             }
         };
-        let member = MemberOptions {
+        let member = GroupMembershipOptions {
             protocol,
             assignors,
             instance_id: config.instance.clone(),
@@ -349,7 +351,7 @@ impl SimGroupMember {
             heartbeat_interval_ms: config.session_timeout_ms / 4,
             rebalance_timeout_ms: config.rebalance_timeout_ms,
             auto_commit_interval_ms: (!self.is_processor()).then_some(500),
-            ..MemberOptions::new(&config.group, &config.topics)
+            ..GroupMembershipOptions::new(&config.group, &config.topics)
         };
         let options = ConsumerOptions {
             max_wait_ms: FETCH_MAX_WAIT_MS,
@@ -360,7 +362,7 @@ impl SimGroupMember {
         };
         let consumer = GroupConsumer::new(member, options);
         match &config.output {
-            None => SimMemberWorker::Consumer(Box::new(consumer)),
+            None => SimGroupMemberClient::Consumer(Box::new(consumer)),
             Some((topic, partitions)) => {
                 let options = TxnProducerOptions {
                     transactional_id: format!("{}-{}", config.group, self.client.0),
@@ -368,7 +370,7 @@ impl SimGroupMember {
                     request_timeout_ms: REQUEST_TIMEOUT_MS,
                     retry_backoff_ms: 50,
                 };
-                SimMemberWorker::Processor(Box::new(TransactionalProcessor::new(
+                SimGroupMemberClient::Processor(Box::new(SimTransactionalProcessor::new(
                     consumer,
                     options,
                     config.group.clone(),
@@ -386,7 +388,7 @@ impl SimGroupMember {
         let can_take = self.works_until.is_none() && !self.is_leaving;
         let Some(worker) = &mut self.worker else { return };
         let (events, errors, taken) = match worker {
-            SimMemberWorker::Consumer(consumer) => {
+            SimGroupMemberClient::Consumer(consumer) => {
                 let (events, errors) = (consumer.take_events(), consumer.take_errors());
                 let taken: Vec<ConsumerRecord> = if can_take { consumer.take_records(100) } else { Vec::new() };
                 if can_take && taken.is_empty() {
@@ -395,7 +397,7 @@ impl SimGroupMember {
                 }
                 (events, errors, taken.len())
             }
-            SimMemberWorker::Processor(processor) => {
+            SimGroupMemberClient::Processor(processor) => {
                 let ((events, has_lost), errors) = (processor.take_events(), processor.consumer.take_errors());
                 let must_restart = processor.collect_outcome(trace) || has_lost;
                 let taken = if can_take && !must_restart { processor.load_batch() } else { 0 };
@@ -431,13 +433,17 @@ impl SimGroupMember {
     }
 
     /// Stores the committed offsets that it got.
-    fn record_observed_commits(&mut self, events: &[MembershipEvent], trace: &mut dyn FnMut(std::fmt::Arguments)) {
+    fn record_observed_commits(
+        &mut self,
+        events: &[GroupMemberClientEvent],
+        trace: &mut dyn FnMut(std::fmt::Arguments),
+    ) {
         for event in events {
             match event {
-                MembershipEvent::Joined { generation, partitions } => {
+                GroupMemberClientEvent::Joined { generation, partitions } => {
                     trace(format_args!("is in generation {generation} of {} with {partitions}", self.config.group));
                 }
-                MembershipEvent::Assigned(assigned) => {
+                GroupMemberClientEvent::Assigned(assigned) => {
                     let generation = self.consumer().map_or(-1, |consumer| consumer.member().generation());
                     for (partition, position) in assigned {
                         let offset = position.map(|position| position.offset);
@@ -450,7 +456,7 @@ impl SimGroupMember {
                         let fetched =
                             self.consumer().and_then(|consumer| consumer.member().last_fetched_commit(&partition));
                         let offset = fetched.filter(|offset| *offset >= 0);
-                        self.known_offsets.push(ObservedOffsetCommit {
+                        self.known_offsets.push(SimMemberCommittedOffset {
                             partition,
                             generation,
                             offset,
@@ -458,21 +464,21 @@ impl SimGroupMember {
                         });
                     }
                 }
-                MembershipEvent::Revoked(partitions) | MembershipEvent::Lost(partitions) => {
+                GroupMemberClientEvent::Revoked(partitions) | GroupMemberClientEvent::Lost(partitions) => {
                     trace(format_args!("gives up {} partitions", partitions.len()));
                 }
-                MembershipEvent::Warning(what) => trace(format_args!("{what}")),
+                GroupMemberClientEvent::Warning(what) => trace(format_args!("{what}")),
             }
         }
         let committed: Vec<(TopicPartition, i64)> = match &mut self.worker {
-            Some(SimMemberWorker::Consumer(consumer)) => consumer
+            Some(SimGroupMemberClient::Consumer(consumer)) => consumer
                 .member()
                 .committed_offsets()
                 .map(|(partition, position)| (partition.clone(), position.offset))
                 .collect(),
-            Some(SimMemberWorker::Processor(processor)) => {
+            Some(SimGroupMemberClient::Processor(processor)) => {
                 let Some((generation, positions)) = processor.take_committed_offsets() else { return };
-                let known_offsets = positions.into_iter().map(|(partition, position)| ObservedOffsetCommit {
+                let known_offsets = positions.into_iter().map(|(partition, position)| SimMemberCommittedOffset {
                     partition,
                     generation,
                     offset: Some(position.offset),
@@ -486,7 +492,7 @@ impl SimGroupMember {
         self.known.retain(|partition, _| committed.iter().any(|(known, _)| known == partition));
         for (partition, offset) in committed {
             if self.known.insert(partition.clone(), offset) != Some(offset) {
-                self.known_offsets.push(ObservedOffsetCommit {
+                self.known_offsets.push(SimMemberCommittedOffset {
                     partition,
                     generation,
                     offset: Some(offset),

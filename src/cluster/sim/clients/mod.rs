@@ -20,8 +20,8 @@ mod topic_creator;
 mod transfer_producer;
 
 pub use commanded::{SimOneShotProducer, SimWorkloadClient};
-pub use consumer::{SimConsumer, SimConsumerConfig, TxnRecordPayload};
-pub use group_member::{ObservedOffsetCommit, OwnedPartitions, RebalanceProtocol, SimGroupMember, SimMemberConfig};
+pub use consumer::{SimConsumer, SimConsumerConfig, SimTxnTestRecord};
+pub use group_member::{OwnedPartitions, RebalanceProtocol, SimGroupMember, SimMemberCommittedOffset, SimMemberConfig};
 pub use operator::{SimAdminClient, SimAdminConfig};
 pub use processor::ProcessedRecordId;
 pub use producer::{AckedBatch, SimProducer, SimProducerConfig};
@@ -31,7 +31,7 @@ pub use topic_creator::{NewTopic, SimTopicCreator};
 pub use transfer_producer::{BankTransferConfig, BankTransferLeg, BankTransferProducer};
 
 use crate::sim::clients::connections::SimConnectionPool;
-use kafkarium_client::{Client, RequestResult};
+use kafkarium_client::{Client, ClientRequestResult};
 use kafkarium_engine::time::{Instant, WallTime};
 use kafkarium_observer::ledger::Ledger;
 use kafkarium_protocol::ids::BrokerId;
@@ -302,7 +302,7 @@ impl SimClient {
     }
 
     /// Passes the result of a call to the client, if it runs.
-    pub(super) fn on_result(&mut self, now: Instant, call: u64, result: RequestResult) {
+    pub(super) fn on_result(&mut self, now: Instant, call: u64, result: ClientRequestResult) {
         if let Some(inner) = self.client_mut(now) {
             inner.on_result(now.as_millis(), call, result);
         }

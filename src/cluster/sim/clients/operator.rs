@@ -8,7 +8,7 @@
 //! Not here: the producers of its topics (`run/clients`).
 
 use kafkarium_admin::runner::AdminRunner;
-use kafkarium_client::{Client, PollOutput, RequestResult};
+use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput};
 use kafkarium_command::values::{KeyValueArg, PartitionArg};
 use kafkarium_command::{
     Command, ConfigCommand, ConfigEntity, ElectCommand, ReassignCommand, ReassignOptions, Reply, TopicCommand,
@@ -290,11 +290,11 @@ fn preferred_election_command(partitions: Vec<PartitionArg>) -> Command {
 }
 
 impl Client for SimAdminClient {
-    fn poll(&mut self, now_ms: u64) -> PollOutput {
+    fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
         self.admin.as_mut().map(|admin| admin.poll(now_ms)).unwrap_or_default()
     }
 
-    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
+    fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult) {
         if let Some(admin) = &mut self.admin {
             admin.on_result(now_ms, call, result);
         }

@@ -9,13 +9,13 @@ use crate::sim::clients::pair::merge_outputs;
 use bytes::Bytes;
 use kafkarium_client::consumer::ConsumerRecord;
 use kafkarium_client::group::GroupConsumer;
-use kafkarium_client::member::{MembershipEvent, OffsetAndEpoch};
+use kafkarium_client::member::{GroupMemberClientEvent, OffsetAndEpoch};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::producer::ProducerRecord;
 use kafkarium_client::transaction::{
-    TransactionContent, TransactionOutcome, TransactionalProducer, TxnGroupOffsets, TxnProducerOptions,
+    TransactionOutcome, TransactionRecordsAndOffsets, TransactionalProducer, TxnGroupOffsets, TxnProducerOptions,
 };
-use kafkarium_client::{Client, PollOutput, RequestResult};
+use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput};
 use kafkarium_engine::time::WallTime;
 use std::collections::BTreeMap;
 
@@ -44,7 +44,7 @@ impl ProcessedRecordId {
 
 /// A member of a group and its producer, as one client.
 #[derive(Debug, Clone)]
-pub(super) struct TransactionalProcessor {
+pub(super) struct SimTransactionalProcessor {
     pub(super) consumer: GroupConsumer,
     producer: TransactionalProducer,
     group: String,
@@ -58,19 +58,19 @@ pub(super) struct TransactionalProcessor {
     /// The same of the transaction just committed.
     committed: Option<(i32, BTreeMap<TopicPartition, OffsetAndEpoch>)>,
     /// Events of the membership that were not returned yet.
-    events: Vec<MembershipEvent>,
+    events: Vec<GroupMemberClientEvent>,
     must_restart: bool,
 }
 
-impl TransactionalProcessor {
+impl SimTransactionalProcessor {
     pub(super) fn new(
         consumer: GroupConsumer,
         options: TxnProducerOptions,
         group: String,
         output: (String, i32),
-    ) -> TransactionalProcessor {
+    ) -> SimTransactionalProcessor {
         let producer = TransactionalProducer::new(options);
-        TransactionalProcessor {
+        SimTransactionalProcessor {
             consumer,
             producer,
             group,
@@ -95,7 +95,7 @@ impl TransactionalProcessor {
     }
 
     /// Events of the membership since the last call, and whether the client has to restart because of them.
-    pub(super) fn take_events(&mut self) -> (Vec<MembershipEvent>, bool) {
+    pub(super) fn take_events(&mut self) -> (Vec<GroupMemberClientEvent>, bool) {
         self.process_group_events();
         (std::mem::take(&mut self.events), std::mem::take(&mut self.must_restart))
     }
@@ -114,9 +114,9 @@ impl TransactionalProcessor {
             };
             self.has_lost_partitions |= positions.keys().any(|partition| is_revoked(event, partition));
             let is_back = match event {
-                MembershipEvent::Joined { generation: joined, .. } => joined == generation,
+                GroupMemberClientEvent::Joined { generation: joined, .. } => joined == generation,
                 // Not every member gets a join event: a new coordinator may still know it.
-                MembershipEvent::Assigned(assigned) => {
+                GroupMemberClientEvent::Assigned(assigned) => {
                     self.consumer.member().generation() == *generation
                         && assigned.iter().any(|(partition, _)| positions.contains_key(partition))
                 }
@@ -173,7 +173,7 @@ impl TransactionalProcessor {
             generation,
             positions,
         };
-        self.producer.begin(TransactionContent { records, offsets: Some(offsets), commits: true });
+        self.producer.begin(TransactionRecordsAndOffsets { records, offsets: Some(offsets), commits: true });
     }
 
     /// Handles a transaction's end. Returns whether the outcome is unknown: then the client restarts.
@@ -199,16 +199,16 @@ impl TransactionalProcessor {
 }
 
 /// Whether an event takes a partition away.
-fn is_revoked(event: &MembershipEvent, partition: &TopicPartition) -> bool {
-    matches!(event, MembershipEvent::Revoked(revoked) | MembershipEvent::Lost(revoked) if revoked.contains(partition))
+fn is_revoked(event: &GroupMemberClientEvent, partition: &TopicPartition) -> bool {
+    matches!(event, GroupMemberClientEvent::Revoked(revoked) | GroupMemberClientEvent::Lost(revoked) if revoked.contains(partition))
 }
 
-impl Client for TransactionalProcessor {
-    fn poll(&mut self, now_ms: u64) -> PollOutput {
+impl Client for SimTransactionalProcessor {
+    fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
         merge_outputs(self.consumer.poll(now_ms), self.producer.poll(now_ms))
     }
 
-    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
+    fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult) {
         if call.is_multiple_of(2) {
             self.consumer.on_result(now_ms, call / 2, result);
         } else {

@@ -10,8 +10,10 @@ use kafka_protocol::messages::{FindCoordinatorRequest, GroupId, OffsetCommitRequ
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::member::OffsetAndEpoch;
 use kafkarium_client::metadata::{TopicPartition, to_topic_name};
-use kafkarium_client::transaction::{TransactionContent, TransactionalProducer, TxnGroupOffsets, TxnProducerOptions};
-use kafkarium_client::{Client, OutgoingRequest, PollOutput, RequestResult, RequestTarget};
+use kafkarium_client::transaction::{
+    TransactionRecordsAndOffsets, TransactionalProducer, TxnGroupOffsets, TxnProducerOptions,
+};
+use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput, OutgoingRequest, RequestTarget};
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::codec::{Request, Response};
@@ -42,8 +44,11 @@ struct PlainOffsetCommitter {
 }
 
 impl PlainOffsetCommitter {
-    fn poll(&mut self, now_ms: u64) -> PollOutput {
-        let mut output = PollOutput { addresses: std::mem::take(&mut self.addresses), ..PollOutput::default() };
+    fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
+        let mut output = ClientStateMachineOutput {
+            addresses: std::mem::take(&mut self.addresses),
+            ..ClientStateMachineOutput::default()
+        };
         let Some(pending) = self.pending.as_ref().filter(|_| self.call.is_none()) else { return output };
         if now_ms < self.not_before_ms {
             output.wake_at(self.not_before_ms);
@@ -66,11 +71,11 @@ impl PlainOffsetCommitter {
         output
     }
 
-    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
+    fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult) {
         let Some((_, finds_coordinator)) = self.call.take_if(|(sent, _)| *sent == call) else { return };
         self.not_before_ms = now_ms + RETRY_BACKOFF_MS;
         match result {
-            RequestResult::Response(response) => match *response {
+            ClientRequestResult::Response(response) => match *response {
                 Response::FindCoordinator(found) if finds_coordinator => {
                     let found = found.coordinators.into_iter().find(|found| found.error_code == 0);
                     if let Some(found) = found {
@@ -88,7 +93,7 @@ impl PlainOffsetCommitter {
                 Response::OffsetDelete(done) => self.finish_request(done.error_code == 0),
                 _ => self.finish_request(false),
             },
-            RequestResult::Failed(_) => self.coordinator = None,
+            ClientRequestResult::Failed(_) => self.coordinator = None,
         }
     }
 
@@ -159,7 +164,7 @@ impl RandomOffsetCommitter {
                 positions: BTreeMap::from([(TopicPartition::new(&self.topic, partition), position)]),
             };
             let commits = self.rng.chance(2, 3);
-            self.producer.begin(TransactionContent { records: Vec::new(), offsets: Some(offsets), commits });
+            self.producer.begin(TransactionRecordsAndOffsets { records: Vec::new(), offsets: Some(offsets), commits });
         }
         if self.committer.pending.is_none() && self.rng.chance(1, 2) {
             let deletes = self.rng.chance(1, 6);
@@ -197,11 +202,11 @@ impl RandomOffsetCommitter {
 }
 
 impl Client for RandomOffsetCommitter {
-    fn poll(&mut self, now_ms: u64) -> PollOutput {
+    fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
         merge_outputs(self.producer.poll(now_ms), self.committer.poll(now_ms))
     }
 
-    fn on_result(&mut self, now_ms: u64, call: u64, result: RequestResult) {
+    fn on_result(&mut self, now_ms: u64, call: u64, result: ClientRequestResult) {
         if call.is_multiple_of(2) {
             self.producer.on_result(now_ms, call / 2, result);
         } else {

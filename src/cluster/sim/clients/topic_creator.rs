@@ -5,7 +5,7 @@ use kafka_protocol::messages::CreateTopicsRequest;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::RequestTarget;
-use kafkarium_client::admin::RetryingRequest;
+use kafkarium_client::admin::RetryingAdminRequest;
 use kafkarium_client::metadata::to_topic_name;
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::codec::{Request, Response};
@@ -28,7 +28,7 @@ pub struct NewTopic {
 /// A simulated client that repeats CreateTopics until the topics exist.
 #[derive(Debug, Clone)]
 pub struct SimTopicCreator {
-    pub(super) admin: RetryingRequest,
+    pub(super) admin: RetryingAdminRequest,
     request: Request,
     retry_at: Option<Instant>,
     /// Whether all exist.
@@ -65,8 +65,8 @@ impl SimTopicCreator {
         }
     }
 
-    fn new_retrying_request(request: &Request) -> RetryingRequest {
-        RetryingRequest::new(RequestTarget::Any, request.clone(), u64::MAX)
+    fn new_retrying_request(request: &Request) -> RetryingAdminRequest {
+        RetryingAdminRequest::new(RequestTarget::Any, request.clone(), u64::MAX)
     }
 
     pub(super) fn feed_client(&mut self, now: Instant) {

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::producer::ProducerRecord;
 use kafkarium_client::transaction::{
-    TransactionContent, TransactionOutcome, TransactionalProducer, TxnProducerOptions,
+    TransactionOutcome, TransactionRecordsAndOffsets, TransactionalProducer, TxnProducerOptions,
 };
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::{Instant, WallTime};
@@ -125,7 +125,7 @@ impl BankTransferProducer {
         };
         let records = vec![record(from, -amount), record(to, amount)];
         let commits = !self.rng.chance(1, ABORTS_ONE_IN);
-        self.producer.begin(TransactionContent { records, offsets: None, commits });
+        self.producer.begin(TransactionRecordsAndOffsets { records, offsets: None, commits });
         self.outcomes.push(None);
     }
 

@@ -4,8 +4,8 @@ use crate::sim::faults::links::{MIN_EXTRA_DELAY, SimLinkFault};
 use crate::sim::faults::{SimDiskFault, SimFault, corruption};
 use kafkarium_command::values::{ApiKeyArg, ByteRate, ByteSize, LinkSelector, Percentage, SkewMillis};
 use kafkarium_command::{
-    BrokerSelector, ClockCommand, ClockSkewArgs, Command, DiskCommand, DropMessageCommand, LinkCommand,
-    MessageSelector, RequestOrResponse,
+    ApiMessageSelector, BrokerSelector, ClockSkewArgs, ClockSkewCommand, Command, DiskCommand, DropMessageCommand,
+    LinkFaultCommand, RequestOrResponse,
 };
 use kafkarium_protocol::ids::BrokerId;
 use std::time::Duration;
@@ -31,16 +31,20 @@ fn to_command(fault: SimFault, brokers: i32) -> Command {
         SimFault::Suspend(id) => Command::Suspend { who: who(id) },
         SimFault::Resume(id) => Command::Resume { who: who(id) },
         SimFault::Start(id) => Command::Start { who: who(id) },
-        SimFault::CutOneWay(from, to) => Command::Link(LinkCommand::Cut { link: link(vec![from], vec![to], true) }),
-        SimFault::Cut(a, b) => Command::Link(LinkCommand::Cut { link: link(vec![a], vec![b], false) }),
-        SimFault::Isolate(id) => Command::Link(LinkCommand::Cut { link: link(vec![id], all(), false) }),
-        SimFault::Slow(from, to, us) => Command::Link(LinkCommand::Delay {
+        SimFault::CutOneWay(from, to) => {
+            Command::Link(LinkFaultCommand::Cut { link: link(vec![from], vec![to], true) })
+        }
+        SimFault::Cut(a, b) => Command::Link(LinkFaultCommand::Cut { link: link(vec![a], vec![b], false) }),
+        SimFault::Isolate(id) => Command::Link(LinkFaultCommand::Cut { link: link(vec![id], all(), false) }),
+        SimFault::Slow(from, to, us) => Command::Link(LinkFaultCommand::Delay {
             link: link(vec![from], vec![to], true),
             by: Duration::ZERO,
             jitter: Some(Duration::from_micros(us)),
         }),
-        SimFault::HealOneWay(from, to) => Command::Link(LinkCommand::Heal { link: link(vec![from], vec![to], true) }),
-        SimFault::HealLinks => Command::Link(LinkCommand::Heal { link: link(all(), all(), false) }),
+        SimFault::HealOneWay(from, to) => {
+            Command::Link(LinkFaultCommand::Heal { link: link(vec![from], vec![to], true) })
+        }
+        SimFault::HealLinks => Command::Link(LinkFaultCommand::Heal { link: link(all(), all(), false) }),
         SimFault::Disk(id, fault) => Command::Disk(match fault {
             SimDiskFault::Slow(us) => DiskCommand::Slow { who: who(id), by: Duration::from_micros(us) },
             SimDiskFault::Full => DiskCommand::Full { who: who(id) },
@@ -54,27 +58,27 @@ fn to_command(fault: SimFault, brokers: i32) -> Command {
         SimFault::Link(from, to, fault) => Command::Link(to_link_command(link(vec![from], vec![to], true), fault)),
         SimFault::DropNext { broker, api, of_responses } => {
             let direction = if of_responses { RequestOrResponse::Response } else { RequestOrResponse::Request };
-            let traffic = MessageSelector { direction, api: ApiKeyArg(api) };
+            let traffic = ApiMessageSelector { direction, api: ApiKeyArg(api) };
             Command::Drop(DropMessageCommand::Next { traffic, broker: Some(broker), count: 1 })
         }
         SimFault::Skew(id, millis) => {
-            Command::Clock(ClockCommand::Skew(ClockSkewArgs { brokers: who(id), skew: SkewMillis { millis } }))
+            Command::Clock(ClockSkewCommand::Skew(ClockSkewArgs { brokers: who(id), skew: SkewMillis { millis } }))
         }
         SimFault::KillAll => Command::Kill { who: BrokerSelector::Ids(all()) },
     }
 }
 
-fn to_link_command(link: LinkSelector, fault: SimLinkFault) -> LinkCommand {
+fn to_link_command(link: LinkSelector, fault: SimLinkFault) -> LinkFaultCommand {
     match fault {
-        SimLinkFault::Stop => LinkCommand::Cut { link },
+        SimLinkFault::Stop => LinkFaultCommand::Cut { link },
         // `SimFault::Slow` is written without a delay.
         SimLinkFault::Late(us) => {
-            LinkCommand::Delay { link, by: MIN_EXTRA_DELAY, jitter: Some(Duration::from_micros(us)) }
+            LinkFaultCommand::Delay { link, by: MIN_EXTRA_DELAY, jitter: Some(Duration::from_micros(us)) }
         }
-        SimLinkFault::Lose(per_million) => LinkCommand::Lose { link, share: Percentage { per_million } },
-        SimLinkFault::Reorder(per_million) => LinkCommand::Reorder { link, share: Percentage { per_million } },
-        SimLinkFault::Hold => LinkCommand::Hold { link },
-        SimLinkFault::Narrow(bytes_per_s) => LinkCommand::Throttle { link, rate: ByteRate(ByteSize(bytes_per_s)) },
-        SimLinkFault::Heal => LinkCommand::Heal { link },
+        SimLinkFault::Lose(per_million) => LinkFaultCommand::Lose { link, share: Percentage { per_million } },
+        SimLinkFault::Reorder(per_million) => LinkFaultCommand::Reorder { link, share: Percentage { per_million } },
+        SimLinkFault::Hold => LinkFaultCommand::Hold { link },
+        SimLinkFault::Narrow(bytes_per_s) => LinkFaultCommand::Throttle { link, rate: ByteRate(ByteSize(bytes_per_s)) },
+        SimLinkFault::Heal => LinkFaultCommand::Heal { link },
     }
 }

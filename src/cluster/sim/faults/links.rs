@@ -110,7 +110,7 @@ impl EnabledLinkFaults {
 
 /// A kind of fault that the planner can choose.
 #[derive(Clone, Copy)]
-enum FaultCandidate {
+enum PlannableFaultKind {
     Link(SimLinkFault),
     Clients(SimLinkFault),
     Drop,
@@ -136,26 +136,26 @@ pub(in crate::sim) fn plan_faults(
         let other = *rng.choose(brokers).expect("a cluster has brokers");
         let back = at.plus_millis(rng.next_between(DURATION_MS_MIN, DURATION_MS_MAX)).min(until);
         match kind {
-            FaultCandidate::Link(fault) if broker != other => {
+            PlannableFaultKind::Link(fault) if broker != other => {
                 plan.faults.push((at, SimFault::Link(broker, other, fault)));
                 plan.faults.push((back, SimFault::HealOneWay(broker, other)));
             }
-            FaultCandidate::Link(_) => {}
-            FaultCandidate::Clients(fault) => {
+            PlannableFaultKind::Link(_) => {}
+            PlannableFaultKind::Clients(fault) => {
                 let (from, to) = if rng.chance(1, 2) { (CLIENTS, broker) } else { (broker, CLIENTS) };
                 plan.faults.push((at, SimFault::Link(from, to, fault)));
                 plan.faults.push((back, SimFault::Link(from, to, SimLinkFault::Heal)));
             }
-            FaultCandidate::Drop => {
+            PlannableFaultKind::Drop => {
                 let (api, of_responses) = (*rng.choose(&DROPPED_APIS).expect("an API"), rng.chance(3, 4));
                 plan.faults.push((at, SimFault::DropNext { broker, api, of_responses }));
             }
-            FaultCandidate::Clock => {
+            PlannableFaultKind::Clock => {
                 let range = SKEW_MS_MAX.unsigned_abs() * 2;
                 let skew_ms = i64::try_from(rng.next_between(0, range)).expect("a few minutes") - SKEW_MS_MAX;
                 plan.faults.extend([(at, SimFault::Skew(broker, skew_ms)), (back, SimFault::Skew(broker, 0))]);
             }
-            FaultCandidate::ProcessKill => {
+            PlannableFaultKind::ProcessKill => {
                 plan.faults.push((at, SimFault::KillAll));
                 for id in brokers {
                     // Most return soon, each at its own time, some after every session has expired.
@@ -169,21 +169,21 @@ pub(in crate::sim) fn plan_faults(
 }
 
 /// The faults that a seed's classes allow.
-fn candidate_faults(swarm: EnabledLinkFaults, rng: &mut Prng) -> Vec<FaultCandidate> {
+fn candidate_faults(swarm: EnabledLinkFaults, rng: &mut Prng) -> Vec<PlannableFaultKind> {
     let late = SimLinkFault::Late(rng.next_between(DELAY_US_MIN, DELAY_US_MAX));
     let lossy = SimLinkFault::Lose(u32::try_from(rng.next_between(LOSS_MIN, LOSS_MAX)).expect("less than a million"));
     let narrow = SimLinkFault::Narrow(rng.next_between(BANDWIDTH_MIN, BANDWIDTH_MAX));
     let links = [(swarm.late, late), (swarm.lossy, lossy), (swarm.held, SimLinkFault::Hold), (swarm.narrow, narrow)];
     let links = links.into_iter().filter(|(on, _)| *on).map(|(_, fault)| fault);
-    let mut kinds: Vec<FaultCandidate> = links.clone().map(FaultCandidate::Link).collect();
+    let mut kinds: Vec<PlannableFaultKind> = links.clone().map(PlannableFaultKind::Link).collect();
     if swarm.clients {
-        kinds.push(FaultCandidate::Clients(SimLinkFault::Stop));
-        kinds.extend(links.map(FaultCandidate::Clients));
+        kinds.push(PlannableFaultKind::Clients(SimLinkFault::Stop));
+        kinds.extend(links.map(PlannableFaultKind::Clients));
     }
     let others = [
-        (swarm.drops, FaultCandidate::Drop),
-        (swarm.clocks, FaultCandidate::Clock),
-        (swarm.process_kills, FaultCandidate::ProcessKill),
+        (swarm.drops, PlannableFaultKind::Drop),
+        (swarm.clocks, PlannableFaultKind::Clock),
+        (swarm.process_kills, PlannableFaultKind::ProcessKill),
     ];
     kinds.extend(others.into_iter().filter(|(on, _)| *on).map(|(_, kind)| kind));
     kinds

@@ -19,17 +19,17 @@ use crate::sim::world::World;
 use kafkarium_command::values::MessageApiName;
 use kafkarium_command::{
     ClockRunLimit, ClusterPredicate, Command, CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceCommand,
-    ProduceFormInput, ProduceOptions, Reply, command_docs, parse_line, resolve_selector,
+    ProduceCommandArgs, ProduceFormInput, Reply, command_docs, parse_line, resolve_selector,
 };
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::cluster_api::{ClusterReport, EventPage, ReportScope};
-use kafkarium_observer::command_history::CommandHistory;
+use kafkarium_observer::cluster_api::{ClusterReport, ClusterReportScope, EventPage};
+use kafkarium_observer::command_history::ClusterCommandHistory;
 use kafkarium_observer::messages::MessageCaptureRing;
 use kafkarium_observer::observation::Observer;
 use kafkarium_observer::view::{
-    ClockMode, ClusterView, CommandId, CommandReply, ConsoleBackend, LessonAction, NetworkMessageRow,
-    NetworkMessagesRequest, PredictedEffect, SimulationInfo, TailId, TailRequest, TailUpdate, TopicSummary,
-    ViewRequest, ViewUpdateKind,
+    ClusterView, ConsoleBackend, ConsoleCommandId, ConsoleCommandReply, LessonAction, NetworkMessageRow,
+    NetworkMessagesRequest, PredictedEffect, SimulationInfo, TailId, TailUpdate, TopicSummary, TopicTailRequest,
+    ViewRequest, ViewTimeMode, ViewUpdateKind,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -60,10 +60,10 @@ pub struct InteractiveSim {
     /// Up to when virtual time may advance now.
     target_time: Instant,
     /// Step, time, clock and branch of the last view.
-    last_view: Option<(u64, Instant, ClockMode, u32)>,
+    last_view: Option<(u64, Instant, ViewTimeMode, u32)>,
     commands: Vec<CommandDoc>,
     last_id: u64,
-    replies: Vec<CommandReply>,
+    replies: Vec<ConsoleCommandReply>,
     query_reply: Option<(String, Reply)>,
     has_reported_end: bool,
     tails: BTreeMap<TailId, SimTailReader>,
@@ -158,7 +158,7 @@ impl InteractiveSim {
         let is_broken = self.go_to_violation();
         if let Some(violation) = self.timeline.first_violation().filter(|_| is_broken) {
             let (reason, hint) = (violation.violation.to_string(), "`rewind 1s` goes to before it".to_owned());
-            self.push_reply(CommandId(0), "rewind --violation", ConsoleCommandOutcome::Failed { reason, hint });
+            self.push_reply(ConsoleCommandId(0), "rewind --violation", ConsoleCommandOutcome::Failed { reason, hint });
         }
         is_broken
     }
@@ -191,7 +191,7 @@ impl InteractiveSim {
             self.pause_here();
             let outcome =
                 ConsoleCommandOutcome::Done { summary: format!("Stopped at {api}: {route}"), output: Vec::new() };
-            self.replies.push(CommandReply { id: CommandId(0), line: format!("break {api}"), outcome });
+            self.replies.push(ConsoleCommandReply { id: ConsoleCommandId(0), line: format!("break {api}"), outcome });
             return false;
         }
         if is_behind {
@@ -397,18 +397,22 @@ impl InteractiveSim {
                 Some(violation) => format!("The run is over. {} was broken.", violation.violation.rule),
             };
             let outcome = ConsoleCommandOutcome::Done { summary, output: Vec::new() };
-            self.replies.push(CommandReply { id: CommandId(0), line: "end of the run".to_owned(), outcome });
+            self.replies.push(ConsoleCommandReply {
+                id: ConsoleCommandId(0),
+                line: "end of the run".to_owned(),
+                outcome,
+            });
         }
     }
 
-    fn clock_mode(&self) -> ClockMode {
+    fn clock_mode(&self) -> ViewTimeMode {
         match (self.is_paused, self.timeline.is_in_the_past()) {
-            (false, _) => ClockMode::Live { speed_permille: self.effective_speed_permille() },
+            (false, _) => ViewTimeMode::Live { speed_permille: self.effective_speed_permille() },
             (true, true) => {
                 let behind = self.timeline.latest_time().since(self.timeline.now());
-                ClockMode::Rewound { behind_ms: u64::try_from(behind.as_millis()).unwrap_or(u64::MAX) }
+                ViewTimeMode::Rewound { behind_ms: u64::try_from(behind.as_millis()).unwrap_or(u64::MAX) }
             }
-            (true, false) => ClockMode::Paused { stale_ms: None },
+            (true, false) => ViewTimeMode::Paused { stale_ms: None },
         }
     }
 
@@ -427,16 +431,16 @@ impl InteractiveSim {
         }
     }
 
-    fn next_id(&mut self) -> CommandId {
+    fn next_id(&mut self) -> ConsoleCommandId {
         self.last_id += 1;
-        CommandId(self.last_id)
+        ConsoleCommandId(self.last_id)
     }
 
-    fn push_reply(&mut self, id: CommandId, line: &str, outcome: ConsoleCommandOutcome) {
-        self.replies.push(CommandReply { id, line: line.to_owned(), outcome });
+    fn push_reply(&mut self, id: ConsoleCommandId, line: &str, outcome: ConsoleCommandOutcome) {
+        self.replies.push(ConsoleCommandReply { id, line: line.to_owned(), outcome });
     }
 
-    pub fn reject(&mut self, line: &str, reason: &str) -> CommandId {
+    pub fn reject(&mut self, line: &str, reason: &str) -> ConsoleCommandId {
         let id = self.next_id();
         self.push_reply(id, line, ConsoleCommandOutcome::Failed { reason: reason.to_owned(), hint: String::new() });
         id
@@ -453,7 +457,7 @@ impl InteractiveSim {
     }
 
     /// The current state of the cluster.
-    pub fn report(&self, scope: &ReportScope) -> ClusterReport {
+    pub fn report(&self, scope: &ClusterReportScope) -> ClusterReport {
         self.timeline.cluster_report(self.clock_mode(), scope)
     }
 
@@ -494,7 +498,7 @@ impl ConsoleBackend for InteractiveSim {
         Arc::new(view)
     }
 
-    fn command_history(&self) -> Result<CommandHistory, String> {
+    fn command_history(&self) -> Result<ClusterCommandHistory, String> {
         if self.timeline.has_plan() {
             let seed = self.seed;
             return Err(format!("this world's faults are its plan's: `kafkarium sim --seed {seed} --emit-demo FILE`"));
@@ -519,7 +523,7 @@ impl ConsoleBackend for InteractiveSim {
         }
     }
 
-    fn submit(&mut self, line: &str) -> CommandId {
+    fn submit(&mut self, line: &str) -> ConsoleCommandId {
         let id = self.next_id();
         let outcome = match parse_line(line) {
             Ok(command) => self.execute(command).into_outcome(),
@@ -529,7 +533,7 @@ impl ConsoleBackend for InteractiveSim {
         id
     }
 
-    fn take_replies(&mut self) -> Vec<CommandReply> {
+    fn take_replies(&mut self) -> Vec<ConsoleCommandReply> {
         std::mem::take(&mut self.replies)
     }
 
@@ -574,16 +578,16 @@ impl ConsoleBackend for InteractiveSim {
         self.handle_lesson_action(&action);
     }
 
-    fn produce(&mut self, draft: &ProduceFormInput) -> CommandId {
+    fn produce(&mut self, draft: &ProduceFormInput) -> ConsoleCommandId {
         let id = self.next_id();
-        let command = Command::Produce(ProduceCommand::Records(ProduceOptions::from_form(draft)));
+        let command = Command::Produce(ProduceCommand::Records(ProduceCommandArgs::from_form(draft)));
         let line = command.to_string();
         let outcome = self.execute(command).into_outcome();
         self.push_reply(id, &line, outcome);
         id
     }
 
-    fn open_reader(&mut self, request: &TailRequest) -> TailId {
+    fn open_reader(&mut self, request: &TopicTailRequest) -> TailId {
         self.last_id += 1;
         let id = TailId(self.last_id);
         self.tails.insert(id, SimTailReader::new(request));
@@ -700,7 +704,7 @@ mod tests {
         assert_eq!(position(&sim), there);
         assert!(execute_line(&mut sim, "rewind 2s").is_success());
         assert!(position(&sim).0 < there.0 - 1_900);
-        assert!(matches!(sim.view(&ViewRequest::default()).clock, ClockMode::Rewound { behind_ms: 1_900.. }));
+        assert!(matches!(sim.view(&ViewRequest::default()).clock, ViewTimeMode::Rewound { behind_ms: 1_900.. }));
         assert!(execute_line(&mut sim, "rewind --end").is_success());
         assert_eq!(position(&sim), there);
         assert!(!execute_line(&mut sim, "rewind --end").is_success(), "this is the latest moment already");
@@ -738,7 +742,7 @@ mod tests {
         let draft =
             ProduceFormInput { topic: "orders".into(), partition: Some(1), count: 2, ..ProduceFormInput::default() };
         sim.produce(&draft);
-        let done = |reply: &CommandReply| matches!(reply.outcome, ConsoleCommandOutcome::Done { .. });
+        let done = |reply: &ConsoleCommandReply| matches!(reply.outcome, ConsoleCommandOutcome::Done { .. });
         assert!(sim.take_replies().iter().all(done));
         advance(&mut sim, 1);
         let read = sim.poll_tail(tail, 10_000).records;

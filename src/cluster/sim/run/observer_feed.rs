@@ -15,7 +15,7 @@ use kafkarium_engine::time::{Instant, format_duration};
 use kafkarium_observer::messages::MessageCaptureRing;
 use kafkarium_observer::observation::active_faults::{self, FaultDescription};
 use kafkarium_observer::observation::{ClusterTime, DisplayedFault, HostEventDescription, Observer, ObserverConfig};
-use kafkarium_observer::view::{BrokerState, ClockMode, FaultKind, HostCapabilities, TimelineEventKind};
+use kafkarium_observer::view::{BrokerState, FaultKind, HostCapabilities, TimelineEventKind, ViewTimeMode};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::peer::CausalEventId;
 use std::collections::BTreeMap;
@@ -35,7 +35,7 @@ struct ObservedBrokerProcess {
 
 /// When an active fault began, and the event that reports it.
 #[derive(Debug, Clone)]
-struct ActiveFault {
+struct SimActiveFault {
     since: Instant,
     event: Option<CausalEventId>,
 }
@@ -46,7 +46,7 @@ pub struct SimObserver {
     /// The resulting view.
     pub observer: Observer,
     processes: BTreeMap<BrokerId, ObservedBrokerProcess>,
-    active_faults: BTreeMap<String, ActiveFault>,
+    active_faults: BTreeMap<String, SimActiveFault>,
     next_snapshot: Instant,
 }
 
@@ -103,7 +103,7 @@ impl SimObserver {
     }
 
     /// Updates everything to this moment, for a view.
-    pub fn refresh(&mut self, world: &World, clock: ClockMode) {
+    pub fn refresh(&mut self, world: &World, clock: ViewTimeMode) {
         let moment = self.cluster_time(world);
         self.observer.set_time(ClusterTime { clock, ..moment });
         self.refresh_snapshots(world);
@@ -242,7 +242,7 @@ impl SimObserver {
                     HostEventDescription { kind, text, broker, cause: None, is_ongoing: true },
                 )
             });
-            self.active_faults.insert(found.text.clone(), ActiveFault { since: world.now, event });
+            self.active_faults.insert(found.text.clone(), SimActiveFault { since: world.now, event });
         }
         active_faults::to_displayed_faults(found, |text| {
             self.active_faults.get(text).map_or(0, |active_faults| active_faults.since.as_millis())

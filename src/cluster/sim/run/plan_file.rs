@@ -12,7 +12,8 @@ use crate::sim::run::{BROKER_COUNTS, FAULT_SECONDS, SimOptions, SimRun, SimRunRe
 use kafkarium_command::link_faults::CLIENTS;
 use kafkarium_command::values::format_duration_arg;
 use kafkarium_command::{
-    BrokerSelector, ClockCommand, Command, DiskCommand, DropMessageCommand, LinkCommand, RequestOrResponse, parse_line,
+    BrokerSelector, ClockSkewCommand, Command, DiskCommand, DropMessageCommand, LinkFaultCommand, RequestOrResponse,
+    parse_line,
 };
 use kafkarium_engine::mutant::Mutant;
 use kafkarium_engine::time::Instant;
@@ -216,7 +217,7 @@ fn fault_brokers(fault: SimFault) -> Vec<BrokerId> {
     }
 }
 
-fn link_command_to_fault(command: &LinkCommand) -> Option<SimFault> {
+fn link_command_to_fault(command: &LinkFaultCommand) -> Option<SimFault> {
     let link = command.link_selector();
     let ends = match (link.from.as_slice(), link.to.as_slice(), link.one_way) {
         ([from], [to], true) => Some((*from, *to)),
@@ -225,29 +226,29 @@ fn link_command_to_fault(command: &LinkCommand) -> Option<SimFault> {
     let is_clients = ends.is_some_and(|(from, to)| from == CLIENTS || to == CLIENTS);
     let plain = |fault: SimLinkFault| ends.map(|(from, to)| SimFault::Link(from, to, fault));
     match command {
-        LinkCommand::Heal { .. } => Some(match ends {
+        LinkFaultCommand::Heal { .. } => Some(match ends {
             Some((from, to)) if is_clients => SimFault::Link(from, to, SimLinkFault::Heal),
             Some((from, to)) => SimFault::HealOneWay(from, to),
             None => SimFault::HealLinks,
         }),
-        LinkCommand::Cut { .. } if is_clients => plain(SimLinkFault::Stop),
-        LinkCommand::Cut { link } => match (link.from.as_slice(), link.to.as_slice(), link.one_way) {
+        LinkFaultCommand::Cut { .. } if is_clients => plain(SimLinkFault::Stop),
+        LinkFaultCommand::Cut { link } => match (link.from.as_slice(), link.to.as_slice(), link.one_way) {
             ([from], [to], true) => Some(SimFault::CutOneWay(*from, *to)),
             ([a], [b], false) => Some(SimFault::Cut(*a, *b)),
             ([id], [_, ..], false) => Some(SimFault::Isolate(*id)),
             _ => None,
         },
-        LinkCommand::Delay { by, jitter: Some(jitter), .. } => {
+        LinkFaultCommand::Delay { by, jitter: Some(jitter), .. } => {
             let us = u64::try_from(jitter.as_micros()).ok()?;
             let slow = |(from, to)| SimFault::Slow(from, to, us);
             if by.is_zero() { ends.map(slow) } else { plain(SimLinkFault::Late(us)) }
         }
-        LinkCommand::Lose { share, .. } => plain(SimLinkFault::Lose(share.per_million)),
-        LinkCommand::Reorder { share, .. } => plain(SimLinkFault::Reorder(share.per_million)),
-        LinkCommand::Hold { .. } => plain(SimLinkFault::Hold),
-        LinkCommand::Release { .. } => None,
-        LinkCommand::Throttle { rate, .. } => plain(SimLinkFault::Narrow(rate.0.0)),
-        LinkCommand::Delay { jitter: None, .. } => None,
+        LinkFaultCommand::Lose { share, .. } => plain(SimLinkFault::Lose(share.per_million)),
+        LinkFaultCommand::Reorder { share, .. } => plain(SimLinkFault::Reorder(share.per_million)),
+        LinkFaultCommand::Hold { .. } => plain(SimLinkFault::Hold),
+        LinkFaultCommand::Release { .. } => None,
+        LinkFaultCommand::Throttle { rate, .. } => plain(SimLinkFault::Narrow(rate.0.0)),
+        LinkFaultCommand::Delay { jitter: None, .. } => None,
     }
 }
 
@@ -264,7 +265,7 @@ fn command_to_fault(command: &Command) -> Option<SimFault> {
         Command::Start { who: selector } => single_broker_id(selector).map(SimFault::Start),
         Command::Disk(disk) => disk_command_to_fault(disk),
         Command::Link(link) => link_command_to_fault(link),
-        Command::Clock(ClockCommand::Skew(skew)) => {
+        Command::Clock(ClockSkewCommand::Skew(skew)) => {
             Some(SimFault::Skew(single_broker_id(&skew.brokers)?, skew.skew.millis))
         }
         Command::Drop(DropMessageCommand::Next { traffic, broker: Some(broker), count: 1 }) => {

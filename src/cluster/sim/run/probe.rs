@@ -23,11 +23,11 @@ pub struct ReadConsistencyProbe {
     rng: Prng,
     next_at: Instant,
     interval_ms: u64,
-    in_flight: Vec<ProbeFetch>,
+    in_flight: Vec<ReadConsistencyProbeFetch>,
 }
 
 #[derive(Debug, Clone)]
-struct ProbeFetch {
+struct ReadConsistencyProbeFetch {
     id: u64,
     at: Instant,
     broker: BrokerId,
@@ -95,12 +95,12 @@ impl ReadConsistencyProbe {
             .with_session_epoch(-1)
             .with_topics(vec![topic]);
         let id = world.send_admin_request(broker, Request::Fetch(request));
-        self.in_flight.push(ProbeFetch { id, at: world.now, broker, partition });
+        self.in_flight.push(ReadConsistencyProbeFetch { id, at: world.now, broker, partition });
     }
 }
 
 /// Whether a broker still has the topic of a request.
-fn has_partition(world: &World, fetch: &ProbeFetch) -> bool {
+fn has_partition(world: &World, fetch: &ReadConsistencyProbeFetch) -> bool {
     let broker = world.nodes.get(&fetch.broker).and_then(|node| node.broker.as_ref());
     broker.is_some_and(|broker| broker.image().partition(fetch.partition).is_some())
 }

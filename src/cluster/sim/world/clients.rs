@@ -5,11 +5,11 @@
 //!
 //! Not here: the clients (`clients`), and their side of the connections (`clients/connections`).
 
-use super::{ScheduledSimEvent, SimProcessState, SimStepOutcome, UnansweredRequest, World, wall_time};
+use super::{ScheduledSimEvent, SimProcessState, SimStepOutcome, SimUnansweredRequest, World, wall_time};
 use crate::sim::clients::connections::{API_VERSIONS_CALL_ID, SimConnection, SimConnectionKey};
 use crate::sim::clients::{ClientContext, SimClient, SimClientId};
 use kafka_protocol::messages::ApiVersionsRequest;
-use kafkarium_client::{OutgoingRequest, RequestError, RequestResult, max_request_version};
+use kafkarium_client::{ClientRequestResult, OutgoingRequest, RequestError, max_request_version};
 use kafkarium_command::link_faults::{CLIENTS, Link};
 use kafkarium_engine::io::{Input, RequestToken};
 use kafkarium_engine::time::Instant;
@@ -44,7 +44,7 @@ const API_VERSIONS_VERSION: i16 = 0;
 
 /// A client's request in flight to a simulated broker.
 #[derive(Debug, Clone)]
-pub struct SimRequest {
+pub struct InFlightSimRequest {
     client: SimClientId,
     connection: ConnectionId,
     broker: BrokerId,
@@ -55,7 +55,7 @@ pub struct SimRequest {
     request: Request,
 }
 
-impl SimRequest {
+impl InFlightSimRequest {
     pub(super) fn broker(&self) -> BrokerId {
         self.broker
     }
@@ -152,13 +152,13 @@ impl World {
     }
 
     /// A request arrives at its broker.
-    pub(super) fn deliver_request(&mut self, sent: SimRequest) -> SimStepOutcome {
+    pub(super) fn deliver_request(&mut self, sent: InFlightSimRequest) -> SimStepOutcome {
         if let Some(until) = self.muted_until(sent.connection) {
             self.schedule(until, ScheduledSimEvent::Request(Box::new(sent)));
             return SimStepOutcome::default();
         }
         let key = sent.message_key();
-        let SimRequest { client, connection, broker, incarnation, attempt, version, request } = sent;
+        let InFlightSimRequest { client, connection, broker, incarnation, attempt, version, request } = sent;
         if self
             .nodes
             .get(&broker)
@@ -199,7 +199,7 @@ impl World {
             self.count_request(broker, (connection, token), &header, &request);
         }
         self.pending_requests
-            .insert(token, UnansweredRequest { client, connection, attempt, broker, header: header.clone() });
+            .insert(token, SimUnansweredRequest { client, connection, attempt, broker, header: header.clone() });
         let outcome =
             self.step_broker(broker, incarnation, Input::Request { token, connection, header, request }, label);
         self.record_request_time(broker, connection);
@@ -209,7 +209,7 @@ impl World {
     /// A broker responds to a request.
     pub(super) fn respond(&mut self, token: RequestToken, response: Response) {
         let Some(pending) = self.pending_requests.remove(&token) else { return };
-        let UnansweredRequest { client, connection, attempt, broker, header } = pending;
+        let SimUnansweredRequest { client, connection, attempt, broker, header } = pending;
         self.count_response(broker, (connection, token), Some(&response));
         let key = self.record_response_sent((client, connection, attempt), broker, &header, &response);
         if self.links.consume_drop(broker, true, header.api.name()) {
@@ -336,7 +336,7 @@ impl World {
                 Some(response) => {
                     let now = self.now;
                     for (call, response) in client.connections.on_response(route, attempt, response) {
-                        client.on_result(now, call, RequestResult::Response(response));
+                        client.on_result(now, call, ClientRequestResult::Response(response));
                     }
                 }
             }
@@ -410,14 +410,14 @@ impl World {
             client.on_result(
                 now,
                 call.id,
-                RequestResult::Failed(RequestError::connection_failed("the address is not known")),
+                ClientRequestResult::Failed(RequestError::connection_failed("the address is not known")),
             );
             return false;
         };
         if client.connections.connection(route).is_none() {
             if self.expired_certs.as_ref().is_some_and(|expired| expired.contains(&route.broker)) {
                 let reason = format!("broker {}: its certificate has expired", route.broker);
-                client.on_result(now, call.id, RequestResult::Failed(RequestError::connection_failed(reason)));
+                client.on_result(now, call.id, ClientRequestResult::Failed(RequestError::connection_failed(reason)));
                 return false;
             }
             self.connections += 1;
@@ -454,7 +454,7 @@ impl World {
             client.on_result(
                 now,
                 call.id,
-                RequestResult::Failed(RequestError::connection_failed(format!("{} is not served", api.name()))),
+                ClientRequestResult::Failed(RequestError::connection_failed(format!("{} is not served", api.name()))),
             );
             return false;
         };
@@ -482,7 +482,7 @@ impl World {
         let id = client.id();
         let connection = client.connections.connection(route).expect("a connection that was opened");
         let (at, incarnation) = (connection.schedule_arrival(base_arrival), connection.incarnation);
-        let sent = SimRequest {
+        let sent = InFlightSimRequest {
             client: id,
             connection: connection.id,
             broker: route.broker,
@@ -504,7 +504,7 @@ impl World {
             self.record_client_failure(client.id());
         }
         for call in calls {
-            client.on_result(now, call, RequestResult::Failed(RequestError::connection_failed(reason)));
+            client.on_result(now, call, ClientRequestResult::Failed(RequestError::connection_failed(reason)));
         }
         // The broker notices it after all earlier messages.
         let at = connection.schedule_arrival(Instant(now.0 + CONNECTION_REFUSED_NS) + client.delay);
@@ -545,7 +545,8 @@ impl World {
         let (at, incarnation) =
             (Instant(self.now.0 + ADMIN_DELAY_NS), self.nodes.get(&broker).map_or(0, |node| node.incarnation));
         let (connection, attempt) = (ADMIN_CONNECTION, self.last_admin_request);
-        let sent = SimRequest { client: ADMIN_CLIENT, connection, broker, incarnation, attempt, version, request };
+        let sent =
+            InFlightSimRequest { client: ADMIN_CLIENT, connection, broker, incarnation, attempt, version, request };
         self.record_request_sent(None, &sent, Some(at));
         self.schedule(at, ScheduledSimEvent::Request(Box::new(sent)));
         attempt

@@ -26,7 +26,7 @@ use kafkarium_command::link_faults::{Link, LinkDeliveryDecision, LinkFaultTable}
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::config::{BrokerConfig, ClusterConfig, Timing};
 use kafkarium_engine::controller::image::MetadataImage;
-use kafkarium_engine::io::{BrokerSeqCounters, Ctx, Effect, Input, LogReader, RequestToken};
+use kafkarium_engine::io::{Ctx, Effect, Input, LogReader, RequestToken, WriteAndEventCounters};
 use kafkarium_engine::mutant::Mutant;
 use kafkarium_engine::observe::{BrokerEvent, EventKind};
 use kafkarium_engine::prng::Prng;
@@ -72,7 +72,7 @@ pub enum ScheduledSimEvent {
     /// A store that lagged accepts writes again.
     HasCapacity { broker: BrokerId, incarnation: u32 },
     /// A client's request arrives.
-    Request(Box<clients::SimRequest>),
+    Request(Box<clients::InFlightSimRequest>),
     /// A broker's response arrives, or the end of a connection.
     Response { client: SimClientId, connection: ConnectionId, attempt: u64, response: Option<Box<Response>> },
     /// A client has closed its connection.
@@ -97,7 +97,7 @@ pub trait InjectableFault: fmt::Debug + Send + Sync {
 
 /// A request that a broker has not answered yet.
 #[derive(Debug, Clone)]
-struct UnansweredRequest {
+struct SimUnansweredRequest {
     client: SimClientId,
     connection: ConnectionId,
     attempt: u64,
@@ -163,7 +163,7 @@ pub struct World {
     last_write_at: Instant,
     /// How many connections clients have opened.
     connections: u64,
-    pending_requests: BTreeMap<RequestToken, UnansweredRequest>,
+    pending_requests: BTreeMap<RequestToken, SimUnansweredRequest>,
     /// What waits until a link between a broker and its clients is no longer stopped.
     stalled_messages: Vec<(Link, ScheduledSimEvent)>,
     /// Responses to [`World::send_admin_request`].
@@ -574,7 +574,7 @@ impl World {
         if node.short_runs == CRASH_LOOP_STARTS {
             *self.counts.entry("crash loops").or_default() += 1;
         }
-        node.seqs = BrokerSeqCounters { persist: 0, event: node.seqs.event };
+        node.seqs = WriteAndEventCounters { persist: 0, event: node.seqs.event };
         node.planned_wake = None;
         node.config.incarnation = incarnation_id;
         if node.disk.recover_torn_write() {

@@ -9,8 +9,8 @@ use kafkarium_engine::io::RequestToken;
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::client_counters::ClientTrafficCounters;
 use kafkarium_observer::observation::ClusterTime;
-use kafkarium_observer::observation::client_traffic::ObservedClients;
-use kafkarium_observer::view::ClockMode;
+use kafkarium_observer::observation::client_traffic::ObservedClientTraffic;
+use kafkarium_observer::view::ViewTimeMode;
 use kafkarium_protocol::codec::{Request, RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
 
@@ -21,13 +21,13 @@ const AGGREGATE_INTERVAL_MS: u64 = 100;
 #[derive(Debug, Clone, Default)]
 pub(super) struct SimTrafficCounter {
     counters: ClientTrafficCounters,
-    flows: ObservedClients,
+    flows: ObservedClientTraffic,
     next_aggregate_at: Instant,
 }
 
 impl SimTrafficCounter {
     fn aggregate(&mut self, now: Instant) {
-        let moment = ClusterTime { at_ms: now.as_millis(), wall_ms: wall_time(now).0, clock: ClockMode::default() };
+        let moment = ClusterTime { at_ms: now.as_millis(), wall_ms: wall_time(now).0, clock: ViewTimeMode::default() };
         self.flows.apply_counts(&self.counters.take_reports(now), |_| None, &moment);
         self.next_aggregate_at = now.plus_millis(AGGREGATE_INTERVAL_MS);
     }
@@ -66,7 +66,7 @@ impl World {
     }
 
     /// What clients write and read.
-    pub fn client_traffic(&self) -> ObservedClients {
+    pub fn client_traffic(&self) -> ObservedClientTraffic {
         let mut traffic = self.traffic.clone();
         traffic.aggregate(self.now);
         traffic.flows

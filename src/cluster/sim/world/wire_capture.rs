@@ -6,13 +6,13 @@
 //!
 //! Not here: the ring buffer (`observer::messages`).
 
-use super::clients::{SimRequest, to_correlation_id};
+use super::clients::{InFlightSimRequest, to_correlation_id};
 use super::{ScheduledSimEvent, World};
 use crate::sim::clients::SimClientId;
 use kafkarium_command::{InFlightMessageCommand, values};
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::messages::{CapturedBody, InFlightMessageKey, MessageCaptureRing, RpcDirection};
-use kafkarium_observer::view::{NetworkEndpoint, NetworkMessageState};
+use kafkarium_observer::view::{CapturedMessageEndpoint, NetworkMessageState};
 use kafkarium_protocol::codec::{RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
 use kafkarium_protocol::peer::{PeerMessage, PeerMessageBody};
@@ -148,7 +148,13 @@ impl World {
         let key = peer_message_key(from, to, message);
         let body = || CapturedBody::Peer(message.clone());
         self.with_capture_ring(|ring, now| {
-            ring.record_sent(now, key, NetworkEndpoint::Broker(from), NetworkEndpoint::Broker(to), body())
+            ring.record_sent(
+                now,
+                key,
+                CapturedMessageEndpoint::Broker(from),
+                CapturedMessageEndpoint::Broker(to),
+                body(),
+            )
         });
         key
     }
@@ -163,9 +169,9 @@ impl World {
         });
     }
 
-    fn client_endpoint(&self, client: SimClientId, name: Option<&str>) -> NetworkEndpoint {
+    fn client_endpoint(&self, client: SimClientId, name: Option<&str>) -> CapturedMessageEndpoint {
         let name = name.or_else(|| self.clients.get(&client).and_then(|client| client.client_id()));
-        NetworkEndpoint::Client(match name {
+        CapturedMessageEndpoint::Client(match name {
             Some(name) => name.into(),
             None if client.0 == u32::MAX => "admin".into(),
             None => format!("client {}", client.0).into(),
@@ -173,7 +179,12 @@ impl World {
     }
 
     /// A client sends a request, which arrives at a moment, or waits on a stopped link.
-    pub(super) fn record_request_sent(&mut self, name: Option<&str>, sent: &SimRequest, arrives: Option<Instant>) {
+    pub(super) fn record_request_sent(
+        &mut self,
+        name: Option<&str>,
+        sent: &InFlightSimRequest,
+        arrives: Option<Instant>,
+    ) {
         if self.wire.is_none() {
             return;
         }
@@ -185,7 +196,7 @@ impl World {
                 now,
                 key,
                 from,
-                NetworkEndpoint::Broker(broker),
+                CapturedMessageEndpoint::Broker(broker),
                 CapturedBody::Request(header, request.clone()),
             );
             match arrives {
@@ -208,7 +219,9 @@ impl World {
             let to = self.client_endpoint(client, None);
             let header = RequestHeader { correlation_id: to_correlation_id(attempt), ..header.clone() };
             let body = CapturedBody::Response(header, response.clone());
-            self.with_capture_ring(|ring, now| ring.record_sent(now, key, NetworkEndpoint::Broker(broker), to, body));
+            self.with_capture_ring(|ring, now| {
+                ring.record_sent(now, key, CapturedMessageEndpoint::Broker(broker), to, body)
+            });
         }
         key
     }

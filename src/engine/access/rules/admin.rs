@@ -1,6 +1,6 @@
 //! Rules of requests that change or describe topics and configurations.
 
-use super::{AuthorizationRule, Authorizer, AuthzResult, remove_denied};
+use super::{AuthorizableRequest, Authorizer, AuthzResult, remove_denied};
 use crate::access::acl::Operation::{self, Alter, AlterConfigs, Create, Delete, Describe, DescribeConfigs};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
@@ -16,7 +16,7 @@ const TOPIC_AUTH_FAILED: i16 = ErrorCode::TopicAuthorizationFailed as i16;
 const TOPIC: i8 = 2;
 const GROUP: i8 = 32;
 
-impl AuthorizationRule for m::CreateTopicsRequest {
+impl AuthorizableRequest for m::CreateTopicsRequest {
     type Response = m::CreateTopicsResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
@@ -51,7 +51,7 @@ impl AuthorizationRule for m::CreateTopicsRequest {
     }
 }
 
-impl AuthorizationRule for m::DeleteTopicsRequest {
+impl AuthorizableRequest for m::DeleteTopicsRequest {
     type Response = m::DeleteTopicsResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
@@ -93,7 +93,7 @@ impl AuthorizationRule for m::DeleteTopicsRequest {
     }
 }
 
-impl AuthorizationRule for m::CreatePartitionsRequest {
+impl AuthorizableRequest for m::CreatePartitionsRequest {
     type Response = m::CreatePartitionsResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
@@ -124,7 +124,7 @@ fn authorization_error(rights: &Authorizer, operation: Operation, kind: i8, name
 /// Requests about the configurations of resources, with a result for each.
 macro_rules! impl_config_rules {
     ($($request:ident => $response:ident, $operation:ident, $field:ident: $result:path;)*) => {
-        $(impl AuthorizationRule for m::$request {
+        $(impl AuthorizableRequest for m::$request {
             type Response = m::$response;
 
             fn authorize(&mut self, authorizer: &Authorizer, _version: i16) -> AuthzResult {

@@ -1,7 +1,7 @@
 //! Rules of requests about the complete cluster, and of those that need no right.
 
 use super::topics::filter_cluster_operations;
-use super::{AuthorizationRule, Authorizer, AuthzResult, remove_denied};
+use super::{AuthorizableRequest, Authorizer, AuthzResult, remove_denied};
 use crate::access::acl::Operation::{Alter, AlterConfigs, ClusterAction, Describe, DescribeConfigs};
 use crate::api::find_coordinator::{BATCHED_KEYS_FROM, GROUP_KEY, SHARE_KEY, TRANSACTION_KEY};
 use crate::api::{ToErrorResponse, alter_replica_log_dirs, describe_acls};
@@ -15,7 +15,7 @@ const CLUSTER_AUTH_FAILED: i16 = ErrorCode::ClusterAuthorizationFailed as i16;
 /// Requests that all clients may send.
 macro_rules! impl_unrestricted_rules {
     ($($request:ident => $response:ident;)*) => {
-        $(impl AuthorizationRule for m::$request {
+        $(impl AuthorizableRequest for m::$request {
             type Response = m::$response;
 
             fn authorize(&mut self, _rights: &Authorizer, _version: i16) -> AuthzResult {
@@ -40,7 +40,7 @@ impl_unrestricted_rules! {
 /// Requests to the controller that need one right on the cluster.
 macro_rules! impl_cluster_rules {
     ($($request:ident => $response:ident, $operation:ident;)*) => {
-        $(impl AuthorizationRule for m::$request {
+        $(impl AuthorizableRequest for m::$request {
             type Response = m::$response;
 
             fn authorize(&mut self, authorizer: &Authorizer, version: i16) -> AuthzResult {
@@ -65,7 +65,7 @@ impl_cluster_rules! {
     UpdateFeaturesRequest => UpdateFeaturesResponse, Alter;
 }
 
-impl AuthorizationRule for m::DescribeAclsRequest {
+impl AuthorizableRequest for m::DescribeAclsRequest {
     type Response = m::DescribeAclsResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
@@ -75,7 +75,7 @@ impl AuthorizationRule for m::DescribeAclsRequest {
     }
 }
 
-impl AuthorizationRule for m::DescribeUserScramCredentialsRequest {
+impl AuthorizableRequest for m::DescribeUserScramCredentialsRequest {
     type Response = m::DescribeUserScramCredentialsResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
@@ -87,7 +87,7 @@ impl AuthorizationRule for m::DescribeUserScramCredentialsRequest {
     }
 }
 
-impl AuthorizationRule for m::DescribeClientQuotasRequest {
+impl AuthorizableRequest for m::DescribeClientQuotasRequest {
     type Response = m::DescribeClientQuotasResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
@@ -98,7 +98,7 @@ impl AuthorizationRule for m::DescribeClientQuotasRequest {
     }
 }
 
-impl AuthorizationRule for m::AlterReplicaLogDirsRequest {
+impl AuthorizableRequest for m::AlterReplicaLogDirsRequest {
     type Response = m::AlterReplicaLogDirsResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
@@ -107,7 +107,7 @@ impl AuthorizationRule for m::AlterReplicaLogDirsRequest {
     }
 }
 
-impl AuthorizationRule for m::DescribeLogDirsRequest {
+impl AuthorizableRequest for m::DescribeLogDirsRequest {
     type Response = m::DescribeLogDirsResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
@@ -116,7 +116,7 @@ impl AuthorizationRule for m::DescribeLogDirsRequest {
     }
 }
 
-impl AuthorizationRule for m::ListConfigResourcesRequest {
+impl AuthorizableRequest for m::ListConfigResourcesRequest {
     type Response = m::ListConfigResourcesResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
@@ -127,7 +127,7 @@ impl AuthorizationRule for m::ListConfigResourcesRequest {
     }
 }
 
-impl AuthorizationRule for m::DescribeClusterRequest {
+impl AuthorizableRequest for m::DescribeClusterRequest {
     type Response = m::DescribeClusterResponse;
 
     fn authorize(&mut self, _rights: &Authorizer, _version: i16) -> AuthzResult {
@@ -139,7 +139,7 @@ impl AuthorizationRule for m::DescribeClusterRequest {
     }
 }
 
-impl AuthorizationRule for m::FindCoordinatorRequest {
+impl AuthorizableRequest for m::FindCoordinatorRequest {
     type Response = m::FindCoordinatorResponse;
 
     fn authorize(&mut self, rights: &Authorizer, version: i16) -> AuthzResult {

@@ -1,6 +1,6 @@
 //! Rules of requests about groups and their offsets.
 
-use super::{AuthorizationRule, Authorizer, AuthzResult, remove_denied};
+use super::{AuthorizableRequest, Authorizer, AuthzResult, remove_denied};
 use crate::access::acl::Operation::{Delete, Describe, Read};
 use crate::access::acl::ResourceType;
 use crate::api::visible::{GROUP_OPERATIONS, OPERATIONS_OMITTED};
@@ -41,7 +41,7 @@ const NULL_PROTOCOL_FROM: i16 = 7;
 /// Requests of members, which need Read on the group.
 macro_rules! impl_member_rules {
     ($($request:ident => $response:ident;)*) => {
-        $(impl AuthorizationRule for $request {
+        $(impl AuthorizableRequest for $request {
             type Response = $response;
 
             fn authorize(&mut self, authorizer: &Authorizer, _version: i16) -> AuthzResult {
@@ -57,7 +57,7 @@ impl_member_rules! {
     SyncGroupRequest => SyncGroupResponse;
 }
 
-impl AuthorizationRule for JoinGroupRequest {
+impl AuthorizableRequest for JoinGroupRequest {
     type Response = JoinGroupResponse;
 
     fn authorize(&mut self, rights: &Authorizer, version: i16) -> AuthzResult {
@@ -68,7 +68,7 @@ impl AuthorizationRule for JoinGroupRequest {
     }
 }
 
-impl AuthorizationRule for ConsumerGroupHeartbeatRequest {
+impl AuthorizableRequest for ConsumerGroupHeartbeatRequest {
     type Response = ConsumerGroupHeartbeatResponse;
 
     /// Also checks the topics that the member subscribes to by name.
@@ -85,7 +85,7 @@ impl AuthorizationRule for ConsumerGroupHeartbeatRequest {
     }
 }
 
-impl AuthorizationRule for StreamsGroupHeartbeatRequest {
+impl AuthorizableRequest for StreamsGroupHeartbeatRequest {
     type Response = StreamsGroupHeartbeatResponse;
 
     /// Also checks the topics of the request's topology. The coordinator checks those of the group's topology.
@@ -107,7 +107,7 @@ impl AuthorizationRule for StreamsGroupHeartbeatRequest {
     }
 }
 
-impl AuthorizationRule for StreamsGroupDescribeRequest {
+impl AuthorizableRequest for StreamsGroupDescribeRequest {
     type Response = StreamsGroupDescribeResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
@@ -153,7 +153,7 @@ impl AuthorizationRule for StreamsGroupDescribeRequest {
     }
 }
 
-impl AuthorizationRule for DescribeGroupsRequest {
+impl AuthorizableRequest for DescribeGroupsRequest {
     type Response = DescribeGroupsResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
@@ -176,7 +176,7 @@ impl AuthorizationRule for DescribeGroupsRequest {
     }
 }
 
-impl AuthorizationRule for ConsumerGroupDescribeRequest {
+impl AuthorizableRequest for ConsumerGroupDescribeRequest {
     type Response = ConsumerGroupDescribeResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
@@ -215,7 +215,7 @@ impl AuthorizationRule for ConsumerGroupDescribeRequest {
     }
 }
 
-impl AuthorizationRule for ListGroupsRequest {
+impl AuthorizableRequest for ListGroupsRequest {
     type Response = ListGroupsResponse;
 
     fn authorize(&mut self, _rights: &Authorizer, _version: i16) -> AuthzResult {
@@ -229,7 +229,7 @@ impl AuthorizationRule for ListGroupsRequest {
     }
 }
 
-impl AuthorizationRule for DeleteGroupsRequest {
+impl AuthorizableRequest for DeleteGroupsRequest {
     type Response = DeleteGroupsResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
@@ -253,7 +253,7 @@ fn resolve_topic_name<'a>(rights: &Authorizer<'a>, has_ids: bool, name: &'a str)
     }
 }
 
-impl AuthorizationRule for OffsetCommitRequest {
+impl AuthorizableRequest for OffsetCommitRequest {
     type Response = OffsetCommitResponse;
 
     fn authorize(&mut self, rights: &Authorizer, version: i16) -> AuthzResult {
@@ -287,7 +287,7 @@ impl AuthorizationRule for OffsetCommitRequest {
     }
 }
 
-impl AuthorizationRule for OffsetFetchRequest {
+impl AuthorizableRequest for OffsetFetchRequest {
     type Response = OffsetFetchResponse;
 
     fn authorize(&mut self, rights: &Authorizer, version: i16) -> AuthzResult {
@@ -391,7 +391,7 @@ fn authorize_single_group(request: &mut OffsetFetchRequest, rights: &Authorizer,
     })
 }
 
-impl AuthorizationRule for OffsetDeleteRequest {
+impl AuthorizableRequest for OffsetDeleteRequest {
     type Response = OffsetDeleteResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {

@@ -1,7 +1,7 @@
 //! The operations that each request needs, and the errors of a client without them (`KafkaApis`, `ControllerApis`).
 //!
-//! A request has up to three checks. [`AuthorizationRule::authorize`] runs before the handler: it refuses the request, or removes the parts that the client has
-//! no right to. [`AuthorizationRule::filter_response`] removes from the response what the client must not see. [`AuthorizationRule::merge_denied`]
+//! A request has up to three checks. [`AuthorizableRequest::authorize`] runs before the handler: it refuses the request, or removes the parts that the client has
+//! no right to. [`AuthorizableRequest::filter_response`] removes from the response what the client must not see. [`AuthorizableRequest::merge_denied`]
 //! adds the errors of the removed parts. A handler checks rights itself only for topics that the request does not name: those of a session, a regular
 //! expression or a group's topology.
 //!
@@ -47,7 +47,7 @@ mod transactions;
 
 use crate::access::acl::{AclDecision, CLUSTER_NAME, Operation, ResourceType, WILDCARD};
 use crate::access::denials::AccessDenial;
-use crate::access::login::ClientIdentity;
+use crate::access::login::ClientPrincipalAndHost;
 use crate::config::ClusterConfig;
 use crate::controller::image::MetadataImage;
 use kafkarium_protocol::api::for_each_api;
@@ -63,7 +63,7 @@ pub(crate) struct Authorizer<'a> {
     pub image: &'a MetadataImage,
     /// The configuration of the authorizer.
     pub config: &'a ClusterConfig,
-    pub client: &'a ClientIdentity,
+    pub client: &'a ClientPrincipalAndHost,
     /// Stores the last right that the client lacked; `None` if that is not needed.
     pub last_denial: Option<&'a RefCell<Option<AccessDenial>>>,
 }
@@ -73,7 +73,7 @@ impl<'a> Authorizer<'a> {
     pub fn for_client(
         image: &'a MetadataImage,
         config: &'a ClusterConfig,
-        client: Option<&'a ClientIdentity>,
+        client: Option<&'a ClientPrincipalAndHost>,
     ) -> Option<Authorizer<'a>> {
         Some(Authorizer { image, config, client: client?, last_denial: None })
     }
@@ -171,7 +171,7 @@ impl AuthzResult {
 }
 
 /// The authorization rule of an API, implemented by the type of its request.
-pub(crate) trait AuthorizationRule {
+pub(crate) trait AuthorizableRequest {
     type Response;
 
     /// Removes the parts that the client has no right to, before the handler runs.
@@ -188,16 +188,16 @@ macro_rules! define_rules {
     ($($name:ident = $key:literal, $min:literal, $max:literal, $by:ident, $request:ident, $response:ident;)*) => {
         /// Applies the rule of a request.
         pub(crate) fn authorize(request: &mut Request, authorizer: &Authorizer, version: i16) -> AuthzResult {
-            match request { $(Request::$name(request) => AuthorizationRule::authorize(request, authorizer, version),)* }
+            match request { $(Request::$name(request) => AuthorizableRequest::authorize(request, authorizer, version),)* }
         }
 
         /// Applies the rule to a response, and adds the errors of removed parts.
         pub(crate) fn filter_response(response: &mut Response, refused: Option<Response>, authorizer: &Authorizer, version: i16) {
             match (response, refused) { $(
                 (Response::$name(response), refused) => {
-                    <kafkarium_protocol::messages::$request as AuthorizationRule>::filter_response(response, authorizer, version);
+                    <kafkarium_protocol::messages::$request as AuthorizableRequest>::filter_response(response, authorizer, version);
                     if let Some(Response::$name(refused)) = refused {
-                        <kafkarium_protocol::messages::$request as AuthorizationRule>::merge_denied(response, refused);
+                        <kafkarium_protocol::messages::$request as AuthorizableRequest>::merge_denied(response, refused);
                     }
                 }
             )* }

@@ -1,6 +1,6 @@
 //! Rules of requests about share groups and their records (KIP-932).
 
-use super::{AuthorizationRule, Authorizer, AuthzResult, remove_denied};
+use super::{AuthorizableRequest, Authorizer, AuthzResult, remove_denied};
 use crate::access::acl::Operation::{ClusterAction, Delete, Describe, Read};
 use crate::access::acl::ResourceType;
 use crate::api::share_group_state::{ShareStateApiRequest, error_response};
@@ -14,7 +14,7 @@ use kafkarium_protocol::share_state::NO_START_OFFSET;
 const GROUP_AUTH_FAILED: i16 = ErrorCode::GroupAuthorizationFailed as i16;
 const TOPIC_AUTH_FAILED: i16 = ErrorCode::TopicAuthorizationFailed as i16;
 
-impl AuthorizationRule for m::ShareGroupHeartbeatRequest {
+impl AuthorizableRequest for m::ShareGroupHeartbeatRequest {
     type Response = m::ShareGroupHeartbeatResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
@@ -30,7 +30,7 @@ impl AuthorizationRule for m::ShareGroupHeartbeatRequest {
     }
 }
 
-impl AuthorizationRule for m::ShareGroupDescribeRequest {
+impl AuthorizableRequest for m::ShareGroupDescribeRequest {
     type Response = m::ShareGroupDescribeResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
@@ -74,7 +74,7 @@ impl AuthorizationRule for m::ShareGroupDescribeRequest {
 /// Requests of a share session. It names its partitions only once, so the leader checks each when it is used.
 macro_rules! impl_session_rules {
     ($($request:ident => $response:ident;)*) => {
-        $(impl AuthorizationRule for m::$request {
+        $(impl AuthorizableRequest for m::$request {
             type Response = m::$response;
 
             fn authorize(&mut self, authorizer: &Authorizer, _version: i16) -> AuthzResult {
@@ -92,7 +92,7 @@ impl_session_rules! {
 /// Requests of brokers.
 macro_rules! impl_inter_broker_rules {
     ($($request:ident => $response:ident;)*) => {
-        $(impl AuthorizationRule for m::$request {
+        $(impl AuthorizableRequest for m::$request {
             type Response = m::$response;
 
             fn authorize(&mut self, authorizer: &Authorizer, _version: i16) -> AuthzResult {
@@ -110,7 +110,7 @@ impl_inter_broker_rules! {
     ReadShareGroupStateSummaryRequest => ReadShareGroupStateSummaryResponse;
 }
 
-impl AuthorizationRule for m::DescribeShareGroupOffsetsRequest {
+impl AuthorizableRequest for m::DescribeShareGroupOffsetsRequest {
     type Response = m::DescribeShareGroupOffsetsResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
@@ -165,7 +165,7 @@ impl AuthorizationRule for m::DescribeShareGroupOffsetsRequest {
     }
 }
 
-impl AuthorizationRule for m::AlterShareGroupOffsetsRequest {
+impl AuthorizableRequest for m::AlterShareGroupOffsetsRequest {
     type Response = m::AlterShareGroupOffsetsResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
@@ -197,7 +197,7 @@ impl AuthorizationRule for m::AlterShareGroupOffsetsRequest {
     }
 }
 
-impl AuthorizationRule for m::DeleteShareGroupOffsetsRequest {
+impl AuthorizableRequest for m::DeleteShareGroupOffsetsRequest {
     type Response = m::DeleteShareGroupOffsetsResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {

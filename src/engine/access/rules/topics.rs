@@ -1,6 +1,6 @@
 //! Rules of requests about topics and their records.
 
-use super::{AuthorizationRule, Authorizer, AuthzResult, remove_denied};
+use super::{AuthorizableRequest, Authorizer, AuthzResult, remove_denied};
 use crate::access::acl::Operation::{ClusterAction, Create, Delete, Describe, Read, Write};
 use crate::access::acl::{CLUSTER_NAME, ResourceType};
 use crate::api::visible::{CLUSTER_OPERATIONS, OPERATIONS_OMITTED, TOPIC_OPERATIONS};
@@ -24,11 +24,11 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::fetch::FetchReply;
+use kafkarium_protocol::fetch::ClientFetchResponse;
 
 const TOPIC_AUTH_FAILED: i16 = ErrorCode::TopicAuthorizationFailed as i16;
 
-impl AuthorizationRule for ProduceRequest {
+impl AuthorizableRequest for ProduceRequest {
     type Response = ProduceResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
@@ -87,8 +87,8 @@ fn produce_error_response(
     ProduceResponse::default().with_responses(topics.into_iter().map(topic).collect())
 }
 
-impl AuthorizationRule for FetchRequest {
-    type Response = FetchReply;
+impl AuthorizableRequest for FetchRequest {
+    type Response = ClientFetchResponse;
 
     /// A session sends its partitions only once, so each partition is checked when it is read.
     fn authorize(&mut self, _rights: &Authorizer, _version: i16) -> AuthzResult {
@@ -96,7 +96,7 @@ impl AuthorizationRule for FetchRequest {
     }
 }
 
-impl AuthorizationRule for ListOffsetsRequest {
+impl AuthorizableRequest for ListOffsetsRequest {
     type Response = ListOffsetsResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
@@ -119,7 +119,7 @@ impl AuthorizationRule for ListOffsetsRequest {
     }
 }
 
-impl AuthorizationRule for MetadataRequest {
+impl AuthorizableRequest for MetadataRequest {
     type Response = MetadataResponse;
 
     fn authorize(&mut self, rights: &Authorizer, version: i16) -> AuthzResult {
@@ -186,7 +186,7 @@ fn metadata_error_response(topics: Vec<MetadataRequestTopic>, version: i16) -> M
     MetadataResponse::default().with_topics(topics.into_iter().map(topic).collect())
 }
 
-impl AuthorizationRule for DescribeTopicPartitionsRequest {
+impl AuthorizableRequest for DescribeTopicPartitionsRequest {
     type Response = DescribeTopicPartitionsResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
@@ -230,7 +230,7 @@ impl AuthorizationRule for DescribeTopicPartitionsRequest {
     }
 }
 
-impl AuthorizationRule for DeleteRecordsRequest {
+impl AuthorizableRequest for DeleteRecordsRequest {
     type Response = DeleteRecordsResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
@@ -256,7 +256,7 @@ impl AuthorizationRule for DeleteRecordsRequest {
     }
 }
 
-impl AuthorizationRule for OffsetForLeaderEpochRequest {
+impl AuthorizableRequest for OffsetForLeaderEpochRequest {
     type Response = OffsetForLeaderEpochResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
@@ -279,7 +279,7 @@ impl AuthorizationRule for OffsetForLeaderEpochRequest {
     }
 }
 
-impl AuthorizationRule for DescribeProducersRequest {
+impl AuthorizableRequest for DescribeProducersRequest {
     type Response = DescribeProducersResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {

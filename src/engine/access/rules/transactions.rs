@@ -1,6 +1,6 @@
 //! Rules of requests about producers and transactions.
 
-use super::{AuthorizationRule, Authorizer, AuthzResult, remove_denied};
+use super::{AuthorizableRequest, Authorizer, AuthzResult, remove_denied};
 use crate::access::acl::Operation::{Alter, ClusterAction, Describe, IdempotentWrite, Read, Write};
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use kafka_protocol::messages::add_partitions_to_txn_response::{
@@ -31,7 +31,7 @@ const TOPIC_AUTH_FAILED: i16 = ErrorCode::TopicAuthorizationFailed as i16;
 /// The first version of AddPartitionsToTxn that only brokers send.
 const BROKERS_FROM: i16 = 4;
 
-impl AuthorizationRule for InitProducerIdRequest {
+impl AuthorizableRequest for InitProducerIdRequest {
     type Response = InitProducerIdResponse;
 
     /// A client that may write to some topic may do so as an idempotent producer.
@@ -44,7 +44,7 @@ impl AuthorizationRule for InitProducerIdRequest {
     }
 }
 
-impl AuthorizationRule for AddPartitionsToTxnRequest {
+impl AuthorizableRequest for AddPartitionsToTxnRequest {
     type Response = AddPartitionsToTxnResponse;
 
     fn authorize(&mut self, rights: &Authorizer, version: i16) -> AuthzResult {
@@ -86,7 +86,7 @@ fn add_partitions_error_response(
     AddPartitionsToTxnResponse::default().with_results_by_topic_v3_and_below(topics.iter().map(topic).collect())
 }
 
-impl AuthorizationRule for AddOffsetsToTxnRequest {
+impl AuthorizableRequest for AddOffsetsToTxnRequest {
     type Response = AddOffsetsToTxnResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
@@ -98,7 +98,7 @@ impl AuthorizationRule for AddOffsetsToTxnRequest {
     }
 }
 
-impl AuthorizationRule for EndTxnRequest {
+impl AuthorizableRequest for EndTxnRequest {
     type Response = EndTxnResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
@@ -107,7 +107,7 @@ impl AuthorizationRule for EndTxnRequest {
     }
 }
 
-impl AuthorizationRule for WriteTxnMarkersRequest {
+impl AuthorizableRequest for WriteTxnMarkersRequest {
     type Response = WriteTxnMarkersResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
@@ -130,7 +130,7 @@ impl AuthorizationRule for WriteTxnMarkersRequest {
     }
 }
 
-impl AuthorizationRule for TxnOffsetCommitRequest {
+impl AuthorizableRequest for TxnOffsetCommitRequest {
     type Response = TxnOffsetCommitResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
@@ -163,7 +163,7 @@ impl AuthorizationRule for TxnOffsetCommitRequest {
     }
 }
 
-impl AuthorizationRule for DescribeTransactionsRequest {
+impl AuthorizableRequest for DescribeTransactionsRequest {
     type Response = DescribeTransactionsResponse;
 
     fn authorize(&mut self, rights: &Authorizer, _version: i16) -> AuthzResult {
@@ -187,7 +187,7 @@ impl AuthorizationRule for DescribeTransactionsRequest {
     }
 }
 
-impl AuthorizationRule for ListTransactionsRequest {
+impl AuthorizableRequest for ListTransactionsRequest {
     type Response = ListTransactionsResponse;
 
     fn authorize(&mut self, _rights: &Authorizer, _version: i16) -> AuthzResult {

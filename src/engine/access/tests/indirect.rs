@@ -6,13 +6,13 @@ use super::{fetch, produce, secured_cluster};
 use crate::access::acl::Operation::{Create, Describe, Read};
 use crate::access::acl::ResourceType::{Group, Topic};
 use crate::access::acl::WILDCARD;
-use crate::access::login::ClientIdentity;
+use crate::access::login::ClientPrincipalAndHost;
 use crate::access::rules::{self, Authorizer, AuthzResult};
 use crate::group::tests::Cluster;
 use kafka_protocol::messages as m;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::fetch::FetchReply;
+use kafkarium_protocol::fetch::ClientFetchResponse;
 use kafkarium_protocol::messages::to_str_bytes;
 use uuid::Uuid;
 
@@ -23,7 +23,7 @@ impl Cluster {
         self.as_admin(|cluster| cluster.request(9, produce(&[topic], 1)));
     }
 
-    fn fetch_reply(&mut self, request: Request) -> FetchReply {
+    fn fetch_reply(&mut self, request: Request) -> ClientFetchResponse {
         let Response::Fetch(reply) = self.request(12, request) else { panic!("another API") };
         reply
     }
@@ -100,7 +100,7 @@ fn with_fetch_session() -> (Cluster, i32) {
     (cluster, session)
 }
 
-fn errors(reply: &FetchReply) -> Vec<(&str, ErrorCode)> {
+fn errors(reply: &ClientFetchResponse) -> Vec<(&str, ErrorCode)> {
     reply.topics.iter().map(|topic| (topic.name.as_str(), topic.partitions[0].error)).collect()
 }
 
@@ -233,7 +233,7 @@ fn describe_does_not_delete_a_topic_that_only_the_controller_has() {
 fn records_for_an_unknown_id_do_not_reach_the_handler() {
     let cluster = secured_cluster(|_| {});
     let (image, config) = (cluster.broker().image(), &cluster.broker().config().cluster);
-    let authorizer = Authorizer { image, config, client: &ClientIdentity::anonymous(None), last_denial: None };
+    let authorizer = Authorizer { image, config, client: &ClientPrincipalAndHost::anonymous(None), last_denial: None };
     let mut request = requests::all_requests(Uuid::max(), 13).swap_remove(0);
     let AuthzResult::Partial(Response::Produce(refused)) = rules::authorize(&mut request, &authorizer, 13) else {
         panic!("admitted")

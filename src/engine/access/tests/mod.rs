@@ -25,7 +25,7 @@ use core::net::{IpAddr, Ipv4Addr};
 use kafka_protocol::messages as m;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::fetch::FetchReply;
+use kafkarium_protocol::fetch::ClientFetchResponse;
 use kafkarium_protocol::ids::ConnectionId;
 use kafkarium_protocol::messages::to_str_bytes;
 use std::num::NonZeroU32;
@@ -320,7 +320,7 @@ fn a_fetch_session_reads_only_while_its_client_is_authorized() {
     cluster.request(9, produce(&["orders"], 1));
     cluster.grant(&allow(Operation::Read, ResourceType::Topic, "orders"));
     cluster.connect_as(7, "app");
-    let results = |reply: &FetchReply| -> Vec<(String, ErrorCode, usize)> {
+    let results = |reply: &ClientFetchResponse| -> Vec<(String, ErrorCode, usize)> {
         let one = |topic: &kafkarium_protocol::fetch::FetchReplyTopic| {
             (topic.name.clone(), topic.partitions[0].error, topic.partitions[0].records.len())
         };

@@ -3,7 +3,7 @@
 //! `auto_create.rs` decides whether a requested topic that does not exist is created. Every broker forwards requests to
 //! the controller, so the controller id is the one that the broker knows, or −1.
 
-use crate::api::{BrokerHandler, MetadataView, RequestContext, visible};
+use crate::api::{BrokerWideRequestHandler, MetadataView, RequestContext, visible};
 use crate::broker::Broker;
 use crate::controller::image::{MetadataImage, TopicImage};
 use crate::controller::record::PartitionState;
@@ -20,7 +20,7 @@ use kafkarium_protocol::ids::{BrokerId, TopicId};
 use kafkarium_protocol::topic_names;
 use std::collections::BTreeSet;
 
-impl BrokerHandler for MetadataRequest {
+impl BrokerWideRequestHandler for MetadataRequest {
     /// Responds, and requests the creation of missing topics where that is allowed.
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
         let response = build_response(&broker.metadata_view(), &caller.header, &request);
@@ -38,7 +38,7 @@ fn build_response(view: &MetadataView, header: &RequestHeader, request: &Metadat
             .with_port(i32::from(broker.port))
             .with_rack(broker.rack.clone().map(StrBytes::from_string))
     });
-    let describer = MetadataTopicBuilder {
+    let describer = MetadataResponseTopicBuilder {
         image,
         version: header.version,
         operations: if request.include_topic_authorized_operations {
@@ -71,13 +71,13 @@ fn build_response(view: &MetadataView, header: &RequestHeader, request: &Metadat
     Response::Metadata(response)
 }
 
-struct MetadataTopicBuilder<'a> {
+struct MetadataResponseTopicBuilder<'a> {
     image: &'a MetadataImage,
     version: i16,
     operations: i32,
 }
 
-impl MetadataTopicBuilder<'_> {
+impl MetadataResponseTopicBuilder<'_> {
     /// The name of a topic that is requested by name or id; the id if it does not exist.
     fn topic_key<'a>(&'a self, requested: &'a MetadataRequestTopic) -> (&'a str, TopicId) {
         let id = TopicId(requested.topic_id);

@@ -5,7 +5,7 @@ use crate::access::acl::{Acl, CLUSTER_NAME, Operation, PatternType, Permission, 
 use crate::access::filter::AclBindingFilter;
 use crate::access::scram::{ITERATIONS_MAX, ScramCredential, mechanism_from_code};
 use crate::api::{ControllerHandler, ToErrorResponse};
-use crate::controller::admin_context::AdminContext;
+use crate::controller::admin_context::ControllerRequestContext;
 use crate::controller::decision_builder::ControllerDecisionBuilder;
 use crate::controller::record::MetadataRecord;
 use kafka_protocol::messages::alter_user_scram_credentials_request::ScramCredentialUpsertion;
@@ -45,7 +45,7 @@ impl ToErrorResponse for CreateAclsRequest {
 }
 
 impl ControllerHandler for CreateAclsRequest {
-    fn decide(&self, context: &mut AdminContext) -> Response {
+    fn decide(&self, context: &mut ControllerRequestContext) -> Response {
         if !context.draft.config.has_authorizer {
             let disabled = || Err((ErrorCode::SecurityDisabled, NO_AUTHORIZER.to_owned()));
             return build_create_acls_response(self.creations.iter().map(|_| disabled()));
@@ -109,7 +109,7 @@ impl ToErrorResponse for DeleteAclsRequest {
 }
 
 impl ControllerHandler for DeleteAclsRequest {
-    fn decide(&self, context: &mut AdminContext) -> Response {
+    fn decide(&self, context: &mut ControllerRequestContext) -> Response {
         let image = context.draft.image;
         if !context.draft.config.has_authorizer {
             let disabled = || Err((ErrorCode::SecurityDisabled, NO_AUTHORIZER.to_owned()));
@@ -168,7 +168,7 @@ impl ToErrorResponse for AlterUserScramCredentialsRequest {
 
 impl ControllerHandler for AlterUserScramCredentialsRequest {
     /// A request can change a user only once, whatever the mechanism.
-    fn decide(&self, context: &mut AdminContext) -> Response {
+    fn decide(&self, context: &mut ControllerRequestContext) -> Response {
         let mut results: BTreeMap<&str, Result<MetadataRecord, ApiError>> = BTreeMap::new();
         let deletions = self
             .deletions

@@ -8,7 +8,7 @@ use crate::access::login::ANONYMOUS;
 use crate::access::rules::Authorizer;
 use crate::api::delegation_tokens::{authorizer_for, check_token_requester};
 use crate::api::{ControllerHandler, MetadataView, RequestContext, ToErrorResponse};
-use crate::controller::admin_context::AdminContext;
+use crate::controller::admin_context::ControllerRequestContext;
 use crate::controller::decision_builder::ControllerDecisionBuilder;
 use crate::controller::record::MetadataRecord;
 use bytes::Bytes;
@@ -67,7 +67,7 @@ impl ControllerHandler for CreateDelegationTokenRequest {
         validate_create_token(view, caller, self)
     }
 
-    fn decide(&self, context: &mut AdminContext) -> Response {
+    fn decide(&self, context: &mut ControllerRequestContext) -> Response {
         let config = context.draft.config;
         let Some(key) = &config.clients.tokens.key else {
             return self.error_response(context.version, ErrorCode::DelegationTokenAuthDisabled);
@@ -101,13 +101,13 @@ impl ControllerHandler for CreateDelegationTokenRequest {
 }
 
 /// The token with this HMAC.
-fn find_token(context: &AdminContext, hmac: &[u8]) -> Result<DelegationToken, ErrorCode> {
+fn find_token(context: &ControllerRequestContext, hmac: &[u8]) -> Result<DelegationToken, ErrorCode> {
     let key = context.draft.config.clients.tokens.key.as_ref().ok_or(ErrorCode::DelegationTokenAuthDisabled)?;
     let found = key.find_token(&context.draft.image.access.tokens, hmac).ok_or(ErrorCode::DelegationTokenNotFound)?;
     Ok(found.clone())
 }
 
-fn check_owner_or_renewer(context: &AdminContext, token: &DelegationToken) -> Result<(), ErrorCode> {
+fn check_owner_or_renewer(context: &ControllerRequestContext, token: &DelegationToken) -> Result<(), ErrorCode> {
     if token.is_owner_or_renewer(context.principal) { Ok(()) } else { Err(ErrorCode::DelegationTokenOwnerMismatch) }
 }
 
@@ -128,7 +128,7 @@ impl ControllerHandler for RenewDelegationTokenRequest {
         check_token_requester(view, caller).err().map(|error| self.error_response(caller.header.version, error))
     }
 
-    fn decide(&self, context: &mut AdminContext) -> Response {
+    fn decide(&self, context: &mut ControllerRequestContext) -> Response {
         let mut renew = || {
             let token = find_token(context, &self.hmac)?;
             if token.is_expired(context.wall_ms) {
@@ -164,7 +164,7 @@ impl ControllerHandler for ExpireDelegationTokenRequest {
         check_token_requester(view, caller).err().map(|error| self.error_response(caller.header.version, error))
     }
 
-    fn decide(&self, context: &mut AdminContext) -> Response {
+    fn decide(&self, context: &mut ControllerRequestContext) -> Response {
         let mut expire = || {
             let token = find_token(context, &self.hmac)?;
             check_owner_or_renewer(context, &token)?;

@@ -39,12 +39,12 @@ struct BrokerSession {
     /// In controlled shutdown: the other brokers must apply the log up to here first.
     shutdown_offset: Option<i64>,
     /// Set when the broker's next process asks to register: this one has ended.
-    restart: Option<BrokerRestartInfo>,
+    restart: Option<PreviousBrokerShutdown>,
 }
 
 /// What a restarted broker reports when it registers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct BrokerRestartInfo {
+struct PreviousBrokerShutdown {
     /// It has lost no records.
     is_clean: bool,
 }
@@ -103,7 +103,7 @@ impl BrokerSessions {
     }
 
     /// Shortens the session of a broker whose old process has ended.
-    fn shorten_after_restart(&mut self, broker: BrokerId, now: Instant, restart: BrokerRestartInfo) {
+    fn shorten_after_restart(&mut self, broker: BrokerId, now: Instant, restart: PreviousBrokerShutdown) {
         if self.restart_grace_until <= now {
             self.restart_grace_until = now.plus_millis(self.timeout_ms / RESTART_GRACE_DIVISOR);
         }
@@ -156,7 +156,7 @@ pub(super) fn register(
         if sessions.is_alive(broker, now) {
             if existing.directory == request.directory {
                 let is_clean = is_clean_restart(draft, existing, request);
-                sessions.shorten_after_restart(broker, now, BrokerRestartInfo { is_clean });
+                sessions.shorten_after_restart(broker, now, PreviousBrokerShutdown { is_clean });
                 fence_expired(sessions, draft, now);
             }
             return error_response(ErrorCode::DuplicateBrokerRegistration);

@@ -5,7 +5,7 @@
 //!
 //! Not here: the automatic creation of a topic on a metadata request, which the broker decides.
 
-use crate::controller::admin_context::AdminContext;
+use crate::controller::admin_context::ControllerRequestContext;
 use crate::controller::alter_configs::{ApiError, validate_topic_configs};
 use crate::controller::config_entries::{self, ConfigEntry};
 use crate::controller::configs;
@@ -42,12 +42,15 @@ const STRICT_CREATE_PARTITIONS_FROM: i16 = 3;
 const METADATA_TOPIC: &str = "__cluster_metadata";
 
 /// CreateTopics (key 19).
-pub(super) fn create_topics(context: &mut AdminContext, request: &CreateTopicsRequest) -> CreateTopicsResponse {
-    let AdminContext { draft, rng, permits, version, .. } = context;
+pub(super) fn create_topics(
+    context: &mut ControllerRequestContext,
+    request: &CreateTopicsRequest,
+) -> CreateTopicsResponse {
+    let ControllerRequestContext { draft, rng, permits, version, .. } = context;
     let mut seen = BTreeSet::new();
     let repeated: BTreeSet<&TopicName> =
         request.topics.iter().map(|topic| &topic.name).filter(|name| !seen.insert(*name)).collect();
-    let mut used = UsedTopicNames::new(draft);
+    let mut used = TopicNameCollisionIndex::new(draft);
     let mut partitions_left = MAX_PARTITIONS;
     let mut reported = BTreeSet::new();
     let mut results = Vec::with_capacity(request.topics.len());
@@ -83,17 +86,17 @@ pub(super) fn create_topics(context: &mut AdminContext, request: &CreateTopicsRe
 }
 
 /// The existing names, including those of this request.
-struct UsedTopicNames<'a> {
+struct TopicNameCollisionIndex<'a> {
     names: BTreeSet<&'a str>,
     /// By the name with '_' for '.': metrics cannot distinguish these.
     normalized: BTreeMap<String, String>,
 }
 
-impl<'a> UsedTopicNames<'a> {
-    fn new(draft: &ControllerDecisionBuilder<'a>) -> UsedTopicNames<'a> {
+impl<'a> TopicNameCollisionIndex<'a> {
+    fn new(draft: &ControllerDecisionBuilder<'a>) -> TopicNameCollisionIndex<'a> {
         let names: BTreeSet<&str> = draft.image.topic_ids.keys().map(String::as_str).collect();
         let normalized = names.iter().map(|name| (normalize_name(name), (*name).to_owned())).collect();
-        UsedTopicNames { names, normalized }
+        TopicNameCollisionIndex { names, normalized }
     }
 
     fn validate_new_name(&self, name: &str) -> Result<(), ApiError> {
@@ -185,7 +188,7 @@ fn push_partition_records(
 fn plan_topic<'a>(
     draft: &ControllerDecisionBuilder,
     rng: &mut Prng,
-    used: &mut UsedTopicNames<'a>,
+    used: &mut TopicNameCollisionIndex<'a>,
     partitions_left: &mut usize,
     requested: &'a CreatableTopic,
 ) -> Result<NewTopicPlan, ApiError> {
@@ -350,10 +353,10 @@ pub(super) fn validate_assignment(
 
 /// CreatePartitions (key 37).
 pub(super) fn create_partitions(
-    context: &mut AdminContext,
+    context: &mut ControllerRequestContext,
     request: &CreatePartitionsRequest,
 ) -> CreatePartitionsResponse {
-    let AdminContext { draft, rng, permits, version, .. } = context;
+    let ControllerRequestContext { draft, rng, permits, version, .. } = context;
     let mut seen = BTreeSet::new();
     let repeated: BTreeSet<&TopicName> =
         request.topics.iter().map(|topic| &topic.name).filter(|name| !seen.insert(*name)).collect();
@@ -444,8 +447,11 @@ fn plan_added_partitions(
 }
 
 /// DeleteTopics (key 20), by name or, from version 6 on, by id.
-pub(super) fn delete_topics(context: &mut AdminContext, request: &DeleteTopicsRequest) -> DeleteTopicsResponse {
-    let AdminContext { draft, permits, version, .. } = context;
+pub(super) fn delete_topics(
+    context: &mut ControllerRequestContext,
+    request: &DeleteTopicsRequest,
+) -> DeleteTopicsResponse {
+    let ControllerRequestContext { draft, permits, version, .. } = context;
     let version = *version;
     let is_enabled = draft.config.properties.get("delete.topic.enable").is_none_or(|value| configs::is_true(value));
     let disabled = if version < 3 { ErrorCode::InvalidRequest } else { ErrorCode::TopicDeletionDisabled };

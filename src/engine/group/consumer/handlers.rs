@@ -7,7 +7,7 @@ use crate::group::consumer::heartbeat::{self, ConsumerHeartbeatResult, LEAVE_EPO
 use crate::group::consumer::image::{ConsumerGroupImage, ConsumerGroupState, STATIC_LEAVE_EPOCH};
 use crate::group::consumer::record::{ConsumerGroupRecord, MemberReconciliationState, PartitionSet};
 use crate::group::consumer::timers::{GroupRuntimeState, MemberTimer};
-use crate::group::consumer::update::{ConsumerGroupUpdater, ConsumerHeartbeat, GroupError, GroupUpdateEnv};
+use crate::group::consumer::update::{ConsumerGroupUpdater, ConsumerHeartbeat, GroupCoordinatorError, GroupUpdateEnv};
 use crate::group::consumer::{classic, classic_conversion, migration};
 use crate::group::member::JoinGroupParams;
 use crate::group::membership::GroupStabilityStatus;
@@ -96,13 +96,13 @@ impl GroupShard {
         id: &Arc<str>,
         heartbeat: &ConsumerHeartbeat,
         token: RequestToken,
-    ) -> Result<(), GroupError> {
+    ) -> Result<(), GroupCoordinatorError> {
         let has_new_topics = self.has_metadata_changed(context, id);
         let mut update = self.begin_consumer_update(cx, context, id);
         let is_new = update.image().member(&heartbeat.member).is_none();
         if self.shares.contains_key(id) {
             let message = format!("Group {id} is not a consumer group.");
-            return Err(GroupError::new(ErrorCode::GroupIdNotFound, message));
+            return Err(GroupCoordinatorError::new(ErrorCode::GroupIdNotFound, message));
         }
         if !self.consumers.contains_key(id) {
             self.upgrade_or_delete_classic(&mut update, id, heartbeat)?;
@@ -135,12 +135,12 @@ impl GroupShard {
         update: &mut ConsumerGroupUpdater,
         id: &Arc<str>,
         heartbeat: &ConsumerHeartbeat,
-    ) -> Result<(), GroupError> {
+    ) -> Result<(), GroupCoordinatorError> {
         let group = self.classic_groups.get(id);
         let is_streams = self.streams.contains_key(id);
         if heartbeat.epoch != 0 || is_streams {
             let reason = if group.is_some() || is_streams { "is not a consumer group" } else { "not found" };
-            return Err(GroupError::new(ErrorCode::GroupIdNotFound, format!("Group {id} {reason}.")));
+            return Err(GroupCoordinatorError::new(ErrorCode::GroupIdNotFound, format!("Group {id} {reason}.")));
         }
         match group {
             Some(group) if group.members().next().is_some() => {
@@ -195,9 +195,9 @@ impl GroupShard {
         id: &Arc<str>,
         heartbeat: &ConsumerHeartbeat,
         token: RequestToken,
-    ) -> Result<(), GroupError> {
+    ) -> Result<(), GroupCoordinatorError> {
         let Some(image) = self.consumer_group(id) else {
-            return Err(GroupError::new(ErrorCode::GroupIdNotFound, format!("Group {id} not found.")));
+            return Err(GroupCoordinatorError::new(ErrorCode::GroupIdNotFound, format!("Group {id} not found.")));
         };
         let member = heartbeat::leaving_member(image, heartbeat)?;
         let response = ConsumerGroupHeartbeatResponse::default()
@@ -487,7 +487,7 @@ fn assignment_to_wire(partitions: &PartitionSet) -> Assignment {
 }
 
 /// The response to a rejected heartbeat.
-pub fn heartbeat_error_response(error: &GroupError) -> ConsumerGroupHeartbeatResponse {
+pub fn heartbeat_error_response(error: &GroupCoordinatorError) -> ConsumerGroupHeartbeatResponse {
     ConsumerGroupHeartbeatResponse::default()
         .with_error_code(error.error.code())
         .with_error_message(Some(to_str_bytes(&error.message)).filter(|_| !error.message.is_empty()))

@@ -13,7 +13,7 @@ use crate::group::consumer::record::{
     ConsumerGroupMember, ConsumerGroupRecord, CurrentAssignment, MemberReconciliationState, PartitionSet,
     iter_partitions,
 };
-use crate::group::consumer::update::{ConsumerGroupUpdater, ConsumerHeartbeat, GroupError};
+use crate::group::consumer::update::{ConsumerGroupUpdater, ConsumerHeartbeat, GroupCoordinatorError};
 use kafkarium_protocol::error::ErrorCode;
 use std::sync::Arc;
 
@@ -43,13 +43,13 @@ pub fn handle_heartbeat(
     heartbeat: &ConsumerHeartbeat,
     has_new_topics: bool,
     has_waited: bool,
-) -> Result<ConsumerHeartbeatResult, GroupError> {
+) -> Result<ConsumerHeartbeatResult, GroupCoordinatorError> {
     let config = update.env().config;
     let is_known = update.image().member(&heartbeat.member).is_some();
     if heartbeat.epoch == 0 && !is_known && update.image().member_count() >= config.group_consumer_max_size {
         let max_size = config.group_consumer_max_size;
         let message = format!("The consumer group has reached its maximum capacity of {max_size} members.");
-        return Err(GroupError::new(ErrorCode::GroupMaxSizeReached, message));
+        return Err(GroupCoordinatorError::new(ErrorCode::GroupMaxSizeReached, message));
     }
     validate_member(update, heartbeat)?;
     let before = update.image().current_assignment(&heartbeat.member);
@@ -79,7 +79,10 @@ fn is_assignment_pending(current: &CurrentAssignment, target: &PartitionSet, own
 }
 
 /// Checks a member's id and epoch. A static member may replace one that has left.
-fn validate_member(update: &mut ConsumerGroupUpdater, heartbeat: &ConsumerHeartbeat) -> Result<(), GroupError> {
+fn validate_member(
+    update: &mut ConsumerGroupUpdater,
+    heartbeat: &ConsumerHeartbeat,
+) -> Result<(), GroupCoordinatorError> {
     let joins = heartbeat.epoch == 0;
     let Some(instance) = &heartbeat.instance else {
         if joins {
@@ -107,7 +110,7 @@ fn validate_member(update: &mut ConsumerGroupUpdater, heartbeat: &ConsumerHeartb
                      owned by {holder} member.",
                     heartbeat.member
                 );
-                return Err(GroupError::new(ErrorCode::UnreleasedInstanceId, message));
+                return Err(GroupCoordinatorError::new(ErrorCode::UnreleasedInstanceId, message));
             }
             update.replace_static_member(&holder, &heartbeat.member);
             Ok(())
@@ -124,32 +127,36 @@ fn may_be_replaced(holder: &CurrentAssignment) -> bool {
     holder.epoch == STATIC_LEAVE_EPOCH
 }
 
-fn unknown_member_error(member: &str) -> GroupError {
-    GroupError::new(ErrorCode::UnknownMemberId, format!("Member {member} is not a member of the group."))
+fn unknown_member_error(member: &str) -> GroupCoordinatorError {
+    GroupCoordinatorError::new(ErrorCode::UnknownMemberId, format!("Member {member} is not a member of the group."))
 }
 
-fn unknown_instance_error(instance: &str) -> GroupError {
-    GroupError::new(ErrorCode::UnknownMemberId, format!("Instance id {instance} is unknown."))
+fn unknown_instance_error(instance: &str) -> GroupCoordinatorError {
+    GroupCoordinatorError::new(ErrorCode::UnknownMemberId, format!("Instance id {instance} is unknown."))
 }
 
-fn check_instance_owner(holder: &Arc<str>, member: &Arc<str>, instance: &str) -> Result<(), GroupError> {
+fn check_instance_owner(holder: &Arc<str>, member: &Arc<str>, instance: &str) -> Result<(), GroupCoordinatorError> {
     if holder == member {
         return Ok(());
     }
     let message = format!("Static member {member} with instance id {instance} was fenced by member {holder}.");
-    Err(GroupError::new(ErrorCode::FencedInstanceId, message))
+    Err(GroupCoordinatorError::new(ErrorCode::FencedInstanceId, message))
 }
 
 /// Checks a member's epoch. The previous epoch is valid if all owned partitions are still assigned: then the response
 /// with the new epoch was lost.
-fn check_epoch(current: &CurrentAssignment, epoch: i32, owned: Option<&PartitionSet>) -> Result<(), GroupError> {
+fn check_epoch(
+    current: &CurrentAssignment,
+    epoch: i32,
+    owned: Option<&PartitionSet>,
+) -> Result<(), GroupCoordinatorError> {
     let fenced = |which: &str| {
         let message = format!(
             "The consumer group member has a {which} member epoch ({epoch}) than the one known by the group \
              coordinator ({}). The member must abandon all its partitions and rejoin.",
             current.epoch
         );
-        Err(GroupError::new(ErrorCode::FencedMemberEpoch, message))
+        Err(GroupCoordinatorError::new(ErrorCode::FencedMemberEpoch, message))
     };
     if epoch > current.epoch {
         return fenced("greater");
@@ -197,7 +204,10 @@ fn updated_member(image: &ConsumerGroupImage, heartbeat: &ConsumerHeartbeat) -> 
 ///
 /// # Errors
 /// `UNKNOWN_MEMBER_ID` or `FENCED_INSTANCE_ID`.
-pub fn leaving_member(image: &ConsumerGroupImage, heartbeat: &ConsumerHeartbeat) -> Result<Arc<str>, GroupError> {
+pub fn leaving_member(
+    image: &ConsumerGroupImage,
+    heartbeat: &ConsumerHeartbeat,
+) -> Result<Arc<str>, GroupCoordinatorError> {
     match &heartbeat.instance {
         None if image.member(&heartbeat.member).is_some() => Ok(Arc::clone(&heartbeat.member)),
         None => Err(unknown_member_error(&heartbeat.member)),

@@ -12,7 +12,7 @@ use crate::group::consumer::record::{
     ClassicMemberMetadata, ConsumerGroupMember, ConsumerGroupRecord, CurrentAssignment, GroupEpoch,
     MemberReconciliationState, iter_partitions,
 };
-use crate::group::consumer::update::{ConsumerGroupUpdater, GroupError};
+use crate::group::consumer::update::{ConsumerGroupUpdater, GroupCoordinatorError};
 use crate::group::member::ClassicGroupMember;
 use crate::group::record::{ClassicGroupMetadata, GenerationMember, GroupRecord};
 use bytes::Bytes;
@@ -29,7 +29,7 @@ const ASSIGNORS: [&str; 4] = ["range", "roundrobin", "sticky", "cooperative-stic
 ///
 /// # Errors
 /// `GROUP_ID_NOT_FOUND`: no consumer group has that name.
-pub fn check_upgrade(group: &ClassicGroup, config: &ClusterConfig) -> Result<(), GroupError> {
+pub fn check_upgrade(group: &ClassicGroup, config: &ClusterConfig) -> Result<(), GroupCoordinatorError> {
     let policy = config.group_consumer_migration_policy;
     let is_allowed = matches!(policy, GroupMigrationPolicy::Bidirectional | GroupMigrationPolicy::Upgrade)
         && group.protocol_type().is_some_and(|kind| **kind == *CONSUMER_PROTOCOL_TYPE)
@@ -37,7 +37,10 @@ pub fn check_upgrade(group: &ClassicGroup, config: &ClusterConfig) -> Result<(),
     if is_allowed {
         return Ok(());
     }
-    Err(GroupError::new(ErrorCode::GroupIdNotFound, format!("Group {} is not a consumer group.", group.id())))
+    Err(GroupCoordinatorError::new(
+        ErrorCode::GroupIdNotFound,
+        format!("Group {} is not a consumer group.", group.id()),
+    ))
 }
 
 /// Converts a classic group. Its members keep their partitions in the consumer group.
@@ -45,7 +48,7 @@ pub fn check_upgrade(group: &ClassicGroup, config: &ClusterConfig) -> Result<(),
 /// # Errors
 /// `GROUP_ID_NOT_FOUND` if a member's subscription cannot be read, or if a custom assignor gave it data, which the
 /// coordinator's assignors ignore (`ConsumerGroup.fromClassicGroup`).
-pub fn upgrade(update: &mut ConsumerGroupUpdater, group: &ClassicGroup) -> Result<(), GroupError> {
+pub fn upgrade(update: &mut ConsumerGroupUpdater, group: &ClassicGroup) -> Result<(), GroupCoordinatorError> {
     // librdkafka sends data with `cooperative-sticky`, too.
     let is_custom = group.protocol().is_none_or(|name| !ASSIGNORS.contains(&&**name));
     if is_custom && group.members().any(|member| has_user_data(member.assignment.clone())) {
@@ -54,7 +57,7 @@ pub fn upgrade(update: &mut ConsumerGroupUpdater, group: &ClassicGroup) -> Resul
              to one of Kafka's first.",
             group.id()
         );
-        return Err(GroupError::new(ErrorCode::GroupIdNotFound, message));
+        return Err(GroupCoordinatorError::new(ErrorCode::GroupIdNotFound, message));
     }
     update.delete_classic_group();
     let epoch = group.generation();
@@ -73,7 +76,7 @@ pub fn upgrade(update: &mut ConsumerGroupUpdater, group: &ClassicGroup) -> Resul
                  malformed.",
                 group.id()
             );
-            GroupError::new(ErrorCode::GroupIdNotFound, message)
+            GroupCoordinatorError::new(ErrorCode::GroupIdNotFound, message)
         })?;
         let mut assigned = read_assignment(&member.assignment, update.env().metadata);
         // A cooperative member reads the partitions that it owned until it rejoins, whatever its new assignment is.

@@ -5,11 +5,11 @@
 //! epoch and computes target assignments, and each member moves to its target with its heartbeats.
 
 use crate::access::acl::Operation;
-use crate::access::login::ClientIdentity;
+use crate::access::login::ClientPrincipalAndHost;
 use crate::access::rules::Authorizer;
 use crate::config::ClusterConfig;
 use crate::controller::image::MetadataImage;
-use crate::group::consumer::assignor::{Assignor, AssignorMember};
+use crate::group::consumer::assignor::{AssignorMember, ServerSideAssignor};
 use crate::group::consumer::image::ConsumerGroupImage;
 use crate::group::consumer::reconcile::AssignmentReconciler;
 use crate::group::consumer::record::{
@@ -46,7 +46,7 @@ pub struct ConsumerHeartbeat {
     pub client_id: Arc<str>,
     pub client_host: Arc<str>,
     /// The client, if its access is limited.
-    pub client: Option<Arc<ClientIdentity>>,
+    pub client: Option<Arc<ClientPrincipalAndHost>>,
 }
 
 impl ConsumerHeartbeat {
@@ -63,17 +63,17 @@ impl ConsumerHeartbeat {
 
 /// An error for a client.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct GroupError {
+pub struct GroupCoordinatorError {
     /// The error code.
     pub error: ErrorCode,
     /// The error message.
     pub message: String,
 }
 
-impl GroupError {
+impl GroupCoordinatorError {
     /// An error with its message.
-    pub fn new(error: ErrorCode, message: impl Into<String>) -> GroupError {
-        GroupError { error, message: message.into() }
+    pub fn new(error: ErrorCode, message: impl Into<String>) -> GroupCoordinatorError {
+        GroupCoordinatorError { error, message: message.into() }
     }
 }
 
@@ -172,7 +172,7 @@ impl<'a> ConsumerGroupUpdater<'a> {
         &mut self,
         has_changed: bool,
         heartbeat: Option<&ConsumerHeartbeat>,
-    ) -> Result<bool, GroupError> {
+    ) -> Result<bool, GroupCoordinatorError> {
         self.resolve_regexes(heartbeat)?;
         let metadata_hash = self.metadata_hash();
         let rises = has_changed || metadata_hash != self.image.metadata_hash();
@@ -184,7 +184,7 @@ impl<'a> ConsumerGroupUpdater<'a> {
     }
 
     /// Resolves expressions in use, and removes others.
-    fn resolve_regexes(&mut self, heartbeat: Option<&ConsumerHeartbeat>) -> Result<(), GroupError> {
+    fn resolve_regexes(&mut self, heartbeat: Option<&ConsumerHeartbeat>) -> Result<(), GroupCoordinatorError> {
         let used: BTreeSet<Arc<str>> =
             self.image.members().filter_map(|(_, member)| member.regex.as_ref()).map(Arc::clone).collect();
         let unused: Vec<Arc<str>> = self
@@ -207,7 +207,7 @@ impl<'a> ConsumerGroupUpdater<'a> {
             let mut topics = regex::resolve(&expression, self.env.metadata).map_err(|message| {
                 let message =
                     format!("SubscribedTopicRegex `{expression}` is not a valid regular expression: {message}");
-                GroupError::new(ErrorCode::InvalidRegularExpression, message)
+                GroupCoordinatorError::new(ErrorCode::InvalidRegularExpression, message)
             })?;
             if let Some(authorizer) = Authorizer::for_client(
                 self.env.metadata,
@@ -287,15 +287,15 @@ impl<'a> ConsumerGroupUpdater<'a> {
 }
 
 /// The supported assignor that most members request, or the first supported one (`group.consumer.assignors`).
-pub fn select_assignor(image: &ConsumerGroupImage, config: &ClusterConfig) -> Assignor {
+pub fn select_assignor(image: &ConsumerGroupImage, config: &ClusterConfig) -> ServerSideAssignor {
     let supported = &config.group_consumer_assignors;
-    let mut votes: BTreeMap<Assignor, usize> = BTreeMap::new();
+    let mut votes: BTreeMap<ServerSideAssignor, usize> = BTreeMap::new();
     for (_, member) in image.members() {
-        let requested = member.assignor.as_deref().and_then(Assignor::from_name);
+        let requested = member.assignor.as_deref().and_then(ServerSideAssignor::from_name);
         if let Some(requested) = requested.filter(|requested| supported.contains(requested)) {
             *votes.entry(requested).or_default() += 1;
         }
     }
     let preferred = votes.into_iter().max_by_key(|(_, count)| *count).map(|(assignor, _)| assignor);
-    preferred.or_else(|| supported.first().copied()).unwrap_or(Assignor::Uniform)
+    preferred.or_else(|| supported.first().copied()).unwrap_or(ServerSideAssignor::Uniform)
 }

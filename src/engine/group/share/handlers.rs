@@ -6,7 +6,7 @@ use crate::group::classic::RebalanceStart;
 use crate::group::consumer::heartbeat::LEAVE_EPOCH;
 use crate::group::consumer::record::PartitionSet;
 use crate::group::consumer::timers::{GroupRuntimeState, MemberTimer};
-use crate::group::consumer::update::GroupError;
+use crate::group::consumer::update::GroupCoordinatorError;
 use crate::group::membership::GroupStabilityStatus;
 use crate::group::shard::GroupShard;
 use crate::group::share::image::ShareGroupImage;
@@ -72,14 +72,14 @@ impl GroupShard {
         id: &Arc<str>,
         heartbeat: &ShareHeartbeat,
         token: RequestToken,
-    ) -> Result<(), GroupError> {
+    ) -> Result<(), GroupCoordinatorError> {
         let settings = share_group_config(context.env.image, context.env.config, id);
         let mut update = self.begin_share_update(context, id);
         if !self.shares.contains_key(id) {
             let is_taken = self.has_non_share_group(id);
             if is_taken || heartbeat.epoch != 0 {
                 let reason = if is_taken { "is not a share group" } else { "not found" };
-                return Err(GroupError::new(ErrorCode::GroupIdNotFound, format!("Group {id} {reason}.")));
+                return Err(GroupCoordinatorError::new(ErrorCode::GroupIdNotFound, format!("Group {id} {reason}.")));
             }
             if self.classic_groups.contains_key(id) {
                 update.delete_classic_group();
@@ -141,13 +141,13 @@ impl GroupShard {
         id: &Arc<str>,
         heartbeat: &ShareHeartbeat,
         token: RequestToken,
-    ) -> Result<(), GroupError> {
+    ) -> Result<(), GroupCoordinatorError> {
         let Some(image) = self.share_group(id) else {
-            return Err(GroupError::new(ErrorCode::GroupIdNotFound, format!("Group {id} not found.")));
+            return Err(GroupCoordinatorError::new(ErrorCode::GroupIdNotFound, format!("Group {id} not found.")));
         };
         if image.member(&heartbeat.member).is_none() {
             let message = format!("Member {} is not a member of the group.", heartbeat.member);
-            return Err(GroupError::new(ErrorCode::UnknownMemberId, message));
+            return Err(GroupCoordinatorError::new(ErrorCode::UnknownMemberId, message));
         }
         let response = ShareGroupHeartbeatResponse::default()
             .with_member_id(Some(to_str_bytes(&heartbeat.member)))
@@ -197,7 +197,7 @@ fn assignment_to_wire(partitions: &PartitionSet) -> Assignment {
 }
 
 /// The response to a rejected heartbeat.
-pub fn heartbeat_error_response(error: &GroupError) -> ShareGroupHeartbeatResponse {
+pub fn heartbeat_error_response(error: &GroupCoordinatorError) -> ShareGroupHeartbeatResponse {
     ShareGroupHeartbeatResponse::default()
         .with_error_code(error.error.code())
         .with_error_message(Some(to_str_bytes(&error.message)).filter(|_| !error.message.is_empty()))

@@ -3,7 +3,7 @@
 
 use crate::group::consumer::record::{GroupEpoch, PartitionSet};
 use crate::group::insert_or_remove;
-use crate::group::share::record::{ShareAssignment, ShareGroupRecord, ShareMember, ShareStateMetadata};
+use crate::group::share::record::{ShareAssignment, ShareGroupRecord, ShareGroupStatePartitions, ShareMember};
 use kafkarium_protocol::ids::PartitionId;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ pub struct ShareGroupImage {
     members: BTreeMap<Arc<str>, Arc<ShareMember>>,
     targets: BTreeMap<Arc<str>, Arc<PartitionSet>>,
     assignments: BTreeMap<Arc<str>, Arc<ShareAssignment>>,
-    state_metadata: Option<Arc<ShareStateMetadata>>,
+    state_metadata: Option<Arc<ShareGroupStatePartitions>>,
 }
 
 impl ShareGroupImage {
@@ -65,7 +65,7 @@ impl ShareGroupImage {
     }
 
     /// The partitions of which there is a state.
-    pub fn state_metadata(&self) -> ShareStateMetadata {
+    pub fn state_metadata(&self) -> ShareGroupStatePartitions {
         self.state_metadata.as_deref().cloned().unwrap_or_default()
     }
 

@@ -47,18 +47,18 @@ pub struct ShareAssignment {
 
 /// A topic and some of its partitions.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct ShareStateTopic {
+pub struct ShareGroupTopicPartitions {
     /// The topic's name.
     pub name: Arc<str>,
     pub partitions: BTreeSet<i32>,
 }
 
 /// Topics with some of their partitions.
-pub type ShareStateTopics = BTreeMap<TopicId, ShareStateTopic>;
+pub type ShareStateTopics = BTreeMap<TopicId, ShareGroupTopicPartitions>;
 
 /// The partitions that have a state.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct ShareStateMetadata {
+pub struct ShareGroupStatePartitions {
     /// States that are being initialized.
     pub initializing: ShareStateTopics,
     /// States that exist: their partitions can be assigned.
@@ -78,7 +78,7 @@ pub enum ShareGroupRecord {
     /// A member's current assignment.
     Current(Arc<str>, Option<ShareAssignment>),
     /// The partitions that have a state.
-    States(Option<ShareStateMetadata>),
+    States(Option<ShareGroupStatePartitions>),
 }
 
 impl ShareGroupRecord {
@@ -217,12 +217,14 @@ fn read_topics(from: &mut CoordinatorRecordReader) -> Result<ShareStateTopics, C
         let (id, name) = (read_topic_id(from)?, from.read_string()?);
         let partitions = read_numbers(from)?.into_iter().collect();
         from.skip_tagged_fields()?;
-        topics.insert(id, ShareStateTopic { name, partitions });
+        topics.insert(id, ShareGroupTopicPartitions { name, partitions });
     }
     Ok(topics)
 }
 
-fn read_state_metadata(from: &mut CoordinatorRecordReader) -> Result<ShareStateMetadata, CoordinatorDecodeError> {
+fn read_state_metadata(
+    from: &mut CoordinatorRecordReader,
+) -> Result<ShareGroupStatePartitions, CoordinatorDecodeError> {
     let (initializing, initialized) = (read_topics(from)?, read_topics(from)?);
     let mut deleting = BTreeMap::new();
     for _ in 0..from.read_array_length()?.ok_or(CoordinatorDecodeError)? {
@@ -230,7 +232,7 @@ fn read_state_metadata(from: &mut CoordinatorRecordReader) -> Result<ShareStateM
         from.skip_tagged_fields()?;
         deleting.insert(id, name);
     }
-    Ok(ShareStateMetadata { initializing, initialized, deleting })
+    Ok(ShareGroupStatePartitions { initializing, initialized, deleting })
 }
 
 #[cfg(test)]
@@ -247,9 +249,11 @@ mod tests {
             topics: BTreeSet::from([Arc::from("t")]),
         };
         let assigned = PartitionSet::from([(id, BTreeSet::from([0, 2]))]);
-        let topics =
-            ShareStateTopics::from([(id, ShareStateTopic { name: Arc::from("t"), partitions: BTreeSet::from([1]) })]);
-        let states = ShareStateMetadata {
+        let topics = ShareStateTopics::from([(
+            id,
+            ShareGroupTopicPartitions { name: Arc::from("t"), partitions: BTreeSet::from([1]) },
+        )]);
+        let states = ShareGroupStatePartitions {
             initializing: topics.clone(),
             initialized: topics,
             deleting: BTreeMap::from([(id, Arc::from("t"))]),

@@ -5,11 +5,11 @@
 use crate::coordinator::CoordinatorContext;
 use crate::group::record::GroupRecord;
 use crate::group::shard::GroupShard;
-use crate::group::share::record::{ShareGroupRecord, ShareStateTopic, ShareStateTopics};
+use crate::group::share::record::{ShareGroupRecord, ShareGroupTopicPartitions, ShareStateTopics};
 use crate::group::{GroupOperationResult, GroupWriteFollowUp};
 use crate::io::Ctx;
-use crate::observe::GroupEvent;
-use crate::share::state_client::{MultiShareStateOp, MultiShareStateOpKind};
+use crate::observe::GroupCoordinatorEvent;
+use crate::share::state_client::{MultiShareStateOp, ShareStateOperationPurpose};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{PartitionId, TopicId};
 use kafkarium_protocol::share_state::{NO_START_OFFSET, ShareStateOperation, ShareStateRequest};
@@ -51,7 +51,7 @@ impl GroupShard {
         group.is_initializing = true;
         let op = ShareStateOperation::Initialize { state_epoch, start_offset: NO_START_OFFSET };
         let requests = missing.into_iter().map(|partition| share_state_request(id, partition, op.clone())).collect();
-        let kind = MultiShareStateOpKind::Initialize { group: Arc::clone(id) };
+        let kind = ShareStateOperationPurpose::Initialize { group: Arc::clone(id) };
         self.queue_share_operation(cx, context, Vec::new(), MultiShareStateOp { kind, requests });
     }
 
@@ -76,7 +76,8 @@ impl GroupShard {
             if let Some(of) = states.initializing.get_mut(&id.topic) {
                 of.partitions.remove(&id.partition);
             }
-            let name = || ShareStateTopic { name: Arc::from(topic.name.as_str()), partitions: BTreeSet::new() };
+            let name =
+                || ShareGroupTopicPartitions { name: Arc::from(topic.name.as_str()), partitions: BTreeSet::new() };
             states.initialized.entry(id.topic).or_insert_with(name).partitions.insert(id.partition);
         }
         update.set_state_metadata(states);
@@ -100,7 +101,7 @@ impl GroupShard {
         }
         let mut update = self.begin_share_update(context, id);
         let mut states = update.image().state_metadata();
-        let is_left = |topic: &TopicId, _: &mut ShareStateTopic| !deleted.contains(topic);
+        let is_left = |topic: &TopicId, _: &mut ShareGroupTopicPartitions| !deleted.contains(topic);
         states.initialized.retain(is_left);
         states.initializing.retain(is_left);
         update.set_state_metadata(states);
@@ -138,7 +139,7 @@ impl GroupShard {
         context: &mut CoordinatorContext,
         id: &Arc<str>,
         offsets: &[(PartitionId, i64)],
-        kind: MultiShareStateOpKind,
+        kind: ShareStateOperationPurpose,
     ) {
         if offsets.is_empty() {
             return self.queue_share_operation(
@@ -155,7 +156,8 @@ impl GroupShard {
         let mut states = update.image().state_metadata();
         for (id, _) in offsets {
             let Some(topic) = context.env.image.topics.get(&id.topic) else { continue };
-            let name = || ShareStateTopic { name: Arc::from(topic.name.as_str()), partitions: BTreeSet::new() };
+            let name =
+                || ShareGroupTopicPartitions { name: Arc::from(topic.name.as_str()), partitions: BTreeSet::new() };
             states.initializing.entry(id.topic).or_insert_with(name).partitions.insert(id.partition);
         }
         update.set_state_metadata(states);
@@ -180,7 +182,7 @@ impl GroupShard {
         context: &mut CoordinatorContext,
         id: &Arc<str>,
         is_selected: impl Fn(TopicId) -> bool,
-        kind: MultiShareStateOpKind,
+        kind: ShareStateOperationPurpose,
     ) {
         let Some(image) = self.share_group(id) else { return };
         let states = image.partitions_with_state().into_iter().filter(|state| is_selected(state.topic));
@@ -209,7 +211,7 @@ impl GroupShard {
         let outcome = GroupOperationResult {
             records: records.into_iter().map(of_share).collect(),
             follow_ups: vec![GroupWriteFollowUp::GroupDeleted { request, index }],
-            events: vec![GroupEvent::Deleted { group: id.to_string() }],
+            events: vec![GroupCoordinatorEvent::Deleted { group: id.to_string() }],
             ..GroupOperationResult::default()
         };
         self.apply_outcome(cx, context, outcome);

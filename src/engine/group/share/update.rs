@@ -3,13 +3,13 @@
 
 use crate::controller::image::MetadataImage;
 use crate::group::consumer::record::{GroupEpoch, PartitionSet};
-use crate::group::consumer::update::GroupError;
+use crate::group::consumer::update::GroupCoordinatorError;
 use crate::group::image::metadata_hash;
 use crate::group::record::GroupRecord;
 use crate::group::share::assignor::{self, ShareAssignorMember};
 use crate::group::share::image::ShareGroupImage;
 use crate::group::share::record::{
-    ShareAssignment, ShareGroupRecord, ShareMember, ShareStateMetadata, ShareStateTopic,
+    ShareAssignment, ShareGroupRecord, ShareGroupStatePartitions, ShareGroupTopicPartitions, ShareMember,
 };
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{PartitionId, TopicId};
@@ -73,13 +73,13 @@ impl<'a> ShareGroupUpdater<'a> {
         &mut self,
         heartbeat: &ShareHeartbeat,
         max_size: usize,
-    ) -> Result<(ShareAssignment, bool), GroupError> {
+    ) -> Result<(ShareAssignment, bool), GroupCoordinatorError> {
         let existing = self.image.member(&heartbeat.member).cloned();
         if heartbeat.epoch > 0 {
             self.check_epoch(heartbeat)?;
         } else if existing.is_none() && self.image.members().len() >= max_size {
             let message = format!("The share group has reached its maximum capacity of {max_size} members.");
-            return Err(GroupError::new(ErrorCode::GroupMaxSizeReached, message));
+            return Err(GroupCoordinatorError::new(ErrorCode::GroupMaxSizeReached, message));
         }
         let mut member = existing.as_deref().cloned().unwrap_or_default();
         member.client_id = Arc::clone(&heartbeat.client_id);
@@ -108,10 +108,10 @@ impl<'a> ShareGroupUpdater<'a> {
     }
 
     /// Checks a member's epoch. The previous one is valid too, because the response with the new one may be lost.
-    fn check_epoch(&self, heartbeat: &ShareHeartbeat) -> Result<(), GroupError> {
+    fn check_epoch(&self, heartbeat: &ShareHeartbeat) -> Result<(), GroupCoordinatorError> {
         if self.image.member(&heartbeat.member).is_none() {
             let message = format!("Member {} is not a member of the group.", heartbeat.member);
-            return Err(GroupError::new(ErrorCode::UnknownMemberId, message));
+            return Err(GroupCoordinatorError::new(ErrorCode::UnknownMemberId, message));
         }
         let current = self.image.current_assignment(&heartbeat.member);
         if heartbeat.epoch == current.epoch || heartbeat.epoch == current.previous_epoch {
@@ -122,7 +122,7 @@ impl<'a> ShareGroupUpdater<'a> {
              member must abandon all its partitions and rejoin.",
             heartbeat.epoch, current.epoch
         );
-        Err(GroupError::new(ErrorCode::FencedMemberEpoch, message))
+        Err(GroupCoordinatorError::new(ErrorCode::FencedMemberEpoch, message))
     }
 
     /// Removes members.
@@ -141,7 +141,7 @@ impl<'a> ShareGroupUpdater<'a> {
         let exists = |id: &TopicId, number: &i32| self.metadata.partition(PartitionId::new(*id, *number)).is_some();
         let subscribed = self.subscribed_topics();
         let topics = states.initialized.iter().filter(|(id, _)| subscribed.contains(*id));
-        let of = |(id, topic): (&TopicId, &ShareStateTopic)| {
+        let of = |(id, topic): (&TopicId, &ShareGroupTopicPartitions)| {
             (*id, topic.partitions.iter().copied().filter(|number| exists(id, number)).collect::<BTreeSet<i32>>())
         };
         topics.map(of).filter(|(_, partitions)| !partitions.is_empty()).collect()
@@ -190,7 +190,10 @@ impl<'a> ShareGroupUpdater<'a> {
             for number in topic.partitions.keys() {
                 let is_there = states.initialized.get(&id).is_some_and(|of| of.partitions.contains(number));
                 if !is_there && !states.deleting.contains_key(&id) {
-                    let name = || ShareStateTopic { name: Arc::from(topic.name.as_str()), partitions: BTreeSet::new() };
+                    let name = || ShareGroupTopicPartitions {
+                        name: Arc::from(topic.name.as_str()),
+                        partitions: BTreeSet::new(),
+                    };
                     states.initializing.entry(id).or_insert_with(name).partitions.insert(*number);
                     missing.push(PartitionId::new(id, *number));
                 }
@@ -201,7 +204,7 @@ impl<'a> ShareGroupUpdater<'a> {
     }
 
     /// Records which partitions have a state, if that has changed.
-    pub fn set_state_metadata(&mut self, mut states: ShareStateMetadata) {
+    pub fn set_state_metadata(&mut self, mut states: ShareGroupStatePartitions) {
         states.initializing.retain(|_, of| !of.partitions.is_empty());
         states.initialized.retain(|_, of| !of.partitions.is_empty());
         if states != self.image.state_metadata() {

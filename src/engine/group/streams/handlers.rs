@@ -6,7 +6,7 @@ use crate::coordinator::CoordinatorContext;
 use crate::group::classic::ClassicGroupState;
 use crate::group::consumer::record::MemberReconciliationState;
 use crate::group::consumer::timers::{GroupRuntimeState, MemberTimer};
-use crate::group::consumer::update::{GroupError, GroupUpdateEnv};
+use crate::group::consumer::update::{GroupCoordinatorError, GroupUpdateEnv};
 use crate::group::membership::GroupStabilityStatus;
 use crate::group::record::GroupRecord;
 use crate::group::shard::GroupShard;
@@ -101,24 +101,30 @@ impl GroupShard {
         context: &CoordinatorContext,
         id: &Arc<str>,
         heartbeat: &StreamsHeartbeat,
-    ) -> Result<(), GroupError> {
+    ) -> Result<(), GroupCoordinatorError> {
         let other = self
             .classic_groups
             .get(id)
             .filter(|group| group.state() != ClassicGroupState::Empty || heartbeat.epoch != 0);
         let image = self.streams_group(id);
         if other.is_some() || self.consumer_group(id).is_some() || self.shares.contains_key(id) {
-            return Err(GroupError::new(ErrorCode::GroupIdNotFound, format!("Group {id} is not a streams group.")));
+            return Err(GroupCoordinatorError::new(
+                ErrorCode::GroupIdNotFound,
+                format!("Group {id} is not a streams group."),
+            ));
         }
         if image.is_none() && heartbeat.epoch != 0 {
-            return Err(GroupError::new(ErrorCode::GroupIdNotFound, format!("Streams group {id} not found.")));
+            return Err(GroupCoordinatorError::new(
+                ErrorCode::GroupIdNotFound,
+                format!("Streams group {id} not found."),
+            ));
         }
         let max_size = context.env.config.streams.max_size;
         let is_full =
             image.is_some_and(|image| image.members().len() >= max_size && image.member(&heartbeat.member).is_none());
         if heartbeat.epoch == 0 && is_full {
             let message = format!("The streams group has reached its maximum capacity of {max_size} members.");
-            return Err(GroupError::new(ErrorCode::GroupMaxSizeReached, message));
+            return Err(GroupCoordinatorError::new(ErrorCode::GroupMaxSizeReached, message));
         }
         Ok(())
     }
@@ -130,7 +136,7 @@ impl GroupShard {
         id: &Arc<str>,
         heartbeat: &StreamsHeartbeat,
         token: RequestToken,
-    ) -> Result<Vec<CreatableTopic>, GroupError> {
+    ) -> Result<Vec<CreatableTopic>, GroupCoordinatorError> {
         self.check_streams_group(context, id, heartbeat)?;
         let metadata_end = context.env.image.end_offset;
         let known = self.streams.get(id).filter(|group| !group.timers.has_metadata_changed(metadata_end));
@@ -232,13 +238,16 @@ impl GroupShard {
         id: &Arc<str>,
         heartbeat: &StreamsHeartbeat,
         token: RequestToken,
-    ) -> Result<(), GroupError> {
+    ) -> Result<(), GroupCoordinatorError> {
         let Some(image) = self.streams_group(id) else {
-            return Err(GroupError::new(ErrorCode::GroupIdNotFound, format!("Streams group {id} not found.")));
+            return Err(GroupCoordinatorError::new(
+                ErrorCode::GroupIdNotFound,
+                format!("Streams group {id} not found."),
+            ));
         };
         if image.member(&heartbeat.member).is_none() {
             let message = format!("Member {} is not a member of group {id}.", heartbeat.member);
-            return Err(GroupError::new(ErrorCode::UnknownMemberId, message));
+            return Err(GroupCoordinatorError::new(ErrorCode::UnknownMemberId, message));
         }
         if let Some(group) = self.streams.get_mut(id) {
             group.record_shutdown_request(heartbeat);
@@ -343,7 +352,7 @@ fn partitions_by_endpoint(image: &StreamsGroupImage, topology: &ConfiguredTopolo
 }
 
 /// The response to a rejected heartbeat.
-pub fn heartbeat_error_response(error: &GroupError) -> StreamsGroupHeartbeatResponse {
+pub fn heartbeat_error_response(error: &GroupCoordinatorError) -> StreamsGroupHeartbeatResponse {
     StreamsGroupHeartbeatResponse {
         error_code: error.error.code(),
         error_message: Some(to_str_bytes(&error.message)).filter(|_| !error.message.is_empty()),

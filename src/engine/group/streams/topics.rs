@@ -10,7 +10,7 @@
 //! Copartitioned topics need the same number of partitions; repartition topics adapt to the others.
 
 use crate::controller::image::MetadataImage;
-use crate::group::consumer::update::GroupError;
+use crate::group::consumer::update::GroupCoordinatorError;
 use crate::group::image::metadata_hash;
 use kafka_protocol::messages::TopicName;
 use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
@@ -79,7 +79,7 @@ pub fn topic_names(topology: &Topology) -> impl Iterator<Item = &str> {
 ///
 /// # Errors
 /// `STREAMS_INVALID_TOPOLOGY` for one of Kafka's own topics, or for a name that no topic may have.
-pub fn check_topic_names(topology: &Topology) -> Result<(), GroupError> {
+pub fn check_topic_names(topology: &Topology) -> Result<(), GroupCoordinatorError> {
     let list = |is_listed: fn(&str) -> bool| {
         let mut seen = BTreeSet::new();
         let names: Vec<&str> = topic_names(topology).filter(|name| is_listed(name) && seen.insert(*name)).collect();
@@ -90,7 +90,7 @@ pub fn check_topic_names(topology: &Topology) -> Result<(), GroupError> {
         (None, Some(names)) => format!("Topic names {names} are not valid topic names."),
         (None, None) => return Ok(()),
     };
-    Err(GroupError::new(ErrorCode::StreamsInvalidTopology, message))
+    Err(GroupCoordinatorError::new(ErrorCode::StreamsInvalidTopology, message))
 }
 
 /// Checks a topology's topics. The error means that no set of topics could make it run.

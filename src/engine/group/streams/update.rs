@@ -3,9 +3,9 @@
 //! to its target with its heartbeats.
 
 use crate::access::acl::Operation::{Create, Describe};
-use crate::access::login::ClientIdentity;
+use crate::access::login::ClientPrincipalAndHost;
 use crate::access::rules::Authorizer;
-use crate::group::consumer::update::{GroupError, GroupUpdateEnv};
+use crate::group::consumer::update::{GroupCoordinatorError, GroupUpdateEnv};
 use crate::group::record::GroupRecord;
 use crate::group::streams::assignor::{TaskAssignorMember, assign};
 use crate::group::streams::image::StreamsGroupImage;
@@ -43,7 +43,7 @@ pub struct StreamsHeartbeat {
     pub client_id: Arc<str>,
     pub client_host: Arc<str>,
     /// The client, if its access is limited.
-    pub client: Option<Arc<ClientIdentity>>,
+    pub client: Option<Arc<ClientPrincipalAndHost>>,
 }
 
 /// The result of a heartbeat.
@@ -118,13 +118,13 @@ impl<'a> StreamsGroupUpdater<'a> {
         &mut self,
         heartbeat: &StreamsHeartbeat,
         checked_topology: Option<Arc<ConfiguredTopology>>,
-    ) -> Result<StreamsHeartbeatResult, GroupError> {
+    ) -> Result<StreamsHeartbeatResult, GroupCoordinatorError> {
         let authorizer = Authorizer::for_client(self.env.metadata, self.env.config, heartbeat.client.as_deref());
         // The response names topics of the group's topology, which may differ from the request's.
         if let Some((authorizer, topology)) = authorizer.zip(self.image.topology())
             && !topic_names(topology).all(|topic| authorizer.allows_topic(Describe, topic))
         {
-            return Err(GroupError::new(ErrorCode::TopicAuthorizationFailed, ""));
+            return Err(GroupCoordinatorError::new(ErrorCode::TopicAuthorizationFailed, ""));
         }
         self.check_member_epoch(heartbeat)?;
         let before = self.image.current_assignment(&heartbeat.member);
@@ -140,7 +140,7 @@ impl<'a> StreamsGroupUpdater<'a> {
             None => {
                 let topology = self.image.topology().expect("it was just settled");
                 let found = configure_topics(topology, self.env.metadata);
-                Arc::new(found.map_err(|reason| GroupError::new(ErrorCode::StreamsInvalidTopology, reason))?)
+                Arc::new(found.map_err(|reason| GroupCoordinatorError::new(ErrorCode::StreamsInvalidTopology, reason))?)
             }
         };
         self.check_tasks(heartbeat, &topology)?;
@@ -172,13 +172,13 @@ impl<'a> StreamsGroupUpdater<'a> {
 
     /// Checks a member's epoch. The previous epoch is valid if all owned tasks are still assigned: then the response
     /// with the new epoch was lost.
-    fn check_member_epoch(&self, heartbeat: &StreamsHeartbeat) -> Result<(), GroupError> {
+    fn check_member_epoch(&self, heartbeat: &StreamsHeartbeat) -> Result<(), GroupCoordinatorError> {
         if heartbeat.epoch == 0 {
             return Ok(());
         }
         if self.image.member(&heartbeat.member).is_none() {
             let message = format!("Member {} is not a member of group {}.", heartbeat.member, self.group);
-            return Err(GroupError::new(ErrorCode::UnknownMemberId, message));
+            return Err(GroupCoordinatorError::new(ErrorCode::UnknownMemberId, message));
         }
         let current = self.image.current_assignment(&heartbeat.member);
         let has_lost_response = || {
@@ -202,7 +202,7 @@ impl<'a> StreamsGroupUpdater<'a> {
              The member must abandon all its partitions and rejoin.",
             heartbeat.epoch, current.epoch
         );
-        Err(GroupError::new(ErrorCode::FencedMemberEpoch, message))
+        Err(GroupCoordinatorError::new(ErrorCode::FencedMemberEpoch, message))
     }
 
     /// The member with the changes of a heartbeat.
@@ -223,7 +223,7 @@ impl<'a> StreamsGroupUpdater<'a> {
     }
 
     /// Takes the topology from the first member. Returns whether it is new.
-    fn accept_topology(&mut self, heartbeat: &StreamsHeartbeat) -> Result<bool, GroupError> {
+    fn accept_topology(&mut self, heartbeat: &StreamsHeartbeat) -> Result<bool, GroupCoordinatorError> {
         let Some(requested) = &heartbeat.topology else { return Ok(false) };
         match self.image.topology() {
             None => {
@@ -233,12 +233,18 @@ impl<'a> StreamsGroupUpdater<'a> {
             // An older version of the application: its response has the status for that.
             Some(known) if known.epoch > requested.epoch => Ok(false),
             Some(known) if **known == *requested => Ok(false),
-            Some(_) => Err(GroupError::new(ErrorCode::InvalidRequest, "Topology updates are not supported yet.")),
+            Some(_) => {
+                Err(GroupCoordinatorError::new(ErrorCode::InvalidRequest, "Topology updates are not supported yet."))
+            }
         }
     }
 
     /// Checks that the tasks that a member reports exist.
-    fn check_tasks(&self, heartbeat: &StreamsHeartbeat, topology: &ConfiguredTopology) -> Result<(), GroupError> {
+    fn check_tasks(
+        &self,
+        heartbeat: &StreamsHeartbeat,
+        topology: &ConfiguredTopology,
+    ) -> Result<(), GroupCoordinatorError> {
         let Some(owned) = heartbeat.owned.as_ref().filter(|_| topology.is_ready()) else { return Ok(()) };
         for (id, number) in TaskRole::ALL.iter().flat_map(|role| iter_tasks(owned.tasks_for(*role))) {
             let message = match topology.tasks.get(&id) {
@@ -248,7 +254,7 @@ impl<'a> StreamsGroupUpdater<'a> {
                 ),
                 Some(_) => continue,
             };
-            return Err(GroupError::new(ErrorCode::InvalidRequest, message));
+            return Err(GroupCoordinatorError::new(ErrorCode::InvalidRequest, message));
         }
         Ok(())
     }

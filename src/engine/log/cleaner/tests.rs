@@ -2,7 +2,7 @@
 //! consumer finds the last record of each key.
 
 use super::*;
-use crate::log::ProducerSummary;
+use crate::log::DescribedProducerState;
 use crate::log::testing::{LOG, NOW_MS, TestLog, marker};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::records::{BatchBuilder, Compression, Record};
@@ -248,7 +248,7 @@ fn producers_are_known_after_a_restart_that_finds_nothing_but_the_log() {
     put(&mut fixture, &[("a", Some("3"))]);
     clean(&mut fixture).expect("dirty");
     assert_records(&fixture, &[(4, "a=2"), (5, "a=3")]);
-    let before: Vec<ProducerSummary> = fixture.log.producers().collect();
+    let before: Vec<DescribedProducerState> = fixture.log.producers().collect();
     let checkpoints = fixture.log.checkpoints.clone();
     let log = &fixture.log;
     fixture.harness.step(|cx| checkpoints.iter().for_each(|&offset| log.delete_checkpoint(cx, offset)));

@@ -10,7 +10,7 @@
 use crate::config::TopicConfig;
 use crate::io::{Ctx, LogReadError, StorageOp};
 use crate::log::epochs::LeaderEpochCache;
-use crate::log::producer_state::{ProducerStateManager, ProducerSummary};
+use crate::log::producer_state::{DescribedProducerState, ProducerStateManager};
 use crate::log::segments::LogSegments;
 use crate::log::time_index::TimeIndex;
 use crate::log::transactions::AbortedTransaction;
@@ -352,7 +352,7 @@ impl PartitionLog {
     }
 
     /// The remembered producers, by id (DescribeProducers).
-    pub fn producers(&self) -> impl Iterator<Item = ProducerSummary> + '_ {
+    pub fn producers(&self) -> impl Iterator<Item = DescribedProducerState> + '_ {
         self.producers.summaries()
     }
 

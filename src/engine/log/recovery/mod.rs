@@ -10,7 +10,7 @@ use crate::config::TopicConfig;
 use crate::io::{Ctx, LogReadError, LogReader, StorageOp, StoreLogSummary};
 use crate::log::epochs::LeaderEpochCache;
 use crate::log::partition_log::{BatchFingerprint, PartitionLog};
-use crate::log::producer_state::{EndTxnMarker, ProducerStateManager, TxnMarkerHeader};
+use crate::log::producer_state::{EndTxnMarker, ProducerStateManager, UnresolvedTxnMarker};
 use crate::log::segments::LogSegments;
 use crate::log::time_index::TimeIndex;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
@@ -93,7 +93,11 @@ impl PartitionLog {
         Ok(log)
     }
 
-    fn replay_headers_from(&mut self, read: &dyn LogReader, from: i64) -> Result<Vec<TxnMarkerHeader>, LogReadError> {
+    fn replay_headers_from(
+        &mut self,
+        read: &dyn LogReader,
+        from: i64,
+    ) -> Result<Vec<UnresolvedTxnMarker>, LogReadError> {
         let mut unresolved = Vec::new();
         let (id, start_offset) = (self.id, self.start_offset);
         let mut end = from;
@@ -153,7 +157,11 @@ impl PartitionLog {
         Ok(())
     }
 
-    fn resolve_markers(&mut self, read: &dyn LogReader, unresolved: Vec<TxnMarkerHeader>) -> Result<(), LogReadError> {
+    fn resolve_markers(
+        &mut self,
+        read: &dyn LogReader,
+        unresolved: Vec<UnresolvedTxnMarker>,
+    ) -> Result<(), LogReadError> {
         for unresolved in unresolved {
             let batch = read.read(self.id, unresolved.offset, 1)?.into_iter().next();
             if let Some(marker) = batch.as_ref().and_then(EndTxnMarker::from_batch) {

@@ -5,7 +5,7 @@ use kafka_protocol::messages::delete_records_request::{DeleteRecordsPartition, D
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic};
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
-use kafkarium_protocol::fetch::{FetchReply, FetchReplyPartition};
+use kafkarium_protocol::fetch::{ClientFetchResponse, FetchReplyPartition};
 
 /// A fetch of some partitions from an offset each, by name; waits for a byte, up to half a second.
 fn fetch_request(session: (i32, i32), partitions: &[(i32, i64)]) -> m::FetchRequest {
@@ -31,7 +31,7 @@ fn fetch_request(session: (i32, i32), partitions: &[(i32, i64)]) -> m::FetchRequ
 const NO_SESSION: (i32, i32) = (0, -1);
 
 impl World {
-    fn fetch_response(&mut self, token: u64) -> Option<FetchReply> {
+    fn fetch_response(&mut self, token: u64) -> Option<ClientFetchResponse> {
         match self.responses.remove(&token)? {
             Response::Fetch(reply) => Some(reply),
             other => panic!("{:?} is no response to Fetch", other.api()),
@@ -39,7 +39,7 @@ impl World {
     }
 
     /// A fetch that is answered at once.
-    fn fetch_now(&mut self, broker: i32, request: m::FetchRequest) -> FetchReply {
+    fn fetch_now(&mut self, broker: i32, request: m::FetchRequest) -> ClientFetchResponse {
         let token = self.submit(broker, 12, Request::Fetch(request.with_max_wait_ms(0)));
         self.fetch_response(token).expect("an immediate response")
     }
@@ -77,7 +77,7 @@ impl World {
     }
 }
 
-fn partition_indexes(reply: &FetchReply) -> Vec<i32> {
+fn partition_indexes(reply: &ClientFetchResponse) -> Vec<i32> {
     reply.topics.iter().flat_map(|topic| topic.partitions.iter().map(|partition| partition.partition)).collect()
 }
 
@@ -220,7 +220,7 @@ fn partitions_rotate_when_a_response_is_full() {
     world.run_until_idle();
     let small = |session, partitions: &[(i32, i64)]| fetch_request(session, partitions).with_max_bytes(1);
     let first = world.fetch_now(1, small((0, 0), &[(0, 0), (1, 0)]));
-    let with_records = |reply: &FetchReply| -> Vec<i32> {
+    let with_records = |reply: &ClientFetchResponse| -> Vec<i32> {
         let partitions = reply.topics.iter().flat_map(|topic| &topic.partitions);
         partitions.filter(|partition| !partition.records.is_empty()).map(|partition| partition.partition).collect()
     };

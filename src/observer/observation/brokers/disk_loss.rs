@@ -3,7 +3,7 @@
 //! Invariant: a loss that other replicas have repaired is forgotten. A permanent loss is shown as long as it is recent.
 
 use super::super::Observer;
-use crate::view::{DiskLoss, Explanation, ExplanationStep, TimelineEventKind};
+use crate::view::{CausalExplanation, CausalExplanationStep, DiskRecordLossView, TimelineEventKind};
 use kafkarium_engine::observe::CausalEventId;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use serde::{Deserialize, Serialize};
@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 const SHOWN_FOR_MS: u64 = 120_000;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-struct DiskLossEntry {
+struct ObservedDiskRecordLoss {
     at_ms: u64,
     event: CausalEventId,
     from: i64,
@@ -25,7 +25,7 @@ struct DiskLossEntry {
 
 /// The losses by broker and partition.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub(crate) struct DiskLosses(BTreeMap<(BrokerId, PartitionId), DiskLossEntry>);
+pub(crate) struct ObservedDiskRecordLosses(BTreeMap<(BrokerId, PartitionId), ObservedDiskRecordLoss>);
 
 impl Observer {
     /// A broker's disk has lost records, permanently if no other replica has them.
@@ -38,8 +38,14 @@ impl Observer {
         certain: bool,
         permanent: bool,
     ) {
-        let known =
-            DiskLossEntry { at_ms: self.time.at_ms, event, from, until, is_certain: certain, is_permanent: permanent };
+        let known = ObservedDiskRecordLoss {
+            at_ms: self.time.at_ms,
+            event,
+            from,
+            until,
+            is_certain: certain,
+            is_permanent: permanent,
+        };
         self.disk_losses.0.insert((event.broker, partition), known);
     }
 
@@ -49,22 +55,22 @@ impl Observer {
     }
 
     /// The worst recent loss: permanent losses come first, and certain ones before possible ones.
-    fn worst_disk_loss(&self) -> Option<(&(BrokerId, PartitionId), &DiskLossEntry)> {
-        let is_recent = |known: &DiskLossEntry| self.time.at_ms.saturating_sub(known.at_ms) < SHOWN_FOR_MS;
+    fn worst_disk_loss(&self) -> Option<(&(BrokerId, PartitionId), &ObservedDiskRecordLoss)> {
+        let is_recent = |known: &ObservedDiskRecordLoss| self.time.at_ms.saturating_sub(known.at_ms) < SHOWN_FOR_MS;
         let recent =
             self.disk_losses.0.iter().filter(|(_, known)| is_recent(known) && (known.is_certain || known.is_permanent));
         recent.max_by_key(|(_, known)| (known.is_permanent, known.is_certain, known.at_ms))
     }
 
-    pub(crate) fn disk_loss(&self) -> Option<DiskLoss> {
+    pub(crate) fn disk_loss(&self) -> Option<DiskRecordLossView> {
         let ((broker, partition), known) = self.worst_disk_loss()?;
         let name = self.partitions.get(*partition)?.name.clone();
-        let DiskLossEntry { from, until, is_certain, is_permanent, .. } = *known;
-        Some(DiskLoss { broker: *broker, name, from, until, is_certain, is_permanent })
+        let ObservedDiskRecordLoss { from, until, is_certain, is_permanent, .. } = *known;
+        Some(DiskRecordLossView { broker: *broker, name, from, until, is_certain, is_permanent })
     }
 
     /// The causes of the disk loss in the headline.
-    pub(crate) fn explain_disk_loss(&self) -> Option<Explanation> {
+    pub(crate) fn explain_disk_loss(&self) -> Option<CausalExplanation> {
         let ((broker, partition), known) = self.worst_disk_loss()?;
         let name = &self.partitions.get(*partition)?.name;
         let text = if known.is_permanent {
@@ -73,7 +79,7 @@ impl Observer {
             format!("{broker} fetches them again from the leader of {name}, and joins the ISR when it has all.")
         };
         let kind = if known.is_permanent { TimelineEventKind::RecordsLost } else { TimelineEventKind::DiskFault };
-        let next = ExplanationStep { at_ms: self.time.at_ms, kind, text, expected: !known.is_permanent };
+        let next = CausalExplanationStep { at_ms: self.time.at_ms, kind, text, expected: !known.is_permanent };
         Some(self.build_explanation(
             format!("Why does {broker} lack records of {name}?"),
             Some(known.event),

@@ -10,8 +10,9 @@ use super::super::Observer;
 use super::super::metadata_text::{TopicNameResolver, describe_record};
 use super::broker::ObservedBroker;
 use crate::view::{
-    BrokerState, CandidateVotes, FaultKind, InFlightQuorumRequest, LeaderTerm, MetadataRecordRow, NextBrokerTimer,
-    QuorumMemberView, QuorumOutage, QuorumReachability, QuorumState, QuorumView, VoteHistoryEntry, VoterAnswer,
+    BrokerState, CandidateVotes, FaultKind, InFlightQuorumRequestView, MetadataRecordRow, NextBrokerTimer,
+    QuorumLeaderTerm, QuorumMemberView, QuorumOutage, QuorumReachability, QuorumState, QuorumView, VoteHistoryEntry,
+    VoterAnswer,
 };
 use kafkarium_engine::observe::{BrokerSnapshot, CausalEventId, QuorumNodeStatus, QuorumRole};
 use kafkarium_engine::quorum::{MetadataLogEntry, QuorumRequestSummary, VoteDecision, VoteRejection};
@@ -45,7 +46,7 @@ pub(crate) struct ObservedQuorum {
     #[serde(with = "crate::once")]
     records: Arc<BTreeMap<i64, ObservedMetadataRecord>>,
     #[serde(with = "crate::once")]
-    terms: Arc<Vec<LeaderTerm>>,
+    terms: Arc<Vec<QuorumLeaderTerm>>,
     /// The event of the last election.
     pub(crate) elected: Option<CausalEventId>,
     /// The last reported voters.
@@ -56,8 +57,11 @@ impl ObservedQuorum {
     /// Its approximate size in memory, without the data that it shares with another.
     pub(crate) fn unshared_bytes(&self, other: &ObservedQuorum) -> usize {
         let records = if Arc::ptr_eq(&self.records, &other.records) { 0 } else { self.records.len() * 160 };
-        let terms =
-            if Arc::ptr_eq(&self.terms, &other.terms) { 0 } else { self.terms.capacity() * size_of::<LeaderTerm>() };
+        let terms = if Arc::ptr_eq(&self.terms, &other.terms) {
+            0
+        } else {
+            self.terms.capacity() * size_of::<QuorumLeaderTerm>()
+        };
         records + terms
     }
 
@@ -116,7 +120,7 @@ impl ObservedQuorum {
             term.until_ms = Some(term.until_ms.unwrap_or(at_ms).min(at_ms));
         }
         let until_ms = terms.get(index).map(|next| next.from_ms);
-        terms.insert(index, LeaderTerm { epoch, leader, from_ms: at_ms, until_ms });
+        terms.insert(index, QuorumLeaderTerm { epoch, leader, from_ms: at_ms, until_ms });
         if terms.len() > TERMS_MAX {
             terms.remove(0);
         }
@@ -465,7 +469,7 @@ impl Observer {
         notes
     }
 
-    fn in_flight_quorum_requests(&self) -> Vec<InFlightQuorumRequest> {
+    fn in_flight_quorum_requests(&self) -> Vec<InFlightQuorumRequestView> {
         let mut messages = Vec::new();
         for broker in self.brokers.values().filter(|broker| is_participating(broker)) {
             let Some(known) = &broker.quorum else { continue };
@@ -482,11 +486,11 @@ impl Observer {
                     QuorumRequestSummary::Snapshot => ("Snapshot", "its log begins too late".to_owned()),
                 };
                 let lost = self.unreachable_reason(broker.id, *to);
-                messages.push((request, InFlightQuorumRequest { from: broker.id, to: *to, name, detail, lost }));
+                messages.push((request, InFlightQuorumRequestView { from: broker.id, to: *to, name, detail, lost }));
             }
         }
         messages.sort_by_key(|(request, message)| (**request, message.from, message.to));
-        let mut messages: Vec<InFlightQuorumRequest> = messages.into_iter().map(|(_, message)| message).collect();
+        let mut messages: Vec<InFlightQuorumRequestView> = messages.into_iter().map(|(_, message)| message).collect();
         // A request can be sent again before the first one has timed out.
         messages.dedup();
         messages

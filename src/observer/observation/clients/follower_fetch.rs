@@ -7,7 +7,7 @@
 use super::super::Observer;
 use super::super::partition::ObservedPartition;
 use crate::pipelines::client_traffic::ObservedClient;
-use crate::view::{ExplanationStep, FollowerFetchConsumer, GroupDetail, GroupMember, TimelineEventKind};
+use crate::view::{CausalExplanationStep, FollowerFetchConsumer, GroupDetail, GroupMember, TimelineEventKind};
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeMap;
 
@@ -41,7 +41,7 @@ impl Observer {
     }
 
     /// The same as sentences, one for each follower.
-    pub(crate) fn explain_follower_reads(&self, partition: &ObservedPartition) -> Vec<ExplanationStep> {
+    pub(crate) fn explain_follower_reads(&self, partition: &ObservedPartition) -> Vec<CausalExplanationStep> {
         let mut by_broker: BTreeMap<BrokerId, (Vec<String>, Option<String>)> = BTreeMap::new();
         for reader in self.follower_readers(partition) {
             let (names, rack) = by_broker.entry(reader.broker).or_default();
@@ -53,7 +53,12 @@ impl Observer {
             let (names, reads) = (names.join(", "), if names.len() == 1 { "reads" } else { "read" });
             let text =
                 format!("{names} {reads} {} from broker {broker}, the replica{rack} (client.rack).", partition.name);
-            ExplanationStep { at_ms: self.time.at_ms, kind: TimelineEventKind::GroupStable, text, expected: false }
+            CausalExplanationStep {
+                at_ms: self.time.at_ms,
+                kind: TimelineEventKind::GroupStable,
+                text,
+                expected: false,
+            }
         };
         by_broker.into_iter().map(step).collect()
     }

@@ -4,7 +4,7 @@
 
 use super::super::Observer;
 use crate::client_counters::ConnectionTrafficReport;
-use crate::pipelines::client_traffic::{LocalProcess, ObservedClients};
+use crate::pipelines::client_traffic::{LocalProcess, ObservedClientTraffic};
 use crate::pipelines::{PipelineGraphInput, build_pipelines};
 use crate::view::PipelineGraph;
 use kafkarium_protocol::ids::ConnectionId;
@@ -23,7 +23,7 @@ impl Observer {
     }
 
     /// Replaces the counts of clients by those of another observer.
-    pub fn set_client_traffic(&mut self, flows: ObservedClients) {
+    pub fn set_client_traffic(&mut self, flows: ObservedClientTraffic) {
         self.flows = flows;
     }
 

@@ -6,7 +6,7 @@
 //! Not here: the ring buffer (`event_ring`).
 
 use super::super::numbers::format_thousands;
-use super::super::partition::{BrokerAvailability, EventRef, liveness_of};
+use super::super::partition::{BrokerAvailability, EventIdAndTime, liveness_of};
 use super::super::{LedgerReport, Observer};
 use super::event_ring::NewClusterEvent;
 use crate::view::{BrokerState, PartitionName, TimelineEventKind as TimelineKind, shorten_member_ids};
@@ -14,7 +14,7 @@ use kafkarium_command::access::AclResource;
 use kafkarium_command::values::join_ids;
 use kafkarium_engine::log::CleanerStats;
 use kafkarium_engine::observe::{
-    BrokerEvent, CausalEventId, EventKind, GroupEvent, PartitionElectionReason, QuorumRole, TruncationReason,
+    BrokerEvent, CausalEventId, EventKind, GroupCoordinatorEvent, PartitionElectionReason, QuorumRole, TruncationReason,
 };
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 
@@ -89,7 +89,7 @@ impl Observer {
             self.record_rule_result(checked);
         }
         let cause = event.cause.or_else(|| self.infer_cause(&event.kind));
-        let event_ref = EventRef { at_ms, event: event.id };
+        let event_ref = EventIdAndTime { at_ms, event: event.id };
         let line = match &event.kind {
             EventKind::Appended { .. } | EventKind::HighWatermark { .. } | EventKind::MetadataCommitted { .. } => {
                 self.progress += 1;
@@ -217,26 +217,26 @@ impl Observer {
         )
     }
 
-    fn on_group_event(&mut self, event: CausalEventId, change: &GroupEvent) -> Option<EventDescription> {
+    fn on_group_event(&mut self, event: CausalEventId, change: &GroupCoordinatorEvent) -> Option<EventDescription> {
         Some(match change {
-            GroupEvent::Rebalancing { group, cause, .. } => {
+            GroupCoordinatorEvent::Rebalancing { group, cause, .. } => {
                 self.groups.record_rebalance_event(group, event);
                 EventDescription::new(
                     TimelineKind::GroupRebalances,
                     format!("{group} rebalances: {}", shorten_member_ids(cause)),
                 )
             }
-            GroupEvent::Stable { group, generation, members } => {
+            GroupCoordinatorEvent::Stable { group, generation, members } => {
                 let members = format_count(i64::try_from(*members).unwrap_or(i64::MAX), "member");
                 EventDescription::new(
                     TimelineKind::GroupStable,
                     format!("{group} is stable, generation {generation}, {members}"),
                 )
             }
-            GroupEvent::CoordinatorLoaded { .. }
-            | GroupEvent::CoordinatorUnloaded { .. }
-            | GroupEvent::Empty { .. }
-            | GroupEvent::Deleted { .. } => return None,
+            GroupCoordinatorEvent::CoordinatorLoaded { .. }
+            | GroupCoordinatorEvent::CoordinatorUnloaded { .. }
+            | GroupCoordinatorEvent::Empty { .. }
+            | GroupCoordinatorEvent::Deleted { .. } => return None,
         })
     }
 
@@ -316,7 +316,7 @@ impl Observer {
 
     fn on_leader_elected(
         &mut self,
-        mark: EventRef,
+        mark: EventIdAndTime,
         id: PartitionId,
         leader: Option<BrokerId>,
         epoch: i32,
@@ -361,7 +361,7 @@ impl Observer {
 
     fn on_isr_changed(
         &mut self,
-        mark: EventRef,
+        mark: EventIdAndTime,
         id: PartitionId,
         isr: &[BrokerId],
         shrunk: bool,

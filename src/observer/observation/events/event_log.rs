@@ -7,7 +7,7 @@
 use super::super::Observer;
 use crate::event_buffer::EventBuffer;
 use crate::view::{PartitionName, TimelineEventKind as TimelineKind, to_wall_ms};
-use kafkarium_engine::observe::{EventKind, GroupEvent};
+use kafkarium_engine::observe::{EventKind, GroupCoordinatorEvent};
 use kafkarium_protocol::ids::BrokerId;
 use serde_json::{Value, json};
 
@@ -49,7 +49,9 @@ impl EventLog {
             EventKind::TopicCreated { topic, .. } | EventKind::TopicDeleted { topic } => {
                 last.topic = Some(topic.clone());
             }
-            EventKind::Group(GroupEvent::Rebalancing { group, .. } | GroupEvent::Stable { group, .. }) => {
+            EventKind::Group(
+                GroupCoordinatorEvent::Rebalancing { group, .. } | GroupCoordinatorEvent::Stable { group, .. },
+            ) => {
                 last.group = Some(group.clone());
             }
             _ => {}

@@ -3,7 +3,7 @@
 //! Invariant: a fault has the same text as in the list of faults, followed by its effect.
 
 use super::super::Observer;
-use crate::view::{ActiveFault, ClockMode, Explanation, ExplanationStep, FaultKind, TimelineEventKind};
+use crate::view::{ActiveFault, CausalExplanation, CausalExplanationStep, FaultKind, TimelineEventKind, ViewTimeMode};
 use kafkarium_protocol::ids::BrokerId;
 
 /// How many faults are explained one by one.
@@ -46,17 +46,17 @@ fn event_kind(fault: &ActiveFault) -> TimelineEventKind {
     }
 }
 
-fn fault_step(fault: &ActiveFault) -> ExplanationStep {
+fn fault_step(fault: &ActiveFault) -> CausalExplanationStep {
     let mut text = format!("{}: {}", fault.text, describe_fault_effect(fault));
     if let Some(first) = text.get_mut(..1) {
         first.make_ascii_uppercase();
     }
-    ExplanationStep { at_ms: fault.since_ms, kind: event_kind(fault), text, expected: false }
+    CausalExplanationStep { at_ms: fault.since_ms, kind: event_kind(fault), text, expected: false }
 }
 
 impl Observer {
     /// The active faults, the oldest first; `None` if there are none.
-    pub(crate) fn explain_faults(&self) -> Option<Explanation> {
+    pub(crate) fn explain_faults(&self) -> Option<CausalExplanation> {
         let question = match self.faults.len() {
             0 => return None,
             1 => "What does the active fault do?".to_owned(),
@@ -69,13 +69,13 @@ impl Observer {
             let text = format!("{more} more: the Faults screen (7) lists all.");
             explanation
                 .steps
-                .insert(0, ExplanationStep { at_ms: 0, kind: TimelineEventKind::Mark, text, expected: false });
+                .insert(0, CausalExplanationStep { at_ms: 0, kind: TimelineEventKind::Mark, text, expected: false });
         }
         Some(explanation)
     }
 
     /// Adds the faults of a broker's disk, clock and links, before their effects.
-    pub(crate) fn add_fault_steps(&self, explanation: &mut Explanation, broker: BrokerId) {
+    pub(crate) fn add_fault_steps(&self, explanation: &mut CausalExplanation, broker: BrokerId) {
         let is_included = |fault: &ActiveFault| !matches!(fault.kind, FaultKind::Down | FaultKind::Suspended);
         let acting = self.faults.iter().filter(|fault| fault.chips.iter().any(|(id, _)| *id == broker));
         for step in acting.filter(|fault| is_included(&fault.active)).map(|fault| fault_step(&fault.active)) {
@@ -84,23 +84,24 @@ impl Observer {
                 .steps
                 .retain(|known| known.kind != step.kind || known.at_ms.abs_diff(step.at_ms) > DETECTION_DELAY_MS);
             // It was seen a moment later than its effect.
-            let is_before = |known: &ExplanationStep| known.at_ms + DETECTION_DELAY_MS < step.at_ms && !known.expected;
+            let is_before =
+                |known: &CausalExplanationStep| known.at_ms + DETECTION_DELAY_MS < step.at_ms && !known.expected;
             let index = explanation.steps.partition_point(is_before);
             let at_ms = explanation.steps.get(index).map_or(step.at_ms, |next| next.at_ms.min(step.at_ms));
-            explanation.steps.insert(index, ExplanationStep { at_ms, ..step });
+            explanation.steps.insert(index, CausalExplanationStep { at_ms, ..step });
         }
     }
 
     /// Why time is paused.
-    pub(crate) fn explain_paused_clock(&self) -> Explanation {
-        let is_live = matches!(self.time.clock, ClockMode::Live { .. });
+    pub(crate) fn explain_paused_clock(&self) -> CausalExplanation {
+        let is_live = matches!(self.time.clock, ViewTimeMode::Live { .. });
         let text = if is_live {
             "It does not: time runs."
         } else {
             "It was paused: no timer expires, and messages arrive one by one as they are delivered."
         };
         let mut explanation = self.build_explanation("Why is time paused?".to_owned(), None, None);
-        explanation.steps.push(ExplanationStep {
+        explanation.steps.push(CausalExplanationStep {
             at_ms: self.time.at_ms,
             kind: TimelineEventKind::Clock,
             text: text.to_owned(),

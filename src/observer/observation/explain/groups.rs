@@ -5,7 +5,9 @@
 use super::super::Observer;
 use super::super::numbers::format_thousands;
 use super::pipelines::PAUSE_MS;
-use crate::view::{Explanation, ExplanationStep, GroupDetail, GroupMember, GroupState, StuckGroup, TimelineEventKind};
+use crate::view::{
+    CausalExplanation, CausalExplanationStep, GroupDetail, GroupMember, GroupState, StuckGroup, TimelineEventKind,
+};
 use kafkarium_engine::time::format_duration;
 
 /// An application that waits for records for less than this part of its time is busy, in millionths.
@@ -14,7 +16,7 @@ const IDLE_RATIO_MIN: u64 = 100_000;
 const FOLLOWER_STEPS_MAX: usize = 3;
 
 impl Observer {
-    pub(crate) fn explain_group(&self, name: &str) -> Option<Explanation> {
+    pub(crate) fn explain_group(&self, name: &str) -> Option<CausalExplanation> {
         let detail = self.groups.detail(name, &self.group_data_source())?;
         if let Some(stuck) = detail.stuck_summary(self.time.at_ms) {
             let mut explanation = self.explain_stuck_group(&detail, &stuck);
@@ -40,7 +42,7 @@ impl Observer {
             .steps
             .extend(known.flat_map(|partition| self.explain_follower_reads(partition)).take(FOLLOWER_STEPS_MAX));
         if explanation.steps.is_empty() && !explanation.truncated {
-            explanation.steps.push(ExplanationStep {
+            explanation.steps.push(CausalExplanationStep {
                 at_ms: status.since_ms,
                 kind: TimelineEventKind::GroupStable,
                 text: "It has been so since it was first seen.".to_owned(),
@@ -51,17 +53,22 @@ impl Observer {
     }
 
     /// The member that brokers throttle most, because its client has used up a quota.
-    fn throttled_member_step(&self, group: &GroupDetail) -> Option<ExplanationStep> {
+    fn throttled_member_step(&self, group: &GroupDetail) -> Option<CausalExplanationStep> {
         let wait_ms = |member: &&GroupMember| self.flows.throttle_ms(&member.client, &member.host);
         let worst = group.members.iter().max_by_key(wait_ms)?;
         let wait_ms = Some(wait_ms(&worst)).filter(|wait_ms| *wait_ms > 0)?;
         let (client, wait) = (&worst.client, format_duration(wait_ms));
         let text = format!("{client} has used up a quota: brokers make it wait up to {wait} after a request.");
-        Some(ExplanationStep { at_ms: self.time.at_ms, kind: TimelineEventKind::Throttled, text, expected: false })
+        Some(CausalExplanationStep {
+            at_ms: self.time.at_ms,
+            kind: TimelineEventKind::Throttled,
+            text,
+            expected: false,
+        })
     }
 
     /// A member whose application takes long to process its records while others wait, as its client reports.
-    fn slow_poll_step(&self, group: &GroupDetail) -> Option<ExplanationStep> {
+    fn slow_poll_step(&self, group: &GroupDetail) -> Option<CausalExplanationStep> {
         let waits = group.partitions.iter().filter_map(|partition| partition.lag()).sum::<u64>();
         let measured = |member: &GroupMember| self.flows.client_metrics(&member.client, &member.host);
         let between_ms = |member: &GroupMember| measured(member).between_polls_us.unwrap_or(0) / 1_000;
@@ -84,7 +91,7 @@ impl Observer {
         });
         let is_slow = waits > 0 && (busiest.is_some() || between_ms >= PAUSE_MS.min(max_poll_ms));
         let text = busiest.unwrap_or(text);
-        is_slow.then_some(ExplanationStep {
+        is_slow.then_some(CausalExplanationStep {
             at_ms: self.time.at_ms,
             kind: TimelineEventKind::Suspended,
             text,
@@ -92,13 +99,13 @@ impl Observer {
         })
     }
 
-    fn explain_stuck_group(&self, group: &GroupDetail, stuck: &StuckGroup) -> Explanation {
+    fn explain_stuck_group(&self, group: &GroupDetail, stuck: &StuckGroup) -> CausalExplanation {
         let StuckGroup { name, partition, stalled_ms, .. } = stuck;
         let now_ms = self.time.at_ms;
         let mut explanation =
             self.build_explanation(format!("Why does {name} commit nothing in {partition}?"), None, None);
         let mut add_step =
-            |at_ms, kind, text| explanation.steps.push(ExplanationStep { at_ms, kind, text, expected: false });
+            |at_ms, kind, text| explanation.steps.push(CausalExplanationStep { at_ms, kind, text, expected: false });
         let known = group.partitions.iter().find(|one| one.name == *partition);
         let leader = self.partitions.by_name(&partition.topic, partition.partition);
         let leader = leader.and_then(|known| known.reachable_leader(&self.liveness));
@@ -130,7 +137,7 @@ impl Observer {
                     "Without a heartbeat, other members take its partitions over (session.timeout.ms = {session})."
                 );
                 let at_ms = heartbeat_ms + member.session_timeout_ms;
-                explanation.steps.push(ExplanationStep {
+                explanation.steps.push(CausalExplanationStep {
                     at_ms,
                     kind: TimelineEventKind::GroupRebalances,
                     text,
@@ -148,14 +155,15 @@ impl Observer {
         explanation
     }
 
-    pub(crate) fn explain_transaction(&self, id: &str) -> Option<Explanation> {
+    pub(crate) fn explain_transaction(&self, id: &str) -> Option<CausalExplanation> {
         let row = self.transaction_row(id)?;
         let open = row.open?;
         let now_ms = self.time.at_ms;
         let mut explanation = self.build_explanation(format!("Why is a transaction of {id} still open?"), None, None);
         let partitions =
             if open.partitions == 1 { "1 partition".to_owned() } else { format!("{} partitions", open.partitions) };
-        let step = |at_ms, text, expected| ExplanationStep { at_ms, kind: TimelineEventKind::Mark, text, expected };
+        let step =
+            |at_ms, text, expected| CausalExplanationStep { at_ms, kind: TimelineEventKind::Mark, text, expected };
         explanation.steps.push(step(
             now_ms.saturating_sub(open.for_ms),
             format!("It began, and wrote to {partitions}."),

@@ -17,7 +17,7 @@ use super::event_ring::ClusterEvent;
 use super::numbers::format_thousands;
 use super::partition::{BrokerAvailability, ObservedPartition, liveness_of};
 use crate::view::{
-    BrokerState, Explanation, ExplanationStep, ExplanationSubject, PartitionSeverity, TimelineEventKind,
+    BrokerState, CausalExplanation, CausalExplanationStep, ExplanationSubject, PartitionSeverity, TimelineEventKind,
 };
 use kafkarium_command::timeouts::{format_with_kafka_default, kafka_default_config};
 use kafkarium_engine::observe::CausalEventId;
@@ -30,7 +30,7 @@ const STEPS_MAX: usize = 12;
 
 impl Observer {
     /// The causes of something; `None` if there is nothing to explain.
-    pub(super) fn explain(&self, about: &ExplanationSubject) -> Option<Explanation> {
+    pub(super) fn explain(&self, about: &ExplanationSubject) -> Option<CausalExplanation> {
         let mut explanation = match about {
             ExplanationSubject::Headline => self.explain_worst_problem()?,
             ExplanationSubject::Partition(name) => {
@@ -52,7 +52,7 @@ impl Observer {
     }
 
     /// The steps that lead to an event, the first cause first, and whether the first ones are no longer kept.
-    fn cause_chain(&self, from: Option<CausalEventId>) -> (Vec<ExplanationStep>, bool) {
+    fn cause_chain(&self, from: Option<CausalEventId>) -> (Vec<CausalExplanationStep>, bool) {
         let (mut steps, mut next) = (Vec::new(), from);
         let mut last_id = u64::MAX;
         while let Some(event) = next {
@@ -73,7 +73,7 @@ impl Observer {
         (order_cause_first(steps), false)
     }
 
-    pub(super) fn event_step(&self, entry: &ClusterEvent) -> ExplanationStep {
+    pub(super) fn event_step(&self, entry: &ClusterEvent) -> CausalExplanationStep {
         let text = match (entry.kind, entry.broker) {
             (TimelineEventKind::Fenced, Some(broker)) => {
                 let time = format_with_kafka_default(
@@ -104,21 +104,21 @@ impl Observer {
             between if between.is_empty() => text,
             between => format!("{}{between}.", text.trim_end_matches('.')),
         };
-        ExplanationStep { at_ms: entry.at_ms, kind: entry.kind, text, expected: false }
+        CausalExplanationStep { at_ms: entry.at_ms, kind: entry.kind, text, expected: false }
     }
 
     pub(super) fn build_explanation(
         &self,
         question: String,
         from: Option<CausalEventId>,
-        expected: Option<ExplanationStep>,
-    ) -> Explanation {
+        expected: Option<CausalExplanationStep>,
+    ) -> CausalExplanation {
         let (mut steps, truncated) = self.cause_chain(from);
         steps.extend(expected);
-        Explanation { about: ExplanationSubject::Headline, question, steps, truncated }
+        CausalExplanation { about: ExplanationSubject::Headline, question, steps, truncated }
     }
 
-    fn explain_partition(&self, partition: &ObservedPartition) -> Explanation {
+    fn explain_partition(&self, partition: &ObservedPartition) -> CausalExplanation {
         let name = &partition.name;
         let severity = partition.counted.severity;
         match severity {
@@ -169,7 +169,7 @@ impl Observer {
                 let election = partition.election.map(|(mark, _)| mark.event);
                 let mut explanation = self.build_explanation(question, election, None);
                 if explanation.steps.is_empty() && !explanation.truncated {
-                    explanation.steps.push(ExplanationStep {
+                    explanation.steps.push(CausalExplanationStep {
                         at_ms: partition.leader_since_ms,
                         kind: TimelineEventKind::LeaderElected,
                         text: "It has led since the partition was first seen.".to_owned(),
@@ -181,7 +181,7 @@ impl Observer {
         }
     }
 
-    fn explain_broker(&self, id: BrokerId) -> Option<Explanation> {
+    fn explain_broker(&self, id: BrokerId) -> Option<CausalExplanation> {
         let broker = self.brokers.get(&id)?;
         let (question, from) = match &broker.state {
             BrokerState::Fenced => (format!("Why is broker {id} fenced?"), broker.fencing),
@@ -205,7 +205,7 @@ impl Observer {
         explanation.steps.extend(self.expected_fence_step(id));
         explanation.steps.extend(self.no_majority_step().filter(|_| broker.state.is_dead()));
         if explanation.steps.is_empty() && !explanation.truncated {
-            explanation.steps.push(ExplanationStep {
+            explanation.steps.push(CausalExplanationStep {
                 at_ms: broker.since_ms,
                 kind: TimelineEventKind::BrokerUp,
                 text: "Nothing: it has been up since then, and no fault acts on it.".to_owned(),
@@ -216,7 +216,7 @@ impl Observer {
     }
 
     /// In the order of the headline: the worst problem first.
-    fn explain_worst_problem(&self) -> Option<Explanation> {
+    fn explain_worst_problem(&self) -> Option<CausalExplanation> {
         let health = self.health_summary();
         if let Some((event, broken)) = &self.broken {
             return Some(self.build_explanation(format!("Why is {} broken?", broken.rule), Some(*event), None));
@@ -224,7 +224,7 @@ impl Observer {
         if let Some(lost) = &health.lost {
             let partition = self.partitions.by_name(&lost.name.topic, lost.name.partition)?;
             let question = format!("Why are {} acknowledged records lost?", lost.count);
-            let rule = ExplanationStep {
+            let rule = CausalExplanationStep {
                 at_ms: self.time.at_ms,
                 kind: TimelineEventKind::RecordsLost,
                 text: format!("The rule that allows it: {}.", lost.rule),
@@ -258,14 +258,14 @@ impl Observer {
     }
 
     /// Clients that were refused lately, with the ACL that would allow their requests.
-    fn explain_denials(&self) -> Option<Explanation> {
+    fn explain_denials(&self) -> Option<CausalExplanation> {
         let since_ms = self.time.at_ms.saturating_sub(RECENT_MS);
         let mut explanation = self.build_explanation("Why are clients refused?".to_owned(), None, None);
         let denials = self
             .events
             .of_kind_since(TimelineEventKind::Access, since_ms)
             .filter(|entry| entry.text().contains(UNAUTHORIZED_TEXT));
-        let step = |entry: &ClusterEvent| ExplanationStep {
+        let step = |entry: &ClusterEvent| CausalExplanationStep {
             at_ms: entry.at_ms,
             kind: entry.kind,
             text: format!("{}.", entry.text()),
@@ -287,7 +287,7 @@ impl Observer {
     }
 
     /// The course of a loss that is over, for users that ask after they have healed it.
-    fn explain_past_outage(&self, broker: &ObservedBroker) -> Option<Explanation> {
+    fn explain_past_outage(&self, broker: &ObservedBroker) -> Option<CausalExplanation> {
         let loss = broker.outage.as_ref()?;
         let question = format!("What did the loss of broker {} lead to?", broker.id);
         let mut explanation = self.build_explanation(question, loss.start_event, None);
@@ -296,29 +296,34 @@ impl Observer {
         explanation.steps.splice(after..after, self.no_loss_step(loss));
         if let Some(at_ms) = loss.back_at_ms {
             let text = "It came back, copied what it missed, and is in sync again.".to_owned();
-            explanation.steps.push(ExplanationStep { at_ms, kind: TimelineEventKind::BrokerUp, text, expected: false });
+            explanation.steps.push(CausalExplanationStep {
+                at_ms,
+                kind: TimelineEventKind::BrokerUp,
+                text,
+                expected: false,
+            });
             if self.partitions.broker_partition_counts(broker.id).leaders == 0 {
                 let id = broker.id;
                 let text = format!(
                     "{id} follows everywhere until its preferred partitions are given back to it: elect preferred does so now."
                 );
                 let (at_ms, kind) = (self.time.at_ms, TimelineEventKind::LeaderElected);
-                explanation.steps.push(ExplanationStep { at_ms, kind, text, expected: true });
+                explanation.steps.push(CausalExplanationStep { at_ms, kind, text, expected: true });
             }
         }
         Some(explanation)
     }
 
     /// Why no acknowledged record was lost with a broker, if none was.
-    fn no_loss_step(&self, loss: &BrokerOutage) -> Option<ExplanationStep> {
+    fn no_loss_step(&self, loss: &BrokerOutage) -> Option<CausalExplanationStep> {
         let is_lossless = loss.elected > 0 && !loss.was_unclean && self.partitions.totals().no_leader == 0;
         let text = "Each new leader was in sync: it has every record that acks=all acknowledged, so none is lost.";
         let (at_ms, kind) = (loss.last_election_ms, TimelineEventKind::LeaderElected);
-        is_lossless.then(|| ExplanationStep { at_ms, kind, text: text.to_owned(), expected: false })
+        is_lossless.then(|| CausalExplanationStep { at_ms, kind, text: text.to_owned(), expected: false })
     }
 
     /// Adds the effects of an event after its causes: the fencing, new leaders and smaller ISRs.
-    fn add_consequence_steps(&self, explanation: &mut Explanation, event: CausalEventId) {
+    fn add_consequence_steps(&self, explanation: &mut CausalExplanation, event: CausalEventId) {
         use TimelineEventKind::{
             ControllerElected, ControllerLost, Fenced, HighWatermarkStalled, IsrShrunk, LeaderElected, LeaderLost,
         };
@@ -349,7 +354,7 @@ impl Observer {
     }
 
     /// Adds the cause of a broker's silence as the first step: the leader that shrinks the ISR does not know it.
-    fn add_root_cause_step(&self, explanation: &mut Explanation, missing: Option<BrokerId>) {
+    fn add_root_cause_step(&self, explanation: &mut CausalExplanation, missing: Option<BrokerId>) {
         let Some(entry) = missing.and_then(|broker| self.events.ongoing_fault_of(broker)) else { return };
         let step = self.event_step(entry);
         let is_before = explanation.steps.first().is_none_or(|first| step.at_ms <= first.at_ms);
@@ -359,7 +364,7 @@ impl Observer {
     }
 
     /// What a replica that is out of sync waits for.
-    fn expected_rejoin_step(&self, partition: &ObservedPartition, missing: BrokerId) -> Option<ExplanationStep> {
+    fn expected_rejoin_step(&self, partition: &ObservedPartition, missing: BrokerId) -> Option<CausalExplanationStep> {
         let text = match liveness_of(&self.liveness, missing) {
             BrokerAvailability::Up { .. } if self.is_cut_from(partition.counted.leader, missing) => format!(
                 "{missing} joins the ISR when the link to its leader is healed and it has fetched what it missed."
@@ -382,25 +387,30 @@ impl Observer {
                 format!("{missing} joins the ISR when it is started and has fetched what it missed.")
             }
         };
-        Some(ExplanationStep { at_ms: self.time.at_ms, kind: TimelineEventKind::IsrExpanded, text, expected: true })
+        Some(CausalExplanationStep {
+            at_ms: self.time.at_ms,
+            kind: TimelineEventKind::IsrExpanded,
+            text,
+            expected: true,
+        })
     }
 
     fn is_cut_from(&self, from: Option<BrokerId>, broker: BrokerId) -> bool {
         from.is_some_and(|from| self.is_cut_between(from, broker))
     }
 
-    fn expected_fence_step(&self, broker: BrokerId) -> Option<ExplanationStep> {
+    fn expected_fence_step(&self, broker: BrokerId) -> Option<CausalExplanationStep> {
         let timeout_ms = self.setup.cluster.broker_session_timeout_ms;
         let at_ms = self.brokers.get(&broker)?.fence_at_ms(timeout_ms, self.can_predict_fencing())?;
         let time = format_with_kafka_default(timeout_ms, kafka_default_config().broker_session_timeout_ms);
         let text = format!(
             "If nothing changes, the controller fences {broker} (broker.session.timeout.ms: {time}) and elects new leaders."
         );
-        Some(ExplanationStep { at_ms, kind: TimelineEventKind::Fenced, text, expected: true })
+        Some(CausalExplanationStep { at_ms, kind: TimelineEventKind::Fenced, text, expected: true })
     }
 
     /// Why no new leaders can be elected, if that is so.
-    fn no_majority_step(&self) -> Option<ExplanationStep> {
+    fn no_majority_step(&self) -> Option<CausalExplanationStep> {
         let election = self.election_status().filter(|election| election.reachable < election.needed)?;
         let (down, voters) = (election.voters - election.up, election.voters);
         let text = match (election.up < election.needed, down) {
@@ -410,10 +420,15 @@ impl Observer {
                 "No majority of the voters can talk to each other: no controller can elect another.".to_owned()
             }
         };
-        Some(ExplanationStep { at_ms: self.time.at_ms, kind: TimelineEventKind::ControllerLost, text, expected: false })
+        Some(CausalExplanationStep {
+            at_ms: self.time.at_ms,
+            kind: TimelineEventKind::ControllerLost,
+            text,
+            expected: false,
+        })
     }
 
-    fn expected_shrink_step(&self, partition: &ObservedPartition) -> Option<ExplanationStep> {
+    fn expected_shrink_step(&self, partition: &ObservedPartition) -> Option<CausalExplanationStep> {
         let slowest = partition.blocking_broker(PartitionSeverity::Stalled, &self.liveness)?;
         if !partition.state.isr.contains(&slowest) {
             let text = format!(
@@ -421,7 +436,7 @@ impl Observer {
                 partition.state.isr.len(),
                 partition.min_isr
             );
-            return Some(ExplanationStep {
+            return Some(CausalExplanationStep {
                 at_ms: self.time.at_ms,
                 kind: TimelineEventKind::IsrExpanded,
                 text,
@@ -432,7 +447,7 @@ impl Observer {
             let text = format!(
                 "Without a controller, {slowest} stays in the ISR: the high watermark moves when {slowest} fetches."
             );
-            return Some(ExplanationStep {
+            return Some(CausalExplanationStep {
                 at_ms: self.time.at_ms,
                 kind: TimelineEventKind::IsrShrunk,
                 text,
@@ -452,14 +467,14 @@ impl Observer {
         let time = format_with_kafka_default(lag_ms, kafka_default_config().replica_lag_time_max_ms);
         let text = format!("If nothing changes, {slowest} leaves the ISR (replica.lag.time.max.ms: {time}){end}");
         let at_ms = partition.stalled_since_ms? + lag_ms;
-        Some(ExplanationStep { at_ms, kind: TimelineEventKind::IsrShrunk, text, expected: true })
+        Some(CausalExplanationStep { at_ms, kind: TimelineEventKind::IsrShrunk, text, expected: true })
     }
 
-    fn expected_return_step(&self, partition: &ObservedPartition) -> Option<ExplanationStep> {
+    fn expected_return_step(&self, partition: &ObservedPartition) -> Option<CausalExplanationStep> {
         let last = partition.last_complete_replica()?;
         let is_down = !matches!(liveness_of(&self.liveness, last), BrokerAvailability::Up { .. });
         let text = format!("Only {last} can have every acknowledged record. It leads when it is back.");
-        is_down.then_some(ExplanationStep {
+        is_down.then_some(CausalExplanationStep {
             at_ms: self.time.at_ms,
             kind: TimelineEventKind::LeaderElected,
             text,
@@ -469,7 +484,7 @@ impl Observer {
 }
 
 /// The first cause first. A step that is detected late and dated back (a stalled high watermark) never comes before its cause.
-fn order_cause_first(mut steps: Vec<ExplanationStep>) -> Vec<ExplanationStep> {
+fn order_cause_first(mut steps: Vec<CausalExplanationStep>) -> Vec<CausalExplanationStep> {
     steps.reverse();
     let mut at_ms = 0;
     for step in &mut steps {

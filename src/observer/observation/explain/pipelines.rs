@@ -6,8 +6,8 @@
 use super::super::Observer;
 use super::super::numbers::format_thousands;
 use crate::view::{
-    Explanation, ExplanationStep, FaultKind, GroupState, PipelineApplication, PipelineBottleneck, PipelineEdge,
-    TimelineEventKind,
+    CausalExplanation, CausalExplanationStep, FaultKind, GroupState, PipelineApplication, PipelineBottleneck,
+    PipelineEdge, TimelineEventKind,
 };
 use kafkarium_engine::time::format_duration;
 use kafkarium_protocol::ids::BrokerId;
@@ -21,7 +21,7 @@ fn format_number(value: u64) -> String {
 }
 
 impl Observer {
-    pub(crate) fn explain_application(&self, name: &str) -> Option<Explanation> {
+    pub(crate) fn explain_application(&self, name: &str) -> Option<CausalExplanation> {
         let pipelines = self.pipeline_graph(0);
         let one = pipelines.application(name)?;
         let slow = pipelines.bottleneck.as_ref().filter(|slow| slow.application == one.name);
@@ -33,7 +33,7 @@ impl Observer {
         let mut explanation = self.build_explanation(question, None, None);
         let now_ms = self.time.at_ms;
         let mut add_step =
-            |kind, text| explanation.steps.push(ExplanationStep { at_ms: now_ms, kind, text, expected: false });
+            |kind, text| explanation.steps.push(CausalExplanationStep { at_ms: now_ms, kind, text, expected: false });
         let is_explained = [
             self.add_quota_steps(one, &mut add_step),
             self.add_rebalance_steps(one, &mut add_step),

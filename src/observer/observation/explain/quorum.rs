@@ -4,13 +4,13 @@
 //! Invariants: as in `explain`. A step is marked as observed or expected.
 
 use super::super::Observer;
-use crate::view::{Explanation, ExplanationStep, QuorumOutage, TimelineEventKind, VoterAnswer};
+use crate::view::{CausalExplanation, CausalExplanationStep, QuorumOutage, TimelineEventKind, VoterAnswer};
 use kafkarium_command::values::join_ids;
 use kafkarium_protocol::ids::BrokerId;
 
 impl Observer {
     /// Why this controller was elected, or why there is none.
-    pub(crate) fn explain_quorum(&self) -> Explanation {
+    pub(crate) fn explain_quorum(&self) -> CausalExplanation {
         let Some(election) = self.election_status() else { return self.explain_controller() };
         let lost = self.controller_lost;
         let (question, from) = match (&election.cut_off, &election.split) {
@@ -27,11 +27,11 @@ impl Observer {
         explanation
     }
 
-    fn explanation_step_now(&self, kind: TimelineEventKind, text: String) -> ExplanationStep {
-        ExplanationStep { at_ms: self.time.at_ms, kind, text, expected: false }
+    fn explanation_step_now(&self, kind: TimelineEventKind, text: String) -> CausalExplanationStep {
+        CausalExplanationStep { at_ms: self.time.at_ms, kind, text, expected: false }
     }
 
-    fn election_steps(&self, election: &QuorumOutage) -> Vec<ExplanationStep> {
+    fn election_steps(&self, election: &QuorumOutage) -> Vec<CausalExplanationStep> {
         let mut steps = Vec::new();
         let QuorumOutage { voters, needed, up, reachable, .. } = election;
         if reachable < needed {
@@ -69,8 +69,12 @@ impl Observer {
             }
             steps.push(self.explanation_step_now(TimelineEventKind::CandidateStands, text));
         }
-        let expected =
-            |at_ms, text| ExplanationStep { at_ms, kind: TimelineEventKind::CandidateStands, text, expected: true };
+        let expected = |at_ms, text| CausalExplanationStep {
+            at_ms,
+            kind: TimelineEventKind::CandidateStands,
+            text,
+            expected: true,
+        };
         if let Some((leader, Some(at_ms))) = election.cut_off {
             let text = format!("If nothing changes, {leader} resigns: a majority has not fetched from it.");
             steps.push(expected(at_ms, text));
@@ -89,7 +93,7 @@ impl Observer {
         steps
     }
 
-    fn explain_controller(&self) -> Explanation {
+    fn explain_controller(&self) -> CausalExplanation {
         let Some(controller) = self.controller else {
             return self.build_explanation("Which brokers are voters?".to_owned(), None, None);
         };
@@ -101,7 +105,7 @@ impl Observer {
             let granted: Vec<BrokerId> = granted.collect();
             let text = format!("It has the votes of {} in epoch {}.", join_ids(&granted), won.epoch);
             let at_ms = self.quorum.led_since_ms(controller).unwrap_or(self.time.at_ms);
-            explanation.steps.push(ExplanationStep {
+            explanation.steps.push(CausalExplanationStep {
                 at_ms,
                 kind: TimelineEventKind::ControllerElected,
                 text,

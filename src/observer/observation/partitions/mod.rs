@@ -13,8 +13,8 @@ pub(super) mod topics;
 
 use super::shared_map::CowMap;
 use crate::view::{
-    CollapsedPartitions, PartitionName, PartitionRow, PartitionRows, PartitionSeverity, PartitionSort, PartitionTotals,
-    PipelineTopic, UnhealthyPartition, ViewRequest,
+    CollapsedPartitions, PartitionHealthCounts, PartitionName, PartitionRow, PartitionRowOrder, PartitionRows,
+    PartitionSeverity, PipelineTopic, UnhealthyPartition, ViewRequest,
 };
 use kafkarium_engine::observe::ReplicaSnapshot;
 use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
@@ -47,7 +47,7 @@ pub(crate) struct BrokerPartitionCounts {
 /// The rows in the order and with the filter of the last request.
 #[derive(Debug, Clone, Default)]
 struct SortedPartitionRows {
-    sort: PartitionSort,
+    sort: PartitionRowOrder,
     filter: String,
     /// Internal topics whose partitions have a row each; `None`: all.
     opened: Option<BTreeSet<Arc<str>>>,
@@ -146,9 +146,9 @@ impl SortedPartitionRows {
     fn sort_key(&self, partition: &ObservedPartition) -> PartitionRowKey {
         let counted = &partition.counted;
         let weight = match self.sort {
-            PartitionSort::WorstFirst | PartitionSort::Name => 0,
-            PartitionSort::RecordsBehind => counted.behind_max,
-            PartitionSort::Rate => counted.watermark_per_s,
+            PartitionRowOrder::WorstFirst | PartitionRowOrder::Name => 0,
+            PartitionRowOrder::RecordsBehind => counted.behind_max,
+            PartitionRowOrder::Rate => counted.watermark_per_s,
         };
         (self.severity_rank(counted.severity), partition.name.is_internal(), Reverse(weight), partition.name.clone())
     }
@@ -160,7 +160,7 @@ impl SortedPartitionRows {
 
     /// Sorted by severity, each is a group. Otherwise there are two: partitions that need attention, and the others.
     fn severity_rank(&self, severity: PartitionSeverity) -> u8 {
-        let is_one_of_two = self.sort != PartitionSort::WorstFirst && severity != PartitionSeverity::Healthy;
+        let is_one_of_two = self.sort != PartitionRowOrder::WorstFirst && severity != PartitionSeverity::Healthy;
         if is_one_of_two { 0 } else { severity as u8 }
     }
 
@@ -175,9 +175,9 @@ impl SortedPartitionRows {
 
 /// All counts and rankings.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-struct PartitionAggregates {
+struct PartitionCountsAndRankings {
     shares: BTreeMap<BrokerId, BrokerPartitionCounts>,
-    totals: PartitionTotals,
+    totals: PartitionHealthCounts,
     under_replicated: u32,
     /// All partitions that are not healthy, worst first.
     #[serde(with = "crate::once")]
@@ -187,7 +187,7 @@ struct PartitionAggregates {
     topics: ObservedTopics,
 }
 
-impl PartitionAggregates {
+impl PartitionCountsAndRankings {
     /// Adds a partition to the counts and rankings, or removes it.
     fn add_or_remove(&mut self, partition: &ObservedPartition, add: bool) {
         let counted = &partition.counted;
@@ -245,7 +245,7 @@ pub(crate) struct ObservedPartitions {
     /// Only changes with the topics, so copies share it.
     #[serde(with = "crate::once")]
     names: Arc<BTreeMap<PartitionName, PartitionId>>,
-    tally: PartitionAggregates,
+    tally: PartitionCountsAndRankings,
     /// The measurements behind the rates.
     #[serde(skip)]
     rates: BTreeMap<PartitionId, PartitionRateMeters>,
@@ -282,7 +282,7 @@ impl ObservedPartitions {
         self.map.len()
     }
 
-    pub(super) fn totals(&self) -> PartitionTotals {
+    pub(super) fn totals(&self) -> PartitionHealthCounts {
         self.tally.totals
     }
 

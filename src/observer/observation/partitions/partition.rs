@@ -71,12 +71,12 @@ pub(crate) struct PartitionRateMeters {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ObservedReplicaUpdate {
     report: ObservedReplica,
-    of_leader: Option<LeaderOffsetProgress>,
+    of_leader: Option<LeaderOffsetRates>,
 }
 
 /// The data that only the leader reports.
 #[derive(Debug, Clone, Copy)]
-struct LeaderOffsetProgress {
+struct LeaderOffsetRates {
     stalled_since_ms: Option<u64>,
     watermark_per_s: u64,
     end_per_s: u64,
@@ -84,7 +84,7 @@ struct LeaderOffsetProgress {
 
 /// The time and id of an event about a partition, which outlives the event ring.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct EventRef {
+pub(crate) struct EventIdAndTime {
     pub(crate) at_ms: u64,
     pub(crate) event: CausalEventId,
 }
@@ -123,8 +123,8 @@ pub(crate) struct ObservedPartition {
     pub(crate) leader_since_ms: u64,
     /// The last leader, even if there is none now.
     pub(crate) last_leader: Option<BrokerId>,
-    pub(crate) election: Option<(EventRef, PartitionElectionReason)>,
-    pub(crate) isr_change: Option<EventRef>,
+    pub(crate) election: Option<(EventIdAndTime, PartitionElectionReason)>,
+    pub(crate) isr_change: Option<EventIdAndTime>,
     /// The ISR in the last event, which the text of the next one compares with.
     #[serde(rename = "isr_told")]
     pub(crate) last_event_isr: Vec<BrokerId>,
@@ -249,7 +249,7 @@ impl ObservedPartition {
         rates.watermark.record(at_ms, watermark);
         rates.end.record(at_ms, end);
         let (watermark_per_s, end_per_s) = (rates.watermark.per_second(), rates.end.per_second());
-        let of_leader = Some(LeaderOffsetProgress { stalled_since_ms, watermark_per_s, end_per_s });
+        let of_leader = Some(LeaderOffsetRates { stalled_since_ms, watermark_per_s, end_per_s });
         (!is_unchanged).then_some(ObservedReplicaUpdate { report, of_leader })
     }
 

@@ -11,8 +11,8 @@ use super::ranked_set::RankedSet;
 use crate::meter::TimeSeriesRing;
 use crate::partition_name::is_internal;
 use crate::view::{
-    AllTopicsTotals, PartitionSeverity, PipelineTopic, PlacementPreview, PlacementPreviewRequest, SettingSource,
-    TopicDetail, TopicRow, TopicSetting, TopicSort, TopicsView, TopicsViewRequest,
+    AllTopicsTotals, PartitionSeverity, PipelineTopic, PlacementPreview, PlacementPreviewRequest,
+    TopicConfigSourceView, TopicDetail, TopicRow, TopicSetting, TopicSort, TopicsView, TopicsViewRequest,
 };
 use kafkarium_engine::config::ClusterConfig;
 use kafkarium_engine::controller::config_entries;
@@ -32,7 +32,7 @@ const RATE_SAMPLES: usize = 60;
 
 /// Sums over the partitions of a topic.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-struct TopicCounters {
+struct TopicPartitionTotals {
     partitions: u32,
     no_leader: u32,
     stalled: u32,
@@ -46,9 +46,9 @@ struct TopicCounters {
     is_sampled: bool,
 }
 
-impl Default for TopicCounters {
-    fn default() -> TopicCounters {
-        TopicCounters {
+impl Default for TopicPartitionTotals {
+    fn default() -> TopicPartitionTotals {
+        TopicPartitionTotals {
             partitions: 0,
             no_leader: 0,
             stalled: 0,
@@ -63,7 +63,7 @@ impl Default for TopicCounters {
     }
 }
 
-impl TopicCounters {
+impl TopicPartitionTotals {
     fn severity(&self) -> PartitionSeverity {
         if self.no_leader > 0 {
             PartitionSeverity::NoLeader
@@ -96,7 +96,7 @@ impl SortedTopicRows {
         SortedTopicRows { is_unsorted: true, ..SortedTopicRows::default() }
     }
 
-    fn sort_key(&self, name: &Arc<str>, topic: &TopicCounters) -> TopicRowKey {
+    fn sort_key(&self, name: &Arc<str>, topic: &TopicPartitionTotals) -> TopicRowKey {
         let name = Arc::clone(name);
         match self.sort {
             TopicSort::WorstFirst => (0, topic.severity(), is_internal(&name), name),
@@ -120,7 +120,7 @@ impl SortedTopicRows {
 /// All topics of a cluster, with the sums of their partitions and their order in the console.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct ObservedTopics {
-    known: CowMap<Arc<str>, TopicCounters>,
+    known: CowMap<Arc<str>, TopicPartitionTotals>,
     own: AllTopicsTotals,
     internal: AllTopicsTotals,
     #[serde(skip, default = "SortedTopicRows::new_unsorted")]
@@ -136,7 +136,7 @@ impl ObservedTopics {
     pub(crate) fn add_or_remove_partition(&mut self, name: &Arc<str>, counted: &PartitionContribution, add: bool) {
         let is_new = self.known.get(name).is_none();
         if is_new {
-            self.known.insert(Arc::clone(name), TopicCounters::default());
+            self.known.insert(Arc::clone(name), TopicPartitionTotals::default());
         }
         let topic = self.known.get_mut(name).expect("it was put in");
         let before = self.listing.sort_key(name, topic);
@@ -208,8 +208,9 @@ impl ObservedTopics {
 
     /// Their size in memory, without the data that they share with others.
     pub(crate) fn unshared_bytes(&self, other: &ObservedTopics) -> usize {
-        let known =
-            self.known.unshared_bytes(&other.known, |topic| size_of::<TopicCounters>() + topic.rates.memory_bytes());
+        let known = self
+            .known
+            .unshared_bytes(&other.known, |topic| size_of::<TopicPartitionTotals>() + topic.rates.memory_bytes());
         known + self.listing.rows.unshared_bytes(&other.listing.rows)
     }
 
@@ -296,10 +297,10 @@ fn topic_settings(topic: &str, image: &MetadataImage, cluster: &ClusterConfig) -
     let setting = |entry: config_entries::ConfigEntry| {
         let def = entry.def?;
         let set_by = match entry.source {
-            ConfigSource::Topic | ConfigSource::Group | ConfigSource::ClientMetrics => SettingSource::Topic,
-            ConfigSource::Broker | ConfigSource::Cluster => SettingSource::Brokers,
-            ConfigSource::Static => SettingSource::Start,
-            ConfigSource::Default => SettingSource::Default,
+            ConfigSource::Topic | ConfigSource::Group | ConfigSource::ClientMetrics => TopicConfigSourceView::Topic,
+            ConfigSource::Broker | ConfigSource::Cluster => TopicConfigSourceView::Brokers,
+            ConfigSource::Static => TopicConfigSourceView::Start,
+            ConfigSource::Default => TopicConfigSourceView::Default,
         };
         Some(TopicSetting { name: def.name, value: entry.value, set_by, default: def.default, doc: def.doc })
     };

@@ -17,8 +17,8 @@
 //! Not here: when a state is recorded (`recorder`), and what it contains (`past`).
 
 use super::super::Observer;
+use super::recorder::ClusterStateRecorder;
 pub use super::recorder::Recording;
-use super::recorder::StateRecorder;
 use crate::once::{with_read_deduplication, with_write_deduplication};
 use rmp_serde::decode::{self, ReadReader};
 use serde::{Deserialize, Serialize};
@@ -133,8 +133,8 @@ impl Recording {
     }
 
     /// The recorded states and the present one, for viewing.
-    pub fn into_parts(self) -> (StateRecorder, Observer) {
-        (StateRecorder::from_frames(self.frames), self.present)
+    pub fn into_parts(self) -> (ClusterStateRecorder, Observer) {
+        (ClusterStateRecorder::from_frames(self.frames), self.present)
     }
 }
 

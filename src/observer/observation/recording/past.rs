@@ -10,7 +10,9 @@ use super::super::groups::ObservedGroups;
 use super::super::{ClusterTime, Observer, STRIP_EVERY_MS};
 use crate::meter::TimeSeriesRing;
 use crate::rules::InvariantChecker;
-use crate::view::{AttachedClusterStatus, ClockMode, ClusterView, HostCapabilities, HostInfo, Timeline, ViewRequest};
+use crate::view::{
+    AttachedClusterStatus, ClusterHostView, ClusterView, HostCapabilities, Timeline, ViewRequest, ViewTimeMode,
+};
 use kafkarium_engine::controller::image::{MetadataImage, TopicImage};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -74,8 +76,8 @@ impl Observer {
         (self.notice, self.http_url) = (None, None);
     }
 
-    pub fn host_info(&self) -> HostInfo {
-        HostInfo {
+    pub fn host_info(&self) -> ClusterHostView {
+        ClusterHostView {
             name: self.setup.name.clone(),
             bootstrap_servers: self.setup.bootstrap_servers.clone(),
             http: self.http_url.clone(),
@@ -114,7 +116,7 @@ impl Observer {
         // The present counts as shown although it is not: it is drawn when the user returns to it.
         self.shown = (self.revision + self.events.revision, self.progress);
         let behind_ms = self.time.at_ms.saturating_sub(past.time.at_ms);
-        past.time = ClusterTime { clock: ClockMode::Rewound { behind_ms }, ..past.time };
+        past.time = ClusterTime { clock: ViewTimeMode::Rewound { behind_ms }, ..past.time };
         self.swap_event_history(past);
         let view = past.view(request);
         self.swap_event_history(past);

@@ -34,7 +34,7 @@ pub const LIMITS: RecordingLimits = RecordingLimits { span_ms: 600_000, frames: 
 
 /// A recorded state.
 #[derive(Debug)]
-struct RecordedState {
+struct ObserverRecordingFrame {
     at_ms: u64,
     /// The newest event that it shows.
     last_event_id: u64,
@@ -46,7 +46,7 @@ struct RecordedState {
     observer: Arc<Observer>,
 }
 
-/// The recorded states of a cluster: see [`StateRecorder::to_recording`].
+/// The recorded states of a cluster: see [`ClusterStateRecorder::to_recording`].
 #[derive(Debug)]
 pub struct Recording {
     pub(crate) frames: Vec<Arc<Observer>>,
@@ -55,9 +55,9 @@ pub struct Recording {
 
 /// Records the observed state of a live cluster several times a second, within limits of time and memory.
 #[derive(Debug)]
-pub struct StateRecorder {
+pub struct ClusterStateRecorder {
     limits: RecordingLimits,
-    frames: VecDeque<RecordedState>,
+    frames: VecDeque<ObserverRecordingFrame>,
     memory_bytes: usize,
     /// The index up to which the older half has been thinned.
     thinned: usize,
@@ -67,25 +67,38 @@ pub struct StateRecorder {
     last_viewed: Option<(u64, Observer)>,
 }
 
-impl Default for StateRecorder {
-    fn default() -> StateRecorder {
-        StateRecorder::new(LIMITS)
+impl Default for ClusterStateRecorder {
+    fn default() -> ClusterStateRecorder {
+        ClusterStateRecorder::new(LIMITS)
     }
 }
 
-impl StateRecorder {
+impl ClusterStateRecorder {
     /// An empty recorder.
-    pub fn new(limits: RecordingLimits) -> StateRecorder {
-        StateRecorder { limits, frames: VecDeque::new(), memory_bytes: 0, thinned: 0, aged_ms: 0, last_viewed: None }
+    pub fn new(limits: RecordingLimits) -> ClusterStateRecorder {
+        ClusterStateRecorder {
+            limits,
+            frames: VecDeque::new(),
+            memory_bytes: 0,
+            thinned: 0,
+            aged_ms: 0,
+            last_viewed: None,
+        }
     }
 
     /// A recorder with the states of a file. It records nothing more.
-    pub(crate) fn from_frames(frames: Vec<Arc<Observer>>) -> StateRecorder {
-        let mut recorder = StateRecorder::default();
+    pub(crate) fn from_frames(frames: Vec<Arc<Observer>>) -> ClusterStateRecorder {
+        let mut recorder = ClusterStateRecorder::default();
         for observer in frames {
             let (at_ms, last_event_id) = (observer.time().at_ms, observer.events.last_id());
             let is_first_after_event = recorder.frames.back().is_none_or(|before| last_event_id > before.last_event_id);
-            recorder.frames.push_back(RecordedState { at_ms, last_event_id, is_first_after_event, bytes: 0, observer });
+            recorder.frames.push_back(ObserverRecordingFrame {
+                at_ms,
+                last_event_id,
+                is_first_after_event,
+                bytes: 0,
+                observer,
+            });
         }
         recorder
     }
@@ -132,7 +145,7 @@ impl StateRecorder {
             None => observer.unshared_bytes(&observer.empty_clone()),
         };
         self.memory_bytes += bytes;
-        self.frames.push_back(RecordedState { at_ms, last_event_id, is_first_after_event, bytes, observer });
+        self.frames.push_back(ObserverRecordingFrame { at_ms, last_event_id, is_first_after_event, bytes, observer });
         while self.frames.front().is_some_and(|oldest| oldest.at_ms + self.limits.span_ms < at_ms) {
             self.remove(0);
             self.thinned = self.thinned.saturating_sub(1);

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::observation::active_faults::{self, FaultDescription};
-use crate::observation::recorder::{LIMITS, StateRecorder};
+use crate::observation::recorder::{ClusterStateRecorder, LIMITS};
 use crate::view::FaultKind;
 
 #[test]
@@ -121,7 +121,7 @@ fn a_restarted_broker_is_explained_with_its_remaining_lag() {
 
 #[test]
 fn a_past_explanation_ends_where_it_did_then() {
-    let (mut host, mut recorder) = (FakeHost::new(6), StateRecorder::new(LIMITS));
+    let (mut host, mut recorder) = (FakeHost::new(6), ClusterStateRecorder::new(LIMITS));
     host.kill_2();
     host.report_snapshots();
     recorder.record_if_due(&host.observer);
@@ -205,7 +205,7 @@ fn a_full_disk_is_named_before_the_crash_and_a_start_is_predicted_to_fail() {
     assert!(host.view().brokers[1].cannot_start());
     for line in ["start 2", "restart 2"] {
         let (severity, text) = host.predict(line);
-        assert!(severity == EffectSeverity::Notice && text.contains("disk heal 2"), "{line}: {text}");
+        assert!(severity == CommandEffectSeverity::Notice && text.contains("disk heal 2"), "{line}: {text}");
     }
 }
 

@@ -4,12 +4,12 @@ use super::*;
 use crate::ledger::AckedRecordLoss;
 use crate::observation::partition::PartitionContribution;
 use crate::view::{
-    ClockMode, EffectSeverity, ExplanationSubject, PartitionName, PartitionSeverity, PartitionSort, QuorumRoleView,
-    TopicSort, TopicsViewRequest,
+    CommandEffectSeverity, ExplanationSubject, PartitionName, PartitionRowOrder, PartitionSeverity, QuorumRoleView,
+    TopicSort, TopicsViewRequest, ViewTimeMode,
 };
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::predicate::{ClusterMetric, PartitionMetric, PredicateValueSource as _, ReplicaListKind};
-use kafkarium_command::{Acks, BrokerSelector, CompletionSource as _, PartitionArg, complete, parse_line};
+use kafkarium_command::{Acks, BrokerSelector, CommandCompletionSource as _, PartitionArg, complete, parse_line};
 use kafkarium_engine::config::Timing;
 use kafkarium_engine::controller::image::{BrokerImage, TopicImage};
 use kafkarium_engine::controller::record::PartitionState;
@@ -122,7 +122,7 @@ impl FakeHost {
     /// Lets time pass.
     fn advance(&mut self, ms: u64) {
         self.now_ms += ms;
-        self.observer.set_time(ClusterTime { at_ms: self.now_ms, wall_ms: 0, clock: ClockMode::default() });
+        self.observer.set_time(ClusterTime { at_ms: self.now_ms, wall_ms: 0, clock: ViewTimeMode::default() });
     }
 
     /// Every broker that is up reports a snapshot.
@@ -252,7 +252,7 @@ impl FakeHost {
         self.observer.view(&ViewRequest::default())
     }
 
-    fn predict(&self, line: &str) -> (EffectSeverity, String) {
+    fn predict(&self, line: &str) -> (CommandEffectSeverity, String) {
         let reported = self.observer.predict_effect(&parse_line(line).expect("a line of the language"));
         reported.map(|reported| (reported.severity, reported.text)).expect("a prediction")
     }
@@ -628,17 +628,25 @@ fn groups_are_completed_and_their_commands_predicted() {
     let expected = [("audit", "empty"), ("billing", "stable")];
     assert_eq!(values(&host), expected.map(|(name, note)| (name.to_owned(), note.to_owned())));
     for (line, severity, text) in [
-        ("group delete billing", EffectSeverity::Refused, "billing has 2 members: stop them first."),
-        ("group delete audit", EffectSeverity::Severe, "This removes what audit has committed for 3 partitions."),
-        ("group delete nobody", EffectSeverity::Refused, "There is no group nobody."),
-        ("group reset audit orders --to 0", EffectSeverity::Harmless, "Shows what would change; --execute does it."),
+        ("group delete billing", CommandEffectSeverity::Refused, "billing has 2 members: stop them first."),
+        (
+            "group delete audit",
+            CommandEffectSeverity::Severe,
+            "This removes what audit has committed for 3 partitions.",
+        ),
+        ("group delete nobody", CommandEffectSeverity::Refused, "There is no group nobody."),
+        (
+            "group reset audit orders --to 0",
+            CommandEffectSeverity::Harmless,
+            "Shows what would change; --execute does it.",
+        ),
         (
             "group reset audit orders --to 0 --execute",
-            EffectSeverity::Severe,
+            CommandEffectSeverity::Severe,
             "What audit has committed for 3 partitions of orders is overwritten.",
         ),
-        ("group reset audit clicks --to 0 --execute", EffectSeverity::Refused, "There is no topic clicks."),
-        ("transaction abort transfers", EffectSeverity::Refused, "There is no transactional id transfers."),
+        ("group reset audit clicks --to 0 --execute", CommandEffectSeverity::Refused, "There is no topic clicks."),
+        ("transaction abort transfers", CommandEffectSeverity::Refused, "There is no transactional id transfers."),
     ] {
         assert_eq!(host.predict(line), (severity, text.to_owned()), "{line}");
     }
@@ -647,29 +655,29 @@ fn groups_are_completed_and_their_commands_predicted() {
 #[test]
 fn effects_are_predicted_before_a_command_runs() {
     let mut host = FakeHost::new(6);
-    assert_eq!(host.predict("kill 3"), (EffectSeverity::Notice, "2 partitions get new leaders.".into()));
+    assert_eq!(host.predict("kill 3"), (CommandEffectSeverity::Notice, "2 partitions get new leaders.".into()));
     assert!(host.predict("kill 1").1.contains("the controller moves too"));
     let (severity, text) = host.predict("kill 1 2");
-    assert_eq!(severity, EffectSeverity::Severe);
+    assert_eq!(severity, CommandEffectSeverity::Severe);
     assert!(text.starts_with("Leaves 1 of 3 voters: no controller until one returns."), "{text}");
-    assert_eq!(host.predict("start 1").0, EffectSeverity::Refused);
-    assert_eq!(host.predict("kill 7"), (EffectSeverity::Refused, "There is no broker 7.".into()));
+    assert_eq!(host.predict("start 1").0, CommandEffectSeverity::Refused);
+    assert_eq!(host.predict("kill 7"), (CommandEffectSeverity::Refused, "There is no broker 7.".into()));
     assert_eq!(
         host.predict("topic create orders"),
-        (EffectSeverity::Refused, "There is a topic orders already.".into())
+        (CommandEffectSeverity::Refused, "There is a topic orders already.".into())
     );
     assert!(host.predict("topic delete orders").1.starts_with("This removes 6 partitions and "));
-    assert_eq!(host.predict("topic create x --replicas 4").0, EffectSeverity::Refused);
+    assert_eq!(host.predict("topic create x --replicas 4").0, CommandEffectSeverity::Refused);
     assert!(host.predict("link cut 1 2").1.starts_with("Broker 2 loses the controller: fenced after 600 ms."));
     assert!(host.observer.predict_effect(&parse_line("pause").expect("a line")).is_none());
     host.kill_2();
     host.fail_over();
-    assert_eq!(host.predict("kill 2"), (EffectSeverity::Refused, "Broker 2 is dead already.".into()));
+    assert_eq!(host.predict("kill 2"), (CommandEffectSeverity::Refused, "Broker 2 is dead already.".into()));
     let (severity, text) = host.predict("kill 3");
-    assert_eq!(severity, EffectSeverity::Severe);
+    assert_eq!(severity, CommandEffectSeverity::Severe);
     assert!(text.contains("1 of 3 voters") && text.contains("orders-0 and 5 more then refuse acks=all"), "{text}");
     assert!(host.predict("start 2").1.contains("6 partitions"));
-    assert_eq!(host.predict("heal"), (EffectSeverity::Harmless, "There is nothing to heal.".into()));
+    assert_eq!(host.predict("heal"), (CommandEffectSeverity::Harmless, "There is nothing to heal.".into()));
 }
 
 #[test]
@@ -683,7 +691,7 @@ fn completions_show_the_state_of_each_name() {
     let texts = |values: Vec<kafkarium_command::CompletionCandidate>| {
         values.into_iter().map(|value| value.text).collect::<Vec<_>>()
     };
-    assert_eq!(texts(kafkarium_command::CompletionSource::topic_candidates(&host.observer, "pa")), ["payments"]);
+    assert_eq!(texts(kafkarium_command::CommandCompletionSource::topic_candidates(&host.observer, "pa")), ["payments"]);
     assert_eq!(texts(host.observer.partition_candidates("payments-")), ["payments-0", "payments-1"]);
     assert!(texts(host.observer.setting_candidates("min.insync")).contains(&"min.insync.replicas".to_owned()));
     let found = host.observer.topic_summaries("ent", 10);
@@ -726,7 +734,8 @@ fn rows_can_be_filtered_sorted_and_selected() {
     let view = host.observer.view(&request);
     assert_eq!((view.rows.total, names(&view)), (6, vec!["orders-3".to_owned()]), "orders-5 comes first");
     let selected = Some(PartitionName::new("orders", 3));
-    let request = ViewRequest { sort: PartitionSort::RecordsBehind, row_count: 2, selected, ..ViewRequest::default() };
+    let request =
+        ViewRequest { sort: PartitionRowOrder::RecordsBehind, row_count: 2, selected, ..ViewRequest::default() };
     let view = host.observer.view(&request);
     assert_eq!((names(&view), view.rows.selected_index), (vec!["orders-5".to_owned(), "orders-3".to_owned()], Some(1)));
     let topic = host.image.topic_ids.remove("orders").expect("it is there");

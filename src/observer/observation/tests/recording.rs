@@ -2,18 +2,20 @@
 
 use super::*;
 use crate::observation::file::{Recording, RecordingFileError, VERSION};
-use crate::observation::recorder::{FRAME_INTERVAL_MS, LIMITS, OLD_FRAME_INTERVAL_MS, RecordingLimits, StateRecorder};
+use crate::observation::recorder::{
+    ClusterStateRecorder, FRAME_INTERVAL_MS, LIMITS, OLD_FRAME_INTERVAL_MS, RecordingLimits,
+};
 use crate::view::GroupsViewRequest;
 
 /// A cluster whose observer is recorded after every round.
 struct RecordedHost {
     host: FakeHost,
-    recorder: StateRecorder,
+    recorder: ClusterStateRecorder,
 }
 
 impl RecordedHost {
     fn new(partitions: i32, limits: RecordingLimits) -> RecordedHost {
-        RecordedHost { host: FakeHost::new(partitions), recorder: StateRecorder::new(limits) }
+        RecordedHost { host: FakeHost::new(partitions), recorder: ClusterStateRecorder::new(limits) }
     }
 
     /// Lets time pass with writes to the first `busy` partitions. Then every broker reports, and the state is recorded.
@@ -38,7 +40,7 @@ impl RecordedHost {
 fn without_times(mut view: ClusterView) -> ClusterView {
     view.timeline.stalls.pop();
     view.timeline.bytes_in.pop();
-    ClusterView { clock: ClockMode::default(), recorded: None, ..view }
+    ClusterView { clock: ViewTimeMode::default(), recorded: None, ..view }
 }
 
 #[test]
@@ -68,7 +70,7 @@ fn a_past_view_is_unchanged_by_later_events() {
         "the chain of causes as it was, what was to come included"
     );
     let behind_ms = after.at_ms - before.0;
-    assert_eq!(recorded.view_at(before.0 + 49, ViewRequest::default()).clock, ClockMode::Rewound { behind_ms });
+    assert_eq!(recorded.view_at(before.0 + 49, ViewRequest::default()).clock, ViewTimeMode::Rewound { behind_ms });
     assert_eq!(recorded.host.view(), after, "the present is as it was");
 }
 
@@ -78,8 +80,12 @@ fn the_past_can_be_filtered_scrolled_and_queried_beyond_what_was_in_view() {
     (0..10).for_each(|_| recorded.advance(250, 40));
     let then_ms = recorded.host.now_ms;
     (0..10).for_each(|_| recorded.advance(250, 40));
-    let filtered =
-        ViewRequest { filter: "orders-3".into(), sort: PartitionSort::Name, first_row: 2, ..ViewRequest::default() };
+    let filtered = ViewRequest {
+        filter: "orders-3".into(),
+        sort: PartitionRowOrder::Name,
+        first_row: 2,
+        ..ViewRequest::default()
+    };
     let view = recorded.view_at(then_ms, filtered);
     assert_eq!((view.rows.total, view.rows.rows[0].high_watermark), (11, Some(100)));
     let topics = TopicsViewRequest {
@@ -250,7 +256,7 @@ fn a_file_shows_every_moment_as_the_recording_does() {
         ViewRequest { topics: Some(topics), groups: Some(GroupsViewRequest::default()), ..ViewRequest::default() },
         ViewRequest {
             filter: "-1".into(),
-            sort: PartitionSort::Rate,
+            sort: PartitionRowOrder::Rate,
             partition: Some(partition),
             ..ViewRequest::default()
         },

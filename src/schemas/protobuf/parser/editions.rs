@@ -83,7 +83,7 @@ pub(super) fn lower_edition(file: FileDescriptorProto) -> Result<FileDescriptorP
     let lower = |mut file: FileDescriptorProto, is_proto3| {
         let options = file.options.as_mut().map(|options| &mut options.uninterpreted_option);
         let features = DEFAULT_FEATURES.apply_options(options)?;
-        let mut converter = EditionConverter { is_proto3, has_implicit: false, enums: Vec::new() };
+        let mut converter = ProtoEditionConverter { is_proto3, has_implicit: false, enums: Vec::new() };
         file.enum_type.iter().for_each(|one| converter.enums.push(one.name().to_owned()));
         file.message_type.iter().for_each(|one| converter.collect_enums(one));
         file.enum_type.iter_mut().try_for_each(|one| lower_enum(one, features))?;
@@ -112,14 +112,14 @@ fn lower_enum(one: &mut EnumDescriptorProto, features: EditionFeatures) -> Resul
     values.try_for_each(|options| features.apply_options(Some(&mut options.uninterpreted_option)).map(drop))
 }
 
-struct EditionConverter {
+struct ProtoEditionConverter {
     is_proto3: bool,
     has_implicit: bool,
     /// The short names of the file's enums, which are never delimited.
     enums: Vec<String>,
 }
 
-impl EditionConverter {
+impl ProtoEditionConverter {
     fn collect_enums(&mut self, message: &DescriptorProto) {
         self.enums.extend(message.enum_type.iter().map(|one| one.name().to_owned()));
         message.nested_type.iter().for_each(|one| self.collect_enums(one));

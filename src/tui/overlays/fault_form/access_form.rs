@@ -6,7 +6,7 @@
 
 use super::{CommandForm, CommandFormKind};
 use crate::numbers::format_bytes;
-use crate::overlays::fields::{FieldValidationResult, FormField};
+use crate::overlays::fields::{FormField, FormFieldValidation};
 use kafkarium_client::sasl::SaslMechanism;
 use kafkarium_client::secret::Secret;
 use kafkarium_command::access::{
@@ -86,19 +86,19 @@ pub(super) fn build_fields(subject: CommandFormKind, acl: Option<&Acl>) -> Vec<F
 }
 
 /// Validates a field.
-pub(super) fn validate_field(form: &CommandForm, subject: CommandFormKind, label: &str) -> FieldValidationResult {
+pub(super) fn validate_field(form: &CommandForm, subject: CommandFormKind, label: &str) -> FormFieldValidation {
     let value = form.trimmed_value(label);
     let to_validation = |outcome: Result<String, String>| match outcome {
-        Ok(meaning) if meaning.is_empty() || meaning == value => FieldValidationResult::Valid,
-        Ok(meaning) => FieldValidationResult::Info(meaning),
-        Err(reason) => FieldValidationResult::Invalid(reason.split(": ").last().unwrap_or_default().to_owned()),
+        Ok(meaning) if meaning.is_empty() || meaning == value => FormFieldValidation::Valid,
+        Ok(meaning) => FormFieldValidation::Info(meaning),
+        Err(reason) => FormFieldValidation::Invalid(reason.split(": ").last().unwrap_or_default().to_owned()),
     };
     match (subject, label) {
         (CommandFormKind::Quota, _) => validate_quota(form, label),
         (CommandFormKind::Password, "user" | "password") if form.raw_value(label).is_empty() => {
-            FieldValidationResult::Invalid("is missing".to_owned())
+            FormFieldValidation::Invalid("is missing".to_owned())
         }
-        (CommandFormKind::Password, _) => FieldValidationResult::Valid,
+        (CommandFormKind::Password, _) => FormFieldValidation::Valid,
         (_, "user") => to_validation(parse_principal(value)),
         (CommandFormKind::Explain, "operation") => {
             to_validation(value.parse::<Operation>().map(|_| String::new()).map_err(invalid_operation_message))
@@ -106,9 +106,9 @@ pub(super) fn validate_field(form: &CommandForm, subject: CommandFormKind, label
         (_, "operation") => {
             to_validation(value.parse::<AclOperations>().map(|_| String::new()).map_err(invalid_operation_message))
         }
-        (_, "name") if form.trimmed_value("resource") == "cluster" => FieldValidationResult::Valid,
-        (_, "name") if value.is_empty() => FieldValidationResult::Invalid("which one? * is every one".to_owned()),
-        _ => FieldValidationResult::Valid,
+        (_, "name") if form.trimmed_value("resource") == "cluster" => FormFieldValidation::Valid,
+        (_, "name") if value.is_empty() => FormFieldValidation::Invalid("which one? * is every one".to_owned()),
+        _ => FormFieldValidation::Valid,
     }
 }
 
@@ -117,30 +117,28 @@ fn invalid_operation_message(_: String) -> String {
     "no such operation".to_owned()
 }
 
-fn validate_quota(form: &CommandForm, label: &str) -> FieldValidationResult {
+fn validate_quota(form: &CommandForm, label: &str) -> FormFieldValidation {
     let is_of_address = form.trimmed_value("quota") == "connection_creation_rate";
     let has = |label: &str| !form.trimmed_value(label).is_empty();
     match label {
         "address" if is_of_address && !has("address") => {
-            FieldValidationResult::Invalid("which? * is every other one".to_owned())
+            FormFieldValidation::Invalid("which? * is every other one".to_owned())
         }
-        "address" if !is_of_address && has("address") => {
-            FieldValidationResult::Invalid("not with this quota".to_owned())
-        }
+        "address" if !is_of_address && has("address") => FormFieldValidation::Invalid("not with this quota".to_owned()),
         "user" | "client" if is_of_address && has(label) => {
-            FieldValidationResult::Invalid("not with this quota".to_owned())
+            FormFieldValidation::Invalid("not with this quota".to_owned())
         }
         "user" if !is_of_address && !has("user") && !has("client") => {
-            FieldValidationResult::Invalid("a user or a client".to_owned())
+            FormFieldValidation::Invalid("a user or a client".to_owned())
         }
         "limit" => match form.trimmed_value("limit").parse::<f64>() {
             Ok(limit) if limit.is_finite() && limit > 0.0 && form.trimmed_value("quota").ends_with("byte_rate") => {
-                FieldValidationResult::Info(format!("{}/s", format_bytes(limit as u64)))
+                FormFieldValidation::Info(format!("{}/s", format_bytes(limit as u64)))
             }
-            Ok(limit) if limit.is_finite() && limit > 0.0 => FieldValidationResult::Valid,
-            _ => FieldValidationResult::Invalid("a number above 0".to_owned()),
+            Ok(limit) if limit.is_finite() && limit > 0.0 => FormFieldValidation::Valid,
+            _ => FormFieldValidation::Invalid("a number above 0".to_owned()),
         },
-        _ => FieldValidationResult::Valid,
+        _ => FormFieldValidation::Valid,
     }
 }
 

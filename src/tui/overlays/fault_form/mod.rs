@@ -15,7 +15,7 @@
 
 mod access_form;
 
-use super::fields::{FieldValidationResult, FormField, FormFieldValue};
+use super::fields::{FormField, FormFieldValidation, FormFieldValue};
 use super::{draw_dialog_frame, palette};
 use crate::commands::is_valid_lesson_name;
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
@@ -199,57 +199,57 @@ impl CommandForm {
     }
 
     /// Validates a field.
-    pub fn validate_field(&self, label: &str) -> FieldValidationResult {
+    pub fn validate_field(&self, label: &str) -> FormFieldValidation {
         if self.subject.is_access() {
             return access_form::validate_field(self, self.subject, label);
         }
         let value = self.trimmed_value(label);
         let invalid =
-            |message: String| FieldValidationResult::Invalid(message.split(": ").last().unwrap_or_default().to_owned());
+            |message: String| FormFieldValidation::Invalid(message.split(": ").last().unwrap_or_default().to_owned());
         match label {
             "delay" | "jitter" | "each write" if !value.is_empty() => match parse_duration(value) {
                 Err(message) => invalid(message),
                 Ok(time) if label == "delay" && self.exceeds_lag_time(time) => {
-                    FieldValidationResult::Warning("followers leave the ISR".to_owned())
+                    FormFieldValidation::Warning("followers leave the ISR".to_owned())
                 }
-                Ok(_) => FieldValidationResult::Valid,
+                Ok(_) => FormFieldValidation::Valid,
             },
-            "each write" => FieldValidationResult::Invalid("how long?".to_owned()),
+            "each write" => FormFieldValidation::Invalid("how long?".to_owned()),
             "loss" | "reorder" if !value.is_empty() => match parse_percentage(value) {
                 Err(message) => invalid(message),
                 Ok(Percentage { per_million: 1_000_000 }) if label == "loss" => {
-                    FieldValidationResult::Warning("all of them: like a cut".to_owned())
+                    FormFieldValidation::Warning("all of them: like a cut".to_owned())
                 }
-                Ok(Percentage { per_million: 0 }) => FieldValidationResult::Valid,
-                Ok(share) => FieldValidationResult::Info(format!(
+                Ok(Percentage { per_million: 0 }) => FormFieldValidation::Valid,
+                Ok(share) => FormFieldValidation::Info(format!(
                     "one of {}",
                     (1_000_000 + share.per_million / 2) / share.per_million
                 )),
             },
             "rate" if !value.is_empty() => match value.parse::<ByteRate>() {
                 Err(message) => invalid(message),
-                Ok(_) => FieldValidationResult::Valid,
+                Ok(_) => FormFieldValidation::Valid,
             },
             "ahead by" => match value.parse::<SkewMillis>() {
                 Err(message) => invalid(message),
-                Ok(skew) if skew.millis == 0 => FieldValidationResult::Info("right again".to_owned()),
-                Ok(skew) if skew.millis < 0 => FieldValidationResult::Info("behind".to_owned()),
-                Ok(_) => FieldValidationResult::Info("ahead".to_owned()),
+                Ok(skew) if skew.millis == 0 => FormFieldValidation::Info("right again".to_owned()),
+                Ok(skew) if skew.millis < 0 => FormFieldValidation::Info("behind".to_owned()),
+                Ok(_) => FormFieldValidation::Info("ahead".to_owned()),
             },
             "name" if !is_valid_lesson_name(value) => {
-                FieldValidationResult::Invalid("letters, digits, dot, dash and underscore".to_owned())
+                FormFieldValidation::Invalid("letters, digits, dot, dash and underscore".to_owned())
             }
-            "name" => FieldValidationResult::Info(format!("{value}.md")),
+            "name" => FormFieldValidation::Info(format!("{value}.md")),
             "offset" if !value.is_empty() && self.trimmed_value("partition").is_empty() => {
-                FieldValidationResult::Invalid("of which partition?".to_owned())
+                FormFieldValidation::Invalid("of which partition?".to_owned())
             }
             "partition" | "offset" if !value.is_empty() => {
                 match self.command_lines().first().map(|line| parse_line(line)) {
                     Some(Err(error)) => invalid(error.to_string().lines().next().unwrap_or_default().to_owned()),
-                    _ => FieldValidationResult::Valid,
+                    _ => FormFieldValidation::Valid,
                 }
             }
-            _ => FieldValidationResult::Valid,
+            _ => FormFieldValidation::Valid,
         }
     }
 
@@ -258,9 +258,7 @@ impl CommandForm {
     }
 
     fn first_invalid_field(&self) -> Option<usize> {
-        self.fields
-            .iter()
-            .position(|field| matches!(self.validate_field(field.label), FieldValidationResult::Invalid(_)))
+        self.fields.iter().position(|field| matches!(self.validate_field(field.label), FormFieldValidation::Invalid(_)))
     }
 
     /// The commands of the form, in their order.

@@ -40,7 +40,7 @@ pub enum TopicActionKind {
 
 /// The topic before the change.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct CurrentTopicConfig {
+struct TopicFormOriginalValues {
     name: String,
     partitions: u32,
     replicas: u32,
@@ -57,7 +57,7 @@ pub struct TopicActionForm {
     fields: Vec<FormField>,
     focus: usize,
     topics: Vec<TopicSummary>,
-    current: Option<CurrentTopicConfig>,
+    current: Option<TopicFormOriginalValues>,
     /// The record that is sent again: fields that the user does not edit keep their value, also if text cannot show it (empty, or null).
     resend: Option<ProduceFormInput>,
     brokers: usize,
@@ -89,7 +89,7 @@ fn build_fields(
     kind: TopicActionKind,
     topic: &str,
     brokers: usize,
-    current: Option<&CurrentTopicConfig>,
+    current: Option<&TopicFormOriginalValues>,
 ) -> Vec<FormField> {
     match (kind, current) {
         (TopicActionKind::Produce, _) => vec![
@@ -146,11 +146,11 @@ fn build_fields(
     }
 }
 
-impl CurrentTopicConfig {
-    fn from_detail(detail: &TopicDetail) -> CurrentTopicConfig {
+impl TopicFormOriginalValues {
+    fn from_detail(detail: &TopicDetail) -> TopicFormOriginalValues {
         let known = |text: String| if detail.row.has_settings { text } else { String::new() };
         let retention = detail.setting_value("retention.ms").unwrap_or_default();
-        CurrentTopicConfig {
+        TopicFormOriginalValues {
             name: detail.row.name.to_string(),
             partitions: detail.row.partitions,
             replicas: detail.row.replicas,
@@ -175,7 +175,7 @@ impl TopicActionForm {
         let mut form = TopicActionForm::from_current_config(
             TopicActionKind::AlterTopic,
             "",
-            Some(CurrentTopicConfig::from_detail(detail)),
+            Some(TopicFormOriginalValues::from_detail(detail)),
             view,
         );
         if let Some(setting) = setting {
@@ -216,7 +216,7 @@ impl TopicActionForm {
     fn from_current_config(
         kind: TopicActionKind,
         topic: &str,
-        current: Option<CurrentTopicConfig>,
+        current: Option<TopicFormOriginalValues>,
         view: &ClusterView,
     ) -> TopicActionForm {
         TopicActionForm {
@@ -407,7 +407,7 @@ impl TopicActionForm {
 
     /// The new and changed settings, as `KEY=VALUE`.
     fn changed_configs(&self) -> Vec<String> {
-        let before = |of: fn(&CurrentTopicConfig) -> &str| self.current.as_ref().map_or("", of).to_owned();
+        let before = |of: fn(&TopicFormOriginalValues) -> &str| self.current.as_ref().map_or("", of).to_owned();
         let default_cleanup =
             if self.current.is_some() { before(|current| &current.cleanup) } else { "delete".to_owned() };
         let mut settings = Vec::new();
@@ -525,7 +525,7 @@ impl TopicActionForm {
 mod tests {
     use super::*;
     use crate::msg::TOPICS_MAX;
-    use crate::overlays::fields::FieldValidationResult;
+    use crate::overlays::fields::FormFieldValidation;
 
     fn press(form: &mut TopicActionForm, code: KeyCode) -> DialogResponse {
         form.on_key(&KeyEvent::new(code, KeyModifiers::NONE))
@@ -540,7 +540,7 @@ mod tests {
         for character in "or ders".chars() {
             press(&mut form, KeyCode::Char(character));
         }
-        assert!(matches!(form.validate_field(0), FieldValidationResult::Invalid(_)));
+        assert!(matches!(form.validate_field(0), FormFieldValidation::Invalid(_)));
         press(&mut form, KeyCode::Backspace);
     }
 
@@ -576,7 +576,7 @@ mod tests {
         let mut form = TopicActionForm::from_current_config(
             TopicActionKind::AlterTopic,
             "",
-            Some(CurrentTopicConfig {
+            Some(TopicFormOriginalValues {
                 name: "orders".into(),
                 partitions: 6,
                 replicas: 3,
@@ -608,9 +608,9 @@ mod tests {
             (0..count).map(topic).collect()
         };
         form.set_topics(summaries(TOPICS_MAX - 1));
-        assert!(matches!(form.validate_field(0), FieldValidationResult::Invalid(_)));
+        assert!(matches!(form.validate_field(0), FormFieldValidation::Invalid(_)));
         form.set_topics(summaries(TOPICS_MAX));
-        assert_eq!(form.validate_field(0), FieldValidationResult::Valid);
+        assert_eq!(form.validate_field(0), FormFieldValidation::Valid);
     }
 
     /// Text cannot show the difference between an empty key and null, or blanks at the end, so fields that were not edited are sent unchanged.
@@ -644,9 +644,9 @@ mod tests {
     #[test]
     fn an_empty_value_with_a_key_is_a_tombstone() {
         let mut form = TopicActionForm::new(TopicActionKind::Produce, "orders", &ClusterView::default());
-        assert!(matches!(form.validate_field(2), FieldValidationResult::Invalid(_)));
+        assert!(matches!(form.validate_field(2), FormFieldValidation::Invalid(_)));
         form.fields[1] = FormField::new_text("key", "k", "");
-        assert!(matches!(form.validate_field(2), FieldValidationResult::Warning(_)));
+        assert!(matches!(form.validate_field(2), FormFieldValidation::Warning(_)));
         assert_eq!(form.build_draft().value, None);
     }
 }

@@ -8,7 +8,7 @@
 use super::{FOREVER, MIN_ISR, RETENTION, TopicActionForm, TopicActionKind};
 use crate::msg::TOPICS_MAX;
 use crate::numbers::format_long_duration;
-use crate::overlays::fields::FieldValidationResult;
+use crate::overlays::fields::FormFieldValidation;
 use kafkarium_client::metadata::partition_for_key;
 use kafkarium_command::ProduceFormInput;
 use kafkarium_command::values::{KeyValueArg, parse_duration};
@@ -29,38 +29,38 @@ pub(super) fn parse_retention_ms(text: &str) -> Option<String> {
     i64::try_from(ms).ok().map(|ms| ms.to_string())
 }
 
-fn validate_number(value: &str, min: u64, max: u64) -> FieldValidationResult {
+fn validate_number(value: &str, min: u64, max: u64) -> FormFieldValidation {
     match value.parse::<u64>() {
-        Ok(number) if (min..=max).contains(&number) => FieldValidationResult::Valid,
-        _ => FieldValidationResult::Invalid(format!("a number from {min} to {max}")),
+        Ok(number) if (min..=max).contains(&number) => FormFieldValidation::Valid,
+        _ => FormFieldValidation::Invalid(format!("a number from {min} to {max}")),
     }
 }
 
 impl TopicActionForm {
     /// Validates the field at `index`.
-    pub fn validate_field(&self, index: usize) -> FieldValidationResult {
+    pub fn validate_field(&self, index: usize) -> FormFieldValidation {
         let value = self.value_at(index);
         match (self.kind, self.fields[index].label) {
             (TopicActionKind::NewTopic, "name") => self.validate_name(value),
             (_, "topic") => self.validate_topic(value),
             (_, "partitions") => self.validate_partitions(value),
             (_, "replicas") => self.validate_replicas(value),
-            (_, MIN_ISR) if value.is_empty() => FieldValidationResult::Valid,
+            (_, MIN_ISR) if value.is_empty() => FormFieldValidation::Valid,
             (_, MIN_ISR) => self.validate_min_isr(value),
-            (_, RETENTION) if value.is_empty() => FieldValidationResult::Valid,
+            (_, RETENTION) if value.is_empty() => FormFieldValidation::Valid,
             (_, RETENTION) => match parse_retention_ms(value) {
-                Some(ms) if ms == "0" => FieldValidationResult::Invalid("at least 1ms".into()),
-                Some(ms) => FieldValidationResult::Info(ms.parse().map_or("no limit".to_owned(), format_long_duration)),
-                None => FieldValidationResult::Invalid("90m, 7d, 1h 30m or forever".into()),
+                Some(ms) if ms == "0" => FormFieldValidation::Invalid("at least 1ms".into()),
+                Some(ms) => FormFieldValidation::Info(ms.parse().map_or("no limit".to_owned(), format_long_duration)),
+                None => FormFieldValidation::Invalid("90m, 7d, 1h 30m or forever".into()),
             },
             (_, "settings") => validate_settings(value),
-            (_, "partition") if value.is_empty() => FieldValidationResult::Valid,
+            (_, "partition") if value.is_empty() => FormFieldValidation::Valid,
             (_, "partition") => {
                 let count =
                     self.selected_topic().map_or(u64::from(PARTITIONS_MAX), |topic| u64::from(topic.partitions));
                 match validate_number(value, 0, count.saturating_sub(1)) {
-                    FieldValidationResult::Invalid(_) => {
-                        FieldValidationResult::Invalid(format!("0 to {}", count.saturating_sub(1)))
+                    FormFieldValidation::Invalid(_) => {
+                        FormFieldValidation::Invalid(format!("0 to {}", count.saturating_sub(1)))
                     }
                     validation => validation,
                 }
@@ -70,43 +70,43 @@ impl TopicActionForm {
             (_, "value") => self.validate_value(value),
             (_, "headers") => match value.split_whitespace().find(|word| !word.contains('=')) {
                 Some(word) if self.resend.is_none() => {
-                    FieldValidationResult::Invalid(format!("{word}: write NAME=VALUE"))
+                    FormFieldValidation::Invalid(format!("{word}: write NAME=VALUE"))
                 }
-                _ => FieldValidationResult::Valid,
+                _ => FormFieldValidation::Valid,
             },
-            (_, "acks") if value != "all" => FieldValidationResult::Warning("may be lost when a broker dies".into()),
-            _ => FieldValidationResult::Valid,
+            (_, "acks") if value != "all" => FormFieldValidation::Warning("may be lost when a broker dies".into()),
+            _ => FormFieldValidation::Valid,
         }
     }
 
     /// The partition for the key.
-    fn validate_key(&self, key: &str) -> FieldValidationResult {
+    fn validate_key(&self, key: &str) -> FormFieldValidation {
         let by_hand = !self.field_value("partition").is_empty();
         match self.selected_topic().and_then(|topic| i32::try_from(topic.partitions).ok()) {
             Some(count) if !key.is_empty() && !by_hand && count > 0 => {
-                FieldValidationResult::Info(format!("partition {}", partition_for_key(key.as_bytes(), count)))
+                FormFieldValidation::Info(format!("partition {}", partition_for_key(key.as_bytes(), count)))
             }
-            _ => FieldValidationResult::Valid,
+            _ => FormFieldValidation::Valid,
         }
     }
 
-    fn validate_value(&self, value: &str) -> FieldValidationResult {
+    fn validate_value(&self, value: &str) -> FormFieldValidation {
         let is_unchanged = |resend: &ProduceFormInput| resend.value.as_deref() == Some(value);
         if value.is_empty() && self.resend.as_ref().is_some_and(is_unchanged) {
-            FieldValidationResult::Info("empty, as it was".into())
+            FormFieldValidation::Info("empty, as it was".into())
         } else if value.is_empty() && self.draft_has_no_key() {
-            FieldValidationResult::Invalid("a value or a key".into())
+            FormFieldValidation::Invalid("a value or a key".into())
         } else if value.is_empty() {
-            FieldValidationResult::Warning("a tombstone: deletes the key".into())
+            FormFieldValidation::Warning("a tombstone: deletes the key".into())
         } else if !value.starts_with(['{', '[']) {
             match value.lines().count() {
-                0 | 1 => FieldValidationResult::Valid,
-                lines => FieldValidationResult::Info(format!("{lines} lines")),
+                0 | 1 => FormFieldValidation::Valid,
+                lines => FormFieldValidation::Info(format!("{lines} lines")),
             }
         } else if serde_json::from_str::<serde::de::IgnoredAny>(value).is_ok() {
-            FieldValidationResult::Info("JSON".into())
+            FormFieldValidation::Info("JSON".into())
         } else {
-            FieldValidationResult::Warning("not valid JSON yet: sent as text".into())
+            FormFieldValidation::Warning("not valid JSON yet: sent as text".into())
         }
     }
 
@@ -114,98 +114,96 @@ impl TopicActionForm {
         self.field_value("key").is_empty() && self.resend.as_ref().is_none_or(|resend| resend.key.is_none())
     }
 
-    fn validate_name(&self, name: &str) -> FieldValidationResult {
+    fn validate_name(&self, name: &str) -> FormFieldValidation {
         let legal = |character: char| character.is_ascii_alphanumeric() || matches!(character, '.' | '_' | '-');
         if name.is_empty() {
-            FieldValidationResult::Invalid("needs a name".into())
+            FormFieldValidation::Invalid("needs a name".into())
         } else if self.topics.iter().any(|topic| *topic.name == *name) {
-            FieldValidationResult::Invalid("exists already".into())
+            FormFieldValidation::Invalid("exists already".into())
         } else if name == "." || name == ".." || name.len() > 249 || !name.chars().all(legal) {
-            FieldValidationResult::Invalid("letters, digits, . _ - only, at most 249".into())
+            FormFieldValidation::Invalid("letters, digits, . _ - only, at most 249".into())
         } else if name.contains('.') && name.contains('_') {
-            FieldValidationResult::Warning("mixes . and _: metrics cannot distinguish them".into())
+            FormFieldValidation::Warning("mixes . and _: metrics cannot distinguish them".into())
         } else {
-            FieldValidationResult::Valid
+            FormFieldValidation::Valid
         }
     }
 
-    fn validate_topic(&self, name: &str) -> FieldValidationResult {
+    fn validate_topic(&self, name: &str) -> FormFieldValidation {
         if name.is_empty() {
-            FieldValidationResult::Invalid("needs a topic".into())
+            FormFieldValidation::Invalid("needs a topic".into())
         } else if self.selected_topic().is_some() || self.topics.is_empty() || self.topics.len() >= TOPICS_MAX {
             // The list is incomplete, so the cluster has to check the name.
-            FieldValidationResult::Valid
+            FormFieldValidation::Valid
         } else {
-            FieldValidationResult::Invalid("there is no such topic".into())
+            FormFieldValidation::Invalid("there is no such topic".into())
         }
     }
 
-    fn validate_partitions(&self, value: &str) -> FieldValidationResult {
+    fn validate_partitions(&self, value: &str) -> FormFieldValidation {
         let before = self.current.as_ref().map_or(1, |subject| subject.partitions);
         match (validate_number(value, 1, u64::from(PARTITIONS_MAX)), value.parse::<u32>()) {
-            (FieldValidationResult::Valid, Ok(count)) if self.current.is_some() && count < before => {
-                FieldValidationResult::Invalid(format!("it has {before}: partitions are never taken away"))
+            (FormFieldValidation::Valid, Ok(count)) if self.current.is_some() && count < before => {
+                FormFieldValidation::Invalid(format!("it has {before}: partitions are never taken away"))
             }
-            (FieldValidationResult::Valid, Ok(count)) if self.current.is_some() && count > before => {
-                FieldValidationResult::Warning("keys go to other partitions from then on".into())
+            (FormFieldValidation::Valid, Ok(count)) if self.current.is_some() && count > before => {
+                FormFieldValidation::Warning("keys go to other partitions from then on".into())
             }
             (validation, _) => validation,
         }
     }
 
-    fn validate_replicas(&self, value: &str) -> FieldValidationResult {
+    fn validate_replicas(&self, value: &str) -> FormFieldValidation {
         match (validate_number(value, 1, self.brokers.max(1) as u64), value.parse::<usize>()) {
-            (FieldValidationResult::Invalid(_), _) => {
-                FieldValidationResult::Invalid(format!("1 to {}: one replica a broker", self.brokers))
+            (FormFieldValidation::Invalid(_), _) => {
+                FormFieldValidation::Invalid(format!("1 to {}: one replica a broker", self.brokers))
             }
             (_, Ok(1)) if self.brokers > 1 => {
-                FieldValidationResult::Warning("no other replica: a dead broker stops it".into())
+                FormFieldValidation::Warning("no other replica: a dead broker stops it".into())
             }
             (_, Ok(count)) if count > self.alive_brokers => {
-                FieldValidationResult::Warning(format!("{} alive: under-replicated at first", self.alive_brokers))
+                FormFieldValidation::Warning(format!("{} alive: under-replicated at first", self.alive_brokers))
             }
             (validation, _) => validation,
         }
     }
 
-    fn validate_min_isr(&self, value: &str) -> FieldValidationResult {
+    fn validate_min_isr(&self, value: &str) -> FormFieldValidation {
         let of_subject = self.current.as_ref().map(|subject| u64::from(subject.replicas));
         let replicas = of_subject.or_else(|| self.field_value("replicas").parse().ok()).unwrap_or(1);
         let under_replicated = self.current.as_ref().map_or(0, |subject| subject.under_replicated);
         match validate_number(value, 1, replicas) {
-            FieldValidationResult::Invalid(_) => {
-                FieldValidationResult::Invalid(format!("1 to {replicas}, its replicas"))
-            }
+            FormFieldValidation::Invalid(_) => FormFieldValidation::Invalid(format!("1 to {replicas}, its replicas")),
             _ if value.parse() == Ok(replicas) && under_replicated > 0 => {
-                FieldValidationResult::Warning(format!("stops acks=all at once: {under_replicated} under-replicated"))
+                FormFieldValidation::Warning(format!("stops acks=all at once: {under_replicated} under-replicated"))
             }
             _ if value.parse() == Ok(replicas) && replicas > 1 => {
-                FieldValidationResult::Warning("one dead broker stops acks=all".into())
+                FormFieldValidation::Warning("one dead broker stops acks=all".into())
             }
             validation => validation,
         }
     }
 
     pub(super) fn first_invalid_field(&self) -> Option<usize> {
-        (0..self.fields.len()).find(|&index| matches!(self.validate_field(index), FieldValidationResult::Invalid(_)))
+        (0..self.fields.len()).find(|&index| matches!(self.validate_field(index), FormFieldValidation::Invalid(_)))
     }
 }
 
 /// Every word has to be a topic setting with a valid value.
-fn validate_settings(text: &str) -> FieldValidationResult {
-    let mut validation = FieldValidationResult::Valid;
+fn validate_settings(text: &str) -> FormFieldValidation {
+    let mut validation = FormFieldValidation::Valid;
     for word in text.split_whitespace() {
         let Ok(KeyValueArg { key, value }) = word.parse() else {
-            return FieldValidationResult::Invalid(format!("{word}: write KEY=VALUE"));
+            return FormFieldValidation::Invalid(format!("{word}: write KEY=VALUE"));
         };
         let Some(def) = config_table::find(ConfigScope::Topic, &key) else {
-            return FieldValidationResult::Invalid(format!("topics have no setting {key}"));
+            return FormFieldValidation::Invalid(format!("topics have no setting {key}"));
         };
         if let Err(reason) = def.validate(&value) {
             let detail = reason.rsplit_once(": ").map_or(&*reason, |(_, detail)| detail);
-            return FieldValidationResult::Invalid(format!("{key}: {detail}"));
+            return FormFieldValidation::Invalid(format!("{key}: {detail}"));
         }
-        validation = FieldValidationResult::Info(def.doc.to_owned());
+        validation = FormFieldValidation::Info(def.doc.to_owned());
     }
     validation
 }

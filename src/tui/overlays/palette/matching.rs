@@ -42,7 +42,7 @@ pub(super) enum PaletteAction {
 
 /// An entry of the list.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct PaletteMatch {
+pub(super) struct CommandPaletteMatch {
     /// Its text in the list.
     pub text: String,
     /// Letters of `text` that match.
@@ -62,9 +62,9 @@ pub(super) struct PaletteMatch {
 }
 
 /// The values for the end of a line.
-pub(super) fn completion_matches(line: &str, completion: &LineCompletion) -> Vec<PaletteMatch> {
+pub(super) fn completion_matches(line: &str, completion: &LineCompletion) -> Vec<CommandPaletteMatch> {
     let Some(head) = line.get(..completion.from.min(line.len())) else { return Vec::new() };
-    let value = |value: &CompletionCandidate| PaletteMatch {
+    let value = |value: &CompletionCandidate| CommandPaletteMatch {
         text: value.text.clone(),
         highlights: Vec::new(),
         note: value.note.clone(),
@@ -77,8 +77,8 @@ pub(super) fn completion_matches(line: &str, completion: &LineCompletion) -> Vec
     completion.values.iter().map(value).collect()
 }
 
-fn build_command_match(doc: &CommandDoc, highlights: Vec<u32>, rank: PaletteMatchRank) -> PaletteMatch {
-    PaletteMatch {
+fn build_command_match(doc: &CommandDoc, highlights: Vec<u32>, rank: PaletteMatchRank) -> CommandPaletteMatch {
+    CommandPaletteMatch {
         text: doc.name.clone(),
         highlights,
         note: doc.summary.clone(),
@@ -90,7 +90,7 @@ fn build_command_match(doc: &CommandDoc, highlights: Vec<u32>, rank: PaletteMatc
     }
 }
 
-fn build_synonym_match(word: &str, synonym: PaletteAliasTarget, rank: PaletteMatchRank) -> PaletteMatch {
+fn build_synonym_match(word: &str, synonym: PaletteAliasTarget, rank: PaletteMatchRank) -> CommandPaletteMatch {
     let (key, note, target) = match synonym {
         PaletteAliasTarget::Screen(screen) => {
             let tab = screen.spec().tab;
@@ -102,7 +102,7 @@ fn build_synonym_match(word: &str, synonym: PaletteAliasTarget, rank: PaletteMat
         }
         PaletteAliasTarget::Line(line) => ("", format!(":{line}"), PaletteAction::Line(line.to_owned())),
     };
-    PaletteMatch {
+    CommandPaletteMatch {
         text: word.to_owned(),
         highlights: Vec::new(),
         note,
@@ -126,7 +126,7 @@ fn rank(name: &str, typed: &str, is_ended: bool) -> Option<PaletteMatchRank> {
 }
 
 /// The commands, screens and lessons for a text; all commands for none.
-pub(super) fn match_names(commands: &[CommandDoc], line: &str) -> Vec<PaletteMatch> {
+pub(super) fn match_names(commands: &[CommandDoc], line: &str) -> Vec<CommandPaletteMatch> {
     let typed = line.trim();
     if typed.is_empty() {
         return commands.iter().map(|doc| build_command_match(doc, Vec::new(), PaletteMatchRank::Fuzzy)).collect();
@@ -141,7 +141,7 @@ pub(super) fn match_names(commands: &[CommandDoc], line: &str) -> Vec<PaletteMat
     let pattern = Pattern::parse(typed, CaseMatching::Ignore, Normalization::Smart);
     let mut characters = Vec::new();
     // Of equal rank: commands that only read, then the best match, then the shortest.
-    let mut found: Vec<(u32, PaletteMatch)> = Vec::new();
+    let mut found: Vec<(u32, CommandPaletteMatch)> = Vec::new();
     for doc in commands {
         let mut letters = Vec::new();
         let score = pattern.indices(Utf32Str::new(&doc.name, &mut characters), &mut matcher, &mut letters);
@@ -177,7 +177,7 @@ pub(super) fn match_names(commands: &[CommandDoc], line: &str) -> Vec<PaletteMat
 }
 
 /// The common beginning of the names that begin with the text: `broker ` for `bro`.
-pub(super) fn common_prefix(found: &[PaletteMatch]) -> String {
+pub(super) fn common_prefix(found: &[CommandPaletteMatch]) -> String {
     let mut names =
         found.iter().filter(|found| found.rank == PaletteMatchRank::Prefix).map(|found| found.text.as_str());
     let Some(first) = names.next() else { return String::new() };

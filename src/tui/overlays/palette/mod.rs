@@ -16,17 +16,17 @@
 mod matching;
 mod synonyms;
 
-use self::matching::{PaletteAction, PaletteMatch, PaletteMatchRank};
+use self::matching::{CommandPaletteMatch, PaletteAction, PaletteMatchRank};
 use super::{draw_dialog_frame, draw_input, masking, move_selection};
 use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::list::{ListState, visible_range};
 use crate::msg::{Cmd, CommandEffectPreview, DialogResponse};
 use crate::pen::{Pen, StyledText, styled, truncate_words, wrap};
 use crate::text_input::{edit_input, insert_text};
-use crate::theme::{BackgroundRole, ColorRole};
+use crate::theme::{ColorRole, ThemeBackground};
 use crate::{commands, glyphs, numbers};
 use kafkarium_command::{CommandDoc, CommandParseError, LineCompletion, parse_line};
-use kafkarium_observer::view::{ClusterView, EffectSeverity};
+use kafkarium_observer::view::CommandEffectSeverity;
 use ratatui::layout::Rect;
 use std::sync::Arc;
 use tui_input::Input;
@@ -39,7 +39,7 @@ pub struct CommandPalette {
     masked_line: String,
     commands: Arc<[CommandDoc]>,
     recent: Vec<String>,
-    matches: Vec<PaletteMatch>,
+    matches: Vec<CommandPaletteMatch>,
     list: ListState<()>,
     /// The user has selected the highlighted entry; it is not just the first.
     is_chosen: bool,
@@ -275,7 +275,7 @@ impl CommandPalette {
             return;
         }
         let theme = pen.theme;
-        pen.set_background(Rect { height: 1, ..inside }, BackgroundRole::Selection);
+        pen.set_background(Rect { height: 1, ..inside }, ThemeBackground::Selection);
         let x = pen.draw_text(inside.x, inside.y, 1, ":", theme.bold(ColorRole::Focus));
         let masked_line = Input::new(self.masked_line.clone()).with_cursor(self.input.cursor());
         let at = draw_input(pen, x, inside.y, inside.width.saturating_sub(1), &masked_line, true);
@@ -332,7 +332,7 @@ impl CommandPalette {
             (area.y + 1..).zip(self.matches.iter().enumerate().skip(shown.first).take(shown.count))
         {
             if index == self.list.index {
-                pen.draw_selection(area, area.x, y, BackgroundRole::Selection);
+                pen.draw_selection(area, area.x, y, ThemeBackground::Selection);
             }
             let mut x = area.x + 1;
             for (letter, character) in (0_u32..).zip(found.text.chars()) {
@@ -426,12 +426,12 @@ impl CommandPalette {
 }
 
 /// The role and symbol of an effect.
-pub fn severity_color_and_glyph(severity: EffectSeverity) -> (ColorRole, &'static str) {
+pub fn severity_color_and_glyph(severity: CommandEffectSeverity) -> (ColorRole, &'static str) {
     match severity {
-        EffectSeverity::Harmless => (ColorRole::Sync, glyphs::ALIVE),
-        EffectSeverity::Notice => (ColorRole::Lag, glyphs::ATTENTION),
-        EffectSeverity::Severe => (ColorRole::Dead, glyphs::ATTENTION),
-        EffectSeverity::Refused => (ColorRole::Dead, glyphs::DEAD),
+        CommandEffectSeverity::Harmless => (ColorRole::Sync, glyphs::ALIVE),
+        CommandEffectSeverity::Notice => (ColorRole::Lag, glyphs::ATTENTION),
+        CommandEffectSeverity::Severe => (ColorRole::Dead, glyphs::ATTENTION),
+        CommandEffectSeverity::Refused => (ColorRole::Dead, glyphs::DEAD),
     }
 }
 

@@ -1,13 +1,13 @@
 //! The keys of the Cluster screen.
 
 use super::update;
-use crate::key_binding::{KeyBinding, RequiredCapability, help_only_binding, key_binding, pause_hint_binding};
+use crate::key_binding::{KeyBinding, KeyBindingRequirement, help_only_binding, key_binding, pause_hint_binding};
 use crate::keymap::{CONSUME, CUT, DELETE_TOPIC, KILL, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND};
 use crate::update::changes;
 
 /// The demo workload.
 pub(super) const DEMO: KeyBinding = key_binding("d", "start the demo workload", update::start_demo)
-    .with_requirement(RequiredCapability::Demo)
+    .with_requirement(KeyBindingRequirement::Demo)
     .live_only();
 
 /// The key bindings of the screen.
@@ -32,5 +32,5 @@ pub(super) const KEYS: &[KeyBinding] = &[
     key_binding("Tab", "", update::toggle_focus),
     key_binding("⇧Tab", "", update::toggle_focus),
     key_binding("Esc", "", update::go_back),
-    key_binding("x", "", changes::open_actions).with_requirement(RequiredCapability::Cluster).live_only(),
+    key_binding("x", "", changes::open_actions).with_requirement(KeyBindingRequirement::Cluster).live_only(),
 ];

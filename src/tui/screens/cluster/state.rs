@@ -1,7 +1,7 @@
 //! The state of the Cluster screen.
 
 use crate::list::ListState;
-use kafkarium_observer::view::{BrokerId, PartitionName, PartitionSort};
+use kafkarium_observer::view::{BrokerId, PartitionName, PartitionRowOrder};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -28,7 +28,7 @@ pub struct ClusterScreen {
     pub expanded_topics: BTreeSet<Arc<str>>,
     /// The broker of the selected column.
     pub broker: Option<BrokerId>,
-    pub sort: PartitionSort,
+    pub sort: PartitionRowOrder,
     /// Every row for partitions (`z`).
     pub dense: bool,
     /// Length of the timeline.
@@ -46,7 +46,7 @@ impl Default for ClusterScreen {
             is_chosen: false,
             expanded_topics: BTreeSet::new(),
             broker: None,
-            sort: PartitionSort::default(),
+            sort: PartitionRowOrder::default(),
             dense: false,
             window_ms: WINDOW_MS,
             pane: ClusterPane::default(),

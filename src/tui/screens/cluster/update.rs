@@ -12,7 +12,7 @@ use crate::screen::Screen;
 use crate::screens::{MouseClick, partition};
 use crate::update::actions::dismiss_notices;
 use crate::update::{changes, press_key};
-use kafkarium_observer::view::{ClusterView, PartitionName, PartitionSort};
+use kafkarium_observer::view::{ClusterView, PartitionName, PartitionRowOrder};
 use std::sync::Arc;
 
 /// Opens the screen as it was; if it is open already, goes one step back.
@@ -126,17 +126,17 @@ pub(super) fn start_filter_input(model: &mut Model) -> Vec<Cmd> {
 /// Changes the order.
 pub(super) fn cycle_sort(model: &mut Model) -> Vec<Cmd> {
     let next = match model.cluster.sort {
-        PartitionSort::WorstFirst => PartitionSort::Name,
-        PartitionSort::Name => PartitionSort::RecordsBehind,
-        PartitionSort::RecordsBehind => PartitionSort::Rate,
-        PartitionSort::Rate => PartitionSort::WorstFirst,
+        PartitionRowOrder::WorstFirst => PartitionRowOrder::Name,
+        PartitionRowOrder::Name => PartitionRowOrder::RecordsBehind,
+        PartitionRowOrder::RecordsBehind => PartitionRowOrder::Rate,
+        PartitionRowOrder::Rate => PartitionRowOrder::WorstFirst,
     };
     sort_by(model, next);
     Vec::new()
 }
 
 /// Changes the order. The selected row stays visible at its new place.
-pub(crate) fn sort_by(model: &mut Model, sort: PartitionSort) {
+pub(crate) fn sort_by(model: &mut Model, sort: PartitionRowOrder) {
     model.cluster.sort = sort;
     model.cluster.list.is_index_pending = true;
 }

@@ -15,7 +15,7 @@ use super::{ClusterPane, keys, welcome};
 use crate::glyphs;
 use crate::key_binding::ScreenKeymap;
 use crate::layout::{
-    ClusterLayoutInput, ClusterScreenLayout, HeightBreakpoint, PartitionTableLine, ScreenLayout, WidthBreakpoint,
+    ClusterScreenLayout, ClusterScreenLayoutInput, HeightBreakpoint, PartitionTableLine, ScreenLayout, WidthBreakpoint,
     build_table_lines,
 };
 use crate::model::Model;
@@ -23,9 +23,11 @@ use crate::numbers::{UNKNOWN, format_bytes, format_bytes_narrow, format_count, f
 use crate::pen::{Pen, StyledText, styled, truncate_partition_name, width};
 use crate::screens::FilterPrompt;
 use crate::screens::confirm_hint::draw_confirm_hint;
-use crate::theme::{BackgroundRole, ColorRole};
+use crate::theme::{ColorRole, ThemeBackground};
 use crate::widgets::{broker_card, logbar, mark};
-use kafkarium_observer::view::{BrokerId, ClusterView, PartitionName, PartitionRow, PartitionSeverity, PartitionSort};
+use kafkarium_observer::view::{
+    BrokerId, ClusterView, PartitionName, PartitionRow, PartitionRowOrder, PartitionSeverity,
+};
 use ratatui::layout::Rect;
 use ratatui::style::Modifier;
 
@@ -37,9 +39,9 @@ pub fn layout(model: &Model, view: &ClusterView, frame: ScreenLayout) -> Cluster
     ClusterScreenLayout::new(frame, build_layout_input(model, view))
 }
 
-fn build_layout_input<'a>(model: &Model, view: &'a ClusterView) -> ClusterLayoutInput<'a> {
+fn build_layout_input<'a>(model: &Model, view: &'a ClusterView) -> ClusterScreenLayoutInput<'a> {
     let selected = model.cluster.list.selected.as_ref();
-    ClusterLayoutInput {
+    ClusterScreenLayoutInput {
         brokers: &view.brokers,
         selected_broker: model.cluster.broker,
         selected_row: selected.and_then(|name| view.rows.rows.iter().find(|row| row.name == *name)),
@@ -202,10 +204,10 @@ fn draw_headings(pen: &mut Pen<'_>, layout: &ClusterScreenLayout, model: &Model,
     let style = theme.fg(ColorRole::Faint);
     let left = layout.frame.area.x;
     let by = match model.cluster.sort {
-        PartitionSort::WorstFirst => "PARTITION",
-        PartitionSort::Name => "PARTITION ↓",
-        PartitionSort::RecordsBehind => "BY BEHIND ↓",
-        PartitionSort::Rate => "BY RATE ↓",
+        PartitionRowOrder::WorstFirst => "PARTITION",
+        PartitionRowOrder::Name => "PARTITION ↓",
+        PartitionRowOrder::RecordsBehind => "BY BEHIND ↓",
+        PartitionRowOrder::Rate => "BY RATE ↓",
     };
     pen.draw_text(left + 1, y, 14, by, style);
     if let Some(end) = layout.epoch_end {
@@ -287,7 +289,7 @@ fn draw_partition_row(
     let area = layout.table;
     let selected = model.cluster.list.selected.as_ref() == Some(&row.name);
     if selected {
-        pen.draw_selection(area, area.x, y, BackgroundRole::Selection);
+        pen.draw_selection(area, area.x, y, ThemeBackground::Selection);
     }
     if row.folded.partitions > 0 {
         return draw_folded_topic(pen, area, row, selected, y);

@@ -2,7 +2,7 @@
 
 use super::FaultsPane::{self, Active, Broker, Links};
 use super::update;
-use crate::key_binding::RequiredCapability::Faults;
+use crate::key_binding::KeyBindingRequirement::Faults;
 use crate::key_binding::{KeyBinding, help_only_binding, hint_only_binding, key_binding};
 use crate::keymap::{KILL, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND};
 use crate::model::Model;

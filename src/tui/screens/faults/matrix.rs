@@ -6,7 +6,7 @@ use crate::glyphs;
 use crate::model::Model;
 use crate::numbers::format_duration;
 use crate::pen::{Pen, truncate_middle, width};
-use crate::theme::{BackgroundRole, ColorRole};
+use crate::theme::{ColorRole, ThemeBackground};
 use kafkarium_command::link_faults::CLIENTS;
 use kafkarium_observer::view::{ActiveFault, BrokerId, BrokerState, ClusterView, FaultKind};
 use ratatui::layout::Rect;
@@ -104,7 +104,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, area: R
         for (column, to) in grid.to.iter().enumerate() {
             let cell = grid.cell_area(row, column);
             if chosen == Some((*from, *to)) {
-                pen.set_background(Rect { x: cell.x - 1, width: cell.width + 1, ..cell }, BackgroundRole::Raised);
+                pen.set_background(Rect { x: cell.x - 1, width: cell.width + 1, ..cell }, ThemeBackground::Raised);
                 for y in cell.y..cell.bottom() {
                     pen.draw_text(cell.x - 1, y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
                 }

@@ -16,7 +16,7 @@ pub(crate) use update::open_save_lesson_form;
 
 use super::ScreenSpec;
 use crate::key_binding::{ScreenKeymap, key_binding};
-use kafkarium_observer::view::FaultsViewRequest;
+use kafkarium_observer::view::FaultsScreenDataRequest;
 
 /// The name, keys and handlers of the Faults screen.
 pub const SPEC: ScreenSpec = ScreenSpec {
@@ -25,7 +25,7 @@ pub const SPEC: ScreenSpec = ScreenSpec {
     keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
     request: |model, want| {
-        want.faults = Some(FaultsViewRequest {
+        want.faults = Some(FaultsScreenDataRequest {
             link: matrix::selected_endpoints(model),
             line: side_panel::command_to_forecast(model),
         });

@@ -12,9 +12,11 @@ use crate::model::Model;
 use crate::numbers::{format_count, format_duration, pluralize};
 use crate::overlays::palette;
 use crate::pen::{Pen, styled, truncate_middle, width, wrap};
-use crate::theme::{BackgroundRole, ColorRole};
+use crate::theme::{ColorRole, ThemeBackground};
 use crate::update::changes;
-use kafkarium_observer::view::{ActiveFault, BrokerState, ClusterView, EffectSeverity, ForecastItem, ForecastItemKind};
+use kafkarium_observer::view::{
+    ActiveFault, BrokerState, ClusterView, CommandEffectSeverity, CommandForecastItem, ForecastItemKind,
+};
 use ratatui::layout::Rect;
 
 /// Cells for a key and for its word.
@@ -116,7 +118,7 @@ pub(super) fn draw_forecast(pen: &mut Pen<'_>, model: &Model, view: &ClusterView
     };
     let available = usize::from(area.bottom().saturating_sub(y));
     // If not all fit, the worst points stay.
-    let mut points: Vec<&ForecastItem> = outlook.points.iter().collect();
+    let mut points: Vec<&CommandForecastItem> = outlook.points.iter().collect();
     while points.len() > available.max(1) {
         let least =
             points.iter().enumerate().min_by_key(|(_, point)| impact_priority(point.kind)).map_or(0, |(at, _)| at);
@@ -131,7 +133,7 @@ pub(super) fn draw_forecast(pen: &mut Pen<'_>, model: &Model, view: &ClusterView
 }
 
 /// The rows of each point: one each, and the others in turn, the worst point first.
-fn allocate_rows(points: &[&ForecastItem], width: u16, available: usize) -> Vec<u16> {
+fn allocate_rows(points: &[&CommandForecastItem], width: u16, available: usize) -> Vec<u16> {
     let wanted: Vec<u16> =
         points.iter().map(|point| u16::try_from(wrap_impact_item(point, width).len()).unwrap_or(1).max(1)).collect();
     let mut rows = vec![1; points.len()];
@@ -148,11 +150,11 @@ fn allocate_rows(points: &[&ForecastItem], width: u16, available: usize) -> Vec<
 }
 
 /// The number before the text of a point.
-fn format_count_prefix(point: &ForecastItem) -> String {
+fn format_count_prefix(point: &CommandForecastItem) -> String {
     point.count.map(|number| format!("{} ", format_count(number))).unwrap_or_default()
 }
 
-fn wrap_impact_item(point: &ForecastItem, cells: u16) -> Vec<String> {
+fn wrap_impact_item(point: &CommandForecastItem, cells: u16) -> Vec<String> {
     wrap(&point.text, cells.saturating_sub(3 + width(&format_count_prefix(point))))
 }
 
@@ -160,19 +162,19 @@ fn wrap_impact_item(point: &ForecastItem, cells: u16) -> Vec<String> {
 fn impact_priority(kind: ForecastItemKind) -> u8 {
     match kind {
         ForecastItemKind::Offline | ForecastItemKind::NoQuorum => 100,
-        ForecastItemKind::Other(EffectSeverity::Refused | EffectSeverity::Severe) => 95,
+        ForecastItemKind::Other(CommandEffectSeverity::Refused | CommandEffectSeverity::Severe) => 95,
         ForecastItemKind::BelowMin => 90,
         ForecastItemKind::AtRisk => 80,
         ForecastItemKind::Unknown => 70,
         ForecastItemKind::NewLeader => 60,
-        ForecastItemKind::Other(EffectSeverity::Notice) => 50,
+        ForecastItemKind::Other(CommandEffectSeverity::Notice) => 50,
         ForecastItemKind::Quorum => 40,
         ForecastItemKind::FewerReplicas => 30,
-        ForecastItemKind::Other(EffectSeverity::Harmless) => 10,
+        ForecastItemKind::Other(CommandEffectSeverity::Harmless) => 10,
     }
 }
 
-fn draw_impact_item(pen: &mut Pen<'_>, point: &ForecastItem, area: Rect) -> u16 {
+fn draw_impact_item(pen: &mut Pen<'_>, point: &CommandForecastItem, area: Rect) -> u16 {
     let theme = *pen.theme;
     let (glyph, role, text) = match point.kind {
         ForecastItemKind::NewLeader => (glyphs::LEADER, ColorRole::Lead, ColorRole::Text),
@@ -233,7 +235,7 @@ pub(super) fn draw_active_faults(pen: &mut Pen<'_>, model: &Model, view: &Cluste
     for fault in view.faults.iter().skip(skip).take(shown) {
         if chosen == Some(&fault.text) {
             let left = area.x.saturating_sub(1);
-            pen.set_background(Rect { x: left, y, width: area.right() - left, height: 1 }, BackgroundRole::Selection);
+            pen.set_background(Rect { x: left, y, width: area.right() - left, height: 1 }, ThemeBackground::Selection);
             pen.draw_text(left, y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
         }
         let (glyph, role) = fault_glyph(fault.kind);

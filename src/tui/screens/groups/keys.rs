@@ -2,7 +2,7 @@
 
 use super::GroupsPane::{self, List, Members, Partitions};
 use super::update;
-use crate::key_binding::{KeyBinding, RequiredCapability, help_only_binding, key_binding, pause_hint_binding};
+use crate::key_binding::{KeyBinding, KeyBindingRequirement, help_only_binding, key_binding, pause_hint_binding};
 use crate::keymap::{CONSUME, NEW_TOPIC};
 use crate::model::Model;
 
@@ -25,22 +25,22 @@ pub(super) const KEYS: &[KeyBinding] = &[
         }
     }),
     key_binding("p", "pause, resume a consumer", update::toggle_consumer_pause)
-        .with_requirement(RequiredCapability::Cluster)
+        .with_requirement(KeyBindingRequirement::Cluster)
         .live_only()
         .with_hint(6, "p", pause_hint),
     key_binding("R", "reset offsets", update::prompt_reset_offsets)
-        .with_requirement(RequiredCapability::Change)
+        .with_requirement(KeyBindingRequirement::Change)
         .live_only()
         .with_hint(4, "R", |model| hint_outside_pane(model, Members, "reset offsets")),
     key_binding("D", "delete the group", update::prompt_delete_group)
-        .with_requirement(RequiredCapability::Change)
+        .with_requirement(KeyBindingRequirement::Change)
         .live_only()
         .with_hint(5, "D", |model| hint_in_pane(model, List, "delete")),
     key_binding("s", "sort by lag", update::toggle_sort)
         .with_hint(8, "s", |model| hint_in_pane(model, List, if model.groups.by_lag { "by name" } else { "by lag" })),
     key_binding("/", "filter", update::open_filter).with_hint(7, "/", |model| hint_in_pane(model, List, "filter")),
     key_binding("x", "all actions", update::open_actions)
-        .with_requirement(RequiredCapability::Cluster)
+        .with_requirement(KeyBindingRequirement::Cluster)
         .live_only()
         .with_hint(9, "x", |model| hint_in_pane(model, Members, "actions")),
     CONSUME,

@@ -4,7 +4,7 @@
 
 use super::{GroupsPane, GroupsScreen};
 use crate::layout::{HeightBreakpoint, ScreenLayout, WidthBreakpoint};
-use crate::list::{VisibleRange, visible_range};
+use crate::list::{VisibleListRange, visible_range};
 use crate::pen::width;
 use kafkarium_engine::share::snapshot::{ShareRecordRange, ShareRecordState};
 use kafkarium_observer::view::{GroupDetail, GroupPartitionView, GroupsView, PartitionName, SharePartitionView};
@@ -278,7 +278,7 @@ pub(super) fn narrow_list_height(frame: ScreenLayout) -> u16 {
 }
 
 /// The visible groups, with the selected one among them.
-pub(super) fn visible_groups(groups: &GroupsView, available: usize) -> VisibleRange {
+pub(super) fn visible_groups(groups: &GroupsView, available: usize) -> VisibleListRange {
     visible_range(groups.first_row, groups.selected_index, available, groups.total)
 }
 

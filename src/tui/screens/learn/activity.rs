@@ -10,7 +10,7 @@ use crate::theme::ColorRole;
 use crate::widgets::mark;
 use kafkarium_command::timeouts::{format_with_kafka_default, kafka_default_config};
 use kafkarium_observer::view::{
-    BrokerCard, ClusterView, NetworkEndpoint, NetworkMessageRow, NetworkMessageState, short_client_id,
+    BrokerCard, CapturedMessageEndpoint, ClusterView, NetworkMessageRow, NetworkMessageState, short_client_id,
 };
 use ratatui::layout::Rect;
 use std::collections::BTreeMap;
@@ -144,7 +144,7 @@ fn client_statuses(view: &ClusterView) -> Vec<(Arc<str>, LessonClientStatus)> {
     let mut clients: BTreeMap<Arc<str>, LessonClientStatus> = BTreeMap::new();
     for message in view.wire.iter().flat_map(|wire| &wire.messages) {
         let (name, broker) = match (&message.from, &message.to) {
-            (NetworkEndpoint::Client(name), broker) | (broker, NetworkEndpoint::Client(name))
+            (CapturedMessageEndpoint::Client(name), broker) | (broker, CapturedMessageEndpoint::Client(name))
                 if is_lesson_client(name) =>
             {
                 (name, broker)
@@ -173,7 +173,7 @@ fn client_statuses(view: &ClusterView) -> Vec<(Arc<str>, LessonClientStatus)> {
 }
 
 /// The error of a message.
-fn message_error(message: &NetworkMessageRow, broker: &NetworkEndpoint) -> Option<String> {
+fn message_error(message: &NetworkMessageRow, broker: &CapturedMessageEndpoint) -> Option<String> {
     match (message.state, message.error) {
         (NetworkMessageState::Dropped(_, reason), _) => Some(format!("{broker}: {reason}")),
         (_, Some(error)) => Some(format!("{broker} answers {error}")),

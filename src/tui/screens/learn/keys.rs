@@ -2,7 +2,7 @@
 
 use super::update::{self, run_if_free_play, run_if_lesson_open};
 use crate::key_binding::{
-    KeyBinding, RequiredCapability, help_only_binding, hint_only_binding, key_binding, pause_key_hint,
+    KeyBinding, KeyBindingRequirement, help_only_binding, hint_only_binding, key_binding, pause_key_hint,
 };
 use crate::keymap::{CONSUME, CUT, DELETE_TOPIC, KILL, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND};
 use crate::model::Model;
@@ -40,7 +40,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
     POWER_LOSS.with_unlisted_action(|model| run_if_lesson_open(model, changes::cut_broker_power)),
     CUT.with_unlisted_action(|model| run_if_lesson_open(model, changes::open_cut_menu)),
     help_only_binding("x", "all actions")
-        .with_requirement(RequiredCapability::Cluster)
+        .with_requirement(KeyBindingRequirement::Cluster)
         .live_only()
         .with_unlisted_action(|model| run_if_lesson_open(model, changes::open_actions)),
     PRODUCE.with_unlisted_action(|model| run_if_free_play(model, open_produce_form)),

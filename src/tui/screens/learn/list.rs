@@ -3,12 +3,12 @@
 use super::LearnScreen;
 use crate::glyphs;
 use crate::layout::{ScreenLayout, WidthBreakpoint};
-use crate::list::{VisibleRange, index_at_row, visible_range};
+use crate::list::{VisibleListRange, index_at_row, visible_range};
 use crate::model::Model;
 use crate::numbers::pluralize;
 use crate::pen::{Pen, truncate_middle, wrap};
 use crate::screens::FilterPrompt;
-use crate::theme::{BackgroundRole, ColorRole};
+use crate::theme::{ColorRole, ThemeBackground};
 use kafkarium_lessons::lessons as all;
 use kafkarium_observer::lesson_model::Lesson;
 use ratatui::layout::Rect;
@@ -28,7 +28,7 @@ fn areas(frame: ScreenLayout) -> (Rect, Rect) {
 }
 
 /// The visible lessons, around the selected one.
-fn visible_lessons(screen: &LearnScreen, total: usize, height: u16) -> VisibleRange {
+fn visible_lessons(screen: &LearnScreen, total: usize, height: u16) -> VisibleListRange {
     let capacity = usize::from(height);
     let index = screen.list.index.min(total.saturating_sub(1));
     let first = index.saturating_sub(capacity / 2).min(total.saturating_sub(capacity));
@@ -66,7 +66,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, screen: &LearnScreen, frame: ScreenLayout)
     for ((index, lesson), y) in lessons.iter().enumerate().skip(shown.first).take(shown.count).zip(list.y..) {
         let is_selected = selected == Some(&lesson.name);
         if is_selected {
-            pen.draw_selection(list, list.x, y, BackgroundRole::Selection);
+            pen.draw_selection(list, list.x, y, ThemeBackground::Selection);
         }
         let read = screen.scores.get(lesson.name.as_str());
         let glyph = if read.is_some() { glyphs::DONE } else { " " };

@@ -10,7 +10,7 @@ use crate::glyphs;
 use crate::layout::ScreenLayout;
 use crate::model::Model;
 use crate::pen::{Pen, styled, styled_width, wrap};
-use crate::theme::{BackgroundRole, ColorRole, Theme};
+use crate::theme::{ColorRole, Theme, ThemeBackground};
 use crate::widgets::large_text::{LARGE_LETTER_CELLS, draw_large_text};
 use crate::widgets::styled_text::StyledLine;
 use kafkarium_observer::lesson_model::{QuizQuestion, ShownLessonPart};
@@ -115,7 +115,7 @@ impl PresenterFooter<'_> {
 /// Draws the lesson over everything.
 pub(crate) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, lesson: &LessonView, area: Rect) {
     let theme = pen.theme;
-    pen.clear(area, BackgroundRole::Canvas);
+    pen.clear(area, ThemeBackground::Canvas);
     let inside = Rect { x: area.x + 2, width: area.width.saturating_sub(4), height: area.height - 1, ..area };
     let footer = PresenterFooter::new(lesson, theme, inside.width);
     let title = lesson.lesson.scenes.get(lesson.scene).map_or("", |scene| scene.title.as_str());
@@ -225,7 +225,7 @@ fn draw_choices(
         };
         let row = Rect { y, height: block.height().min(area.bottom().saturating_sub(y)), ..area };
         if is_chosen && !page.is_revealed {
-            pen.set_background(row, BackgroundRole::Selection);
+            pen.set_background(row, ThemeBackground::Selection);
         }
         let key = choice_letter(index).to_ascii_uppercase().to_string();
         let key_role = if page.is_revealed { role } else { ColorRole::Focus };

@@ -10,7 +10,7 @@ use crate::widgets::styled_text::{self, StyledLine};
 use kafkarium_command::Command;
 use kafkarium_lessons::next_lesson;
 use kafkarium_observer::lesson_model::{
-    LessonCommand, LessonCommandAction, Paragraph, QuizQuestion, ShownLessonPart, TextSpan,
+    LessonScriptAction, LessonScriptLine, LessonTextSpan, Paragraph, QuizQuestion, ShownLessonPart,
 };
 use kafkarium_observer::view::{LessonPage, LessonState, LessonView};
 
@@ -79,12 +79,12 @@ impl RenderedLesson {
         let mut pieces = Vec::new();
         for span in &paragraph.spans {
             let (text, style) = match span {
-                TextSpan::Plain(text) => (text, theme.fg(ColorRole::Text)),
-                TextSpan::Strong(text) => (text, theme.bold(ColorRole::Text)),
-                TextSpan::Code(text) | TextSpan::Claim(_, text) => (text, theme.fg(ColorRole::Client)),
+                LessonTextSpan::Plain(text) => (text, theme.fg(ColorRole::Text)),
+                LessonTextSpan::Strong(text) => (text, theme.bold(ColorRole::Text)),
+                LessonTextSpan::Code(text) | LessonTextSpan::Claim(_, text) => (text, theme.fg(ColorRole::Client)),
             };
             pieces.push(styled(text.as_str(), style));
-            if matches!(span, TextSpan::Claim(..)) {
+            if matches!(span, LessonTextSpan::Claim(..)) {
                 // It was checked against the cluster.
                 pieces.push(styled(glyphs::DONE, theme.fg(ColorRole::Sync)));
             }
@@ -94,8 +94,8 @@ impl RenderedLesson {
     }
 
     /// `$ kill leader of orders-0`, and the output of the cluster.
-    fn push_command(&mut self, line: &LessonCommand, output: &str, theme: &Theme, cells: u16) {
-        if !matches!(line.action, LessonCommandAction::Command(_) | LessonCommandAction::Advance(_)) {
+    fn push_command(&mut self, line: &LessonScriptLine, output: &str, theme: &Theme, cells: u16) {
+        if !matches!(line.action, LessonScriptAction::Command(_) | LessonScriptAction::Advance(_)) {
             return;
         }
         let follows = self.rows.last().is_some_and(|row| row.first().is_some_and(|(text, _)| text.starts_with("$ ")));
@@ -109,7 +109,7 @@ impl RenderedLesson {
         );
         // The result of a `wait` is in its line.
         let is_wait =
-            matches!(&line.action, LessonCommandAction::Command(command) if matches!(**command, Command::Wait { .. }));
+            matches!(&line.action, LessonScriptAction::Command(command) if matches!(**command, Command::Wait { .. }));
         let is_silent = is_wait || output == format!("`{}` is done.", line.text);
         let lines: Vec<&str> = output.lines().filter(|_| !is_silent).collect();
         let is_table = lines.iter().any(|line| line.trim().contains("  "));

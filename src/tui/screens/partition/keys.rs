@@ -1,7 +1,7 @@
 //! The keys of the Partition screen.
 
 use super::update;
-use crate::key_binding::{KeyBinding, RequiredCapability, help_only_binding, key_binding, pause_hint_binding};
+use crate::key_binding::{KeyBinding, KeyBindingRequirement, help_only_binding, key_binding, pause_hint_binding};
 use crate::keymap::{CONSUME, CUT, DELETE_TOPIC, KILL, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND};
 use crate::layout::WidthBreakpoint;
 use crate::model::Model;
@@ -24,7 +24,9 @@ pub(super) const KEYS: &[KeyBinding] = &[
     SUSPEND,
     POWER_LOSS,
     CUT,
-    key_binding("↵ x", "all actions", changes::open_actions).with_requirement(RequiredCapability::Cluster).live_only(),
+    key_binding("↵ x", "all actions", changes::open_actions)
+        .with_requirement(KeyBindingRequirement::Cluster)
+        .live_only(),
     PRODUCE,
     CONSUME,
     NEW_TOPIC,

@@ -24,7 +24,7 @@ pub(super) struct ReplicaRowLayout {
 
 /// The areas of the screen.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct PartitionLayout {
+pub(super) struct PartitionScreenLayout {
     /// Row of the summary.
     pub title: u16,
     /// Row of the ruler's numbers.
@@ -71,7 +71,12 @@ pub(super) fn name_width(frame: ScreenLayout) -> u16 {
 }
 
 /// The layout for this many replicas. `selected` stays visible.
-pub(super) fn layout(frame: ScreenLayout, replicas: usize, selected: usize, has_truncation: bool) -> PartitionLayout {
+pub(super) fn layout(
+    frame: ScreenLayout,
+    replicas: usize,
+    selected: usize,
+    has_truncation: bool,
+) -> PartitionScreenLayout {
     let body = frame.body;
     let is_short = frame.height == HeightBreakpoint::Short;
     let at_right = match frame.width {
@@ -115,7 +120,7 @@ pub(super) fn layout(frame: ScreenLayout, replicas: usize, selected: usize, has_
     let tables_height = if frame.is_lesson_view && left_over < MIN_TABLE_ROWS { 0 } else { left_over };
     let x = body.x + name_width(frame);
     let right = body.right().saturating_sub(at_right);
-    PartitionLayout {
+    PartitionScreenLayout {
         title,
         ruler,
         marks,
@@ -131,7 +136,11 @@ pub(super) fn layout(frame: ScreenLayout, replicas: usize, selected: usize, has_
 }
 
 /// The present layout.
-pub(super) fn current_layout(model: &Model, detail: &PartitionDetailView, frame: ScreenLayout) -> PartitionLayout {
+pub(super) fn current_layout(
+    model: &Model,
+    detail: &PartitionDetailView,
+    frame: ScreenLayout,
+) -> PartitionScreenLayout {
     let selected = selected_replica_index(model, detail).unwrap_or(0);
     layout(frame, detail.replicas.len(), selected, detail.truncation.is_some())
 }

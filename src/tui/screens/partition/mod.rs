@@ -17,8 +17,6 @@ pub(crate) use update::{on_view, open, open_at_offset, update_axis};
 use super::ScreenSpec;
 use crate::key_binding::{ScreenKeymap, key_binding};
 use crate::layout::TimelineHeight;
-use crate::model::Model;
-use kafkarium_observer::view::PartitionDetailRequest;
 
 /// The name, keys and handlers of the Partition screen.
 pub const SPEC: ScreenSpec = ScreenSpec {
@@ -27,7 +25,7 @@ pub const SPEC: ScreenSpec = ScreenSpec {
     keys: ScreenKeymap(keys::KEYS),
     help: help::PARAGRAPHS,
     timeline_height: TimelineHeight::Less,
-    request: |model, want| want.partition_detail = detail_request(model),
+    request: |model, want| want.partition_detail = update::detail_request(model),
     on_view,
     on_cluster_change: |model| model.partition = PartitionScreen::default(),
     on_move: update::on_move,
@@ -37,11 +35,3 @@ pub const SPEC: ScreenSpec = ScreenSpec {
     draw_hints: view::draw_hints,
     ..super::DEFAULTS
 };
-
-/// The visible range of offsets.
-fn detail_request(model: &Model) -> Option<PartitionDetailRequest> {
-    let partition = model.cluster.list.selected.clone().filter(|name| !name.is_all_of_topic())?;
-    let PartitionScreen { from, per_cell, cells, .. } = model.partition;
-    let length = i64::try_from(per_cell.saturating_mul(u64::from(cells))).unwrap_or(i64::MAX);
-    Some(PartitionDetailRequest { partition, from, to: from.saturating_add(length) })
-}

@@ -4,7 +4,7 @@
 //! Invariants: a column is the same offset in every row. The colour is the epoch of the first offset in a cell, and
 //! unknown epochs have none.
 
-use super::layout::{PartitionLayout, ReplicaRowLayout, name_width, selected_replica_index};
+use super::layout::{PartitionScreenLayout, ReplicaRowLayout, name_width, selected_replica_index};
 use crate::glyphs;
 use crate::layout::{ScreenLayout, WidthBreakpoint};
 use crate::model::Model;
@@ -92,7 +92,7 @@ pub(super) fn draw(
     view: &ClusterView,
     detail: &PartitionDetailView,
     axis: &OffsetAxis,
-    layout: &PartitionLayout,
+    layout: &PartitionScreenLayout,
     frame: ScreenLayout,
 ) {
     draw_offset_ruler(pen, axis, layout, frame);
@@ -126,7 +126,7 @@ pub(super) fn draw(
     }
 }
 
-fn draw_offset_ruler(pen: &mut Pen<'_>, axis: &OffsetAxis, layout: &PartitionLayout, frame: ScreenLayout) {
+fn draw_offset_ruler(pen: &mut Pen<'_>, axis: &OffsetAxis, layout: &PartitionScreenLayout, frame: ScreenLayout) {
     let theme = pen.theme;
     pen.draw_text(frame.body.x + 1, layout.ruler, 8, "OFFSET", theme.fg(ColorRole::Faint));
     let every = axis.tick_interval();
@@ -388,7 +388,7 @@ fn draw_divergent_tail(
     }
     let top = if has_regrown { track.y + track.height - 1 } else { track.y };
     for y in top..track.y + track.height {
-        pen.clear(Rect { x: columns.start, y, width: cells, height: 1 }, crate::theme::BackgroundRole::Canvas);
+        pen.clear(Rect { x: columns.start, y, width: cells, height: 1 }, crate::theme::ThemeBackground::Canvas);
         pen.repeat_glyph(columns.start, y, cells, glyphs::CUT, theme.fg(ColorRole::Dead));
         if word != ONLY_HERE_LABEL {
             pen.draw_text(columns.start, y, 1, CUT_POINT, theme.bold(ColorRole::Dead));
@@ -408,7 +408,7 @@ fn draw_divergent_tail(
 }
 
 /// The high watermark and, with an open transaction, the last stable offset, through all rows, with their names below.
-fn draw_watermarks(pen: &mut Pen<'_>, detail: &PartitionDetailView, axis: &OffsetAxis, layout: &PartitionLayout) {
+fn draw_watermarks(pen: &mut Pen<'_>, detail: &PartitionDetailView, axis: &OffsetAxis, layout: &PartitionScreenLayout) {
     let theme = pen.theme;
     let top = layout.marks.unwrap_or(layout.ruler + 1);
     let high_watermark = detail.high_watermark;
@@ -477,7 +477,7 @@ fn draw_log_end(
     detail: &PartitionDetailView,
     replica: &ReplicaLogView,
     track: &ReplicaRowLayout,
-    layout: &PartitionLayout,
+    layout: &PartitionScreenLayout,
 ) {
     let theme = pen.theme;
     let x = layout.right + 1;

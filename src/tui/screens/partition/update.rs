@@ -4,6 +4,7 @@
 //! are computed from the newest view, once for each.
 
 use super::layout::{current_layout, selected_replica_index};
+use super::state::PartitionScreen;
 use super::view::{self, PartitionClickTarget};
 use crate::layout::ScreenLayout;
 use crate::list::SelectionMove;
@@ -14,6 +15,7 @@ use crate::screens::{MouseClick, MouseWheel};
 use crate::update::actions::{dismiss_notices, open_palette};
 use crate::update::changes;
 use crate::widgets::offset_axis;
+use kafkarium_observer::view::PartitionDetailRequest;
 use kafkarium_observer::view::PartitionName;
 use std::sync::Arc;
 
@@ -246,4 +248,12 @@ pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick
         PartitionClickTarget::Nothing => return None,
     }
     Some(Vec::new())
+}
+
+/// The visible range of offsets.
+pub(super) fn detail_request(model: &Model) -> Option<PartitionDetailRequest> {
+    let partition = model.cluster.list.selected.clone().filter(|name| !name.is_all_of_topic())?;
+    let PartitionScreen { from, per_cell, cells, .. } = model.partition;
+    let length = i64::try_from(per_cell.saturating_mul(u64::from(cells))).unwrap_or(i64::MAX);
+    Some(PartitionDetailRequest { partition, from, to: from.saturating_add(length) })
 }

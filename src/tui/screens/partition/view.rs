@@ -10,7 +10,7 @@
 //! ```
 //! Invariants: drawing and the mouse share [`current_layout`]. Only one range of offsets of one partition is drawn.
 
-use super::layout::{PartitionLayout, current_layout};
+use super::layout::{PartitionScreenLayout, current_layout};
 use super::tables::format_broker_ids;
 use super::{PartitionScreen, keys, tables, tracks, truncation};
 use crate::glyphs;
@@ -23,7 +23,7 @@ use crate::screens::confirm_hint::draw_confirm_hint;
 use crate::theme::ColorRole;
 use crate::widgets::hints::KeyHintRow;
 use crate::widgets::offset_axis::OffsetAxis;
-use kafkarium_observer::view::{BrokerId, ClockMode, ClusterView, PartitionDetailView};
+use kafkarium_observer::view::{BrokerId, ClusterView, PartitionDetailView, ViewTimeMode};
 use ratatui::layout::Rect;
 
 /// The target of a click.
@@ -95,7 +95,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
 /// Whether the content of the logs is unknown because it was not recorded at the time that is shown.
 fn is_log_unrecorded(view: &ClusterView, detail: &PartitionDetailView) -> bool {
     let has_batches = detail.replicas.iter().any(|replica| replica.batches.is_some());
-    !has_batches && view.host.can.recall && matches!(view.clock, ClockMode::Rewound { .. })
+    !has_batches && view.host.can.recall && matches!(view.clock, ViewTimeMode::Rewound { .. })
 }
 
 fn draw_empty_state(pen: &mut Pen<'_>, model: &Model, body: Rect) {
@@ -117,7 +117,7 @@ fn draw_summary(
     pen: &mut Pen<'_>,
     detail: &PartitionDetailView,
     axis: &OffsetAxis,
-    layout: &PartitionLayout,
+    layout: &PartitionScreenLayout,
     frame: ScreenLayout,
     is_unknown: bool,
 ) {

@@ -6,7 +6,7 @@
 //! Not here: the content of boxes (`view`).
 
 use super::PipelineNode;
-use super::layout::{GraphEdgeSegment, GraphSlot, PipelineGraphLayout};
+use super::layout::{GraphEdgeSegment, PipelineGraphLayout, PipelineGraphPosition};
 use crate::numbers::{format_count, format_lag};
 use crate::pen::{Pen, width};
 use crate::theme::ColorRole;
@@ -70,7 +70,7 @@ impl GraphNodeGrid {
     }
 
     /// The cells of a place, if it is visible.
-    pub(super) fn box_area(&self, slot: &GraphSlot) -> Option<Rect> {
+    pub(super) fn box_area(&self, slot: &PipelineGraphPosition) -> Option<Rect> {
         let column = slot.column.checked_sub(self.first_column).filter(|column| *column < self.columns)?;
         let row = slot.row.checked_sub(self.first_row).filter(|row| *row < self.rows)?;
         let (column, row) = (u16::try_from(column).ok()?, u16::try_from(row).ok()?);
@@ -80,7 +80,8 @@ impl GraphNodeGrid {
 
     /// The item at a cell.
     pub(super) fn node_at(&self, plan: &PipelineGraphLayout, (x, y): (u16, u16)) -> Option<PipelineNode> {
-        let is_there = |slot: &&GraphSlot| self.box_area(slot).is_some_and(|cells| cells.contains(Position { x, y }));
+        let is_there =
+            |slot: &&PipelineGraphPosition| self.box_area(slot).is_some_and(|cells| cells.contains(Position { x, y }));
         plan.slots.iter().filter(|slot| slot.node.is_some()).find(is_there)?.node.clone()
     }
 }

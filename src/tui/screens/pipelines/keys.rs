@@ -1,7 +1,7 @@
 //! The keys of the Pipelines screen.
 
 use super::update;
-use crate::key_binding::{KeyBinding, RequiredCapability, help_only_binding, key_binding, pause_hint_binding};
+use crate::key_binding::{KeyBinding, KeyBindingRequirement, help_only_binding, key_binding, pause_hint_binding};
 use crate::screens::dismiss_or_show_cluster;
 
 /// The key bindings of this screen.
@@ -9,11 +9,11 @@ pub(super) const KEYS: &[KeyBinding] = &[
     help_only_binding("h j k l", "select").with_hint(1, "hjkl", |_| "step"),
     key_binding("↵", "open the group or topic", update::open_selected).with_hint(2, "↵", update::enter_key_hint),
     key_binding("b", "browse the topic's records", update::browse_topic)
-        .with_requirement(RequiredCapability::Cluster)
+        .with_requirement(KeyBindingRequirement::Cluster)
         .live_only()
         .with_hint(3, "b", update::browse_key_hint),
     key_binding("t", "input and output records", update::toggle_sampling)
-        .with_requirement(RequiredCapability::Cluster)
+        .with_requirement(KeyBindingRequirement::Cluster)
         .live_only()
         .with_hint(4, "t", update::sampling_hint),
     key_binding("/", "search", update::open_search).overriding_global().with_hint(5, "/", |_| "find"),

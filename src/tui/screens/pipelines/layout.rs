@@ -20,7 +20,7 @@ pub(super) const NODES_MAX: usize = 120;
 
 /// The column and row of a node, or of an edge that passes through the column.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct GraphSlot {
+pub(super) struct PipelineGraphPosition {
     /// The item; `None`: only a line.
     pub node: Option<PipelineNode>,
     /// From the left.
@@ -54,7 +54,7 @@ pub(super) struct PipelineEdgeId {
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct PipelineGraphLayout {
     /// Of items, and of passing lines.
-    pub slots: Vec<GraphSlot>,
+    pub slots: Vec<PipelineGraphPosition>,
     /// All pieces of lines.
     pub segments: Vec<GraphEdgeSegment>,
     pub lines: Vec<PipelineEdgeId>,
@@ -67,13 +67,13 @@ pub(super) struct PipelineGraphLayout {
 }
 
 /// The graph by numbers.
-struct IndexedGraph {
+struct IndexedPipelineGraph {
     nodes: Vec<PipelineNode>,
     /// From, to, and the line.
     edges: Vec<(usize, usize, PipelineEdgeId)>,
 }
 
-fn build_graph(pipelines: &PipelineGraph) -> (IndexedGraph, usize) {
+fn build_graph(pipelines: &PipelineGraph) -> (IndexedPipelineGraph, usize) {
     let all = pipelines.applications.iter().enumerate();
     let mut applications: Vec<usize> = all.map(|(number, _)| number).collect();
     let mut left_out = 0;
@@ -90,7 +90,7 @@ fn build_graph(pipelines: &PipelineGraph) -> (IndexedGraph, usize) {
         applications.sort();
     }
     let mut numbers: BTreeMap<PipelineNode, usize> = BTreeMap::new();
-    let mut graph = IndexedGraph { nodes: Vec::new(), edges: Vec::new() };
+    let mut graph = IndexedPipelineGraph { nodes: Vec::new(), edges: Vec::new() };
     let mut number_of = |node: PipelineNode, nodes: &mut Vec<PipelineNode>| {
         *numbers.entry(node.clone()).or_insert_with(|| {
             nodes.push(node);
@@ -112,7 +112,7 @@ fn build_graph(pipelines: &PipelineGraph) -> (IndexedGraph, usize) {
 }
 
 /// Removes the edges that lead back: those to an item on the present path.
-fn remove_back_edges(graph: &mut IndexedGraph) -> Vec<PipelineEdgeId> {
+fn remove_back_edges(graph: &mut IndexedPipelineGraph) -> Vec<PipelineEdgeId> {
     #[derive(Clone, Copy, PartialEq)]
     enum VisitState {
         New,
@@ -166,7 +166,7 @@ fn remove_back_edges(graph: &mut IndexedGraph) -> Vec<PipelineEdgeId> {
 }
 
 /// The longest path to each node, in steps.
-fn assign_layers(graph: &IndexedGraph) -> Vec<usize> {
+fn assign_layers(graph: &IndexedPipelineGraph) -> Vec<usize> {
     let mut layers = vec![0; graph.nodes.len()];
     // Without cycles this ends after as many rounds as the longest path has steps.
     for _ in 0..graph.nodes.len() {
@@ -198,8 +198,11 @@ impl PipelineGraphLayout {
         let (mut graph, omitted) = build_graph(pipelines);
         let back_edges = remove_back_edges(&mut graph);
         let layers = assign_layers(&graph);
-        let slot =
-            |(node, column): (&PipelineNode, &usize)| GraphSlot { node: Some(node.clone()), column: *column, row: 0 };
+        let slot = |(node, column): (&PipelineNode, &usize)| PipelineGraphPosition {
+            node: Some(node.clone()),
+            column: *column,
+            row: 0,
+        };
         let mut plan = PipelineGraphLayout {
             slots: graph.nodes.iter().zip(&layers).map(slot).collect(),
             back_edges,
@@ -212,7 +215,7 @@ impl PipelineGraphLayout {
             let line = plan.lines.len() - 1;
             let mut before = from;
             for column in layers[from] + 1..layers[to] {
-                plan.slots.push(GraphSlot { node: None, column, row: 0 });
+                plan.slots.push(PipelineGraphPosition { node: None, column, row: 0 });
                 let between = plan.slots.len() - 1;
                 plan.segments.push(GraphEdgeSegment { from: before, to: between, line });
                 before = between;
@@ -277,7 +280,7 @@ impl PipelineGraphLayout {
     }
 
     /// The place of an item.
-    pub(super) fn slot_of(&self, node: &PipelineNode) -> Option<&GraphSlot> {
+    pub(super) fn slot_of(&self, node: &PipelineNode) -> Option<&PipelineGraphPosition> {
         self.slots.iter().find(|slot| slot.node.as_ref() == Some(node))
     }
 }

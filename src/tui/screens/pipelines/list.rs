@@ -8,15 +8,15 @@
 //! ```
 //! Invariants: each item has one row, under the first one that it gets records from. Items without a row are counted.
 
-use super::layout::{GraphSlot, PipelineGraphLayout};
+use super::layout::{PipelineGraphLayout, PipelineGraphPosition};
 use super::records::active_sampling;
 use super::{PipelineNode, details, records};
 use crate::layout::ScreenLayout;
-use crate::list::{VisibleRange, visible_range};
+use crate::list::{VisibleListRange, visible_range};
 use crate::model::Model;
 use crate::numbers::{LOADING, format_count, format_lag};
 use crate::pen::{Pen, truncate_middle};
-use crate::theme::{BackgroundRole, ColorRole};
+use crate::theme::{ColorRole, ThemeBackground};
 use kafkarium_observer::view::{ClusterView, PipelineEdge, PipelineGraph};
 use ratatui::layout::Rect;
 use std::collections::BTreeSet;
@@ -38,7 +38,7 @@ pub(super) struct PipelineTreeRow {
 
 /// The items after or before an item on its lines, by row.
 pub(super) fn neighbours(plan: &PipelineGraphLayout, node: &PipelineNode, forward: bool) -> Vec<PipelineNode> {
-    let is_it = |slot: &GraphSlot| slot.node.as_ref() == Some(node);
+    let is_it = |slot: &PipelineGraphPosition| slot.node.as_ref() == Some(node);
     let mut open: Vec<usize> = plan.slots.iter().position(is_it).into_iter().collect();
     let mut found: BTreeSet<usize> = BTreeSet::new();
     while let Some(at) = open.pop() {
@@ -52,14 +52,14 @@ pub(super) fn neighbours(plan: &PipelineGraphLayout, node: &PipelineNode, forwar
             }
         }
     }
-    let mut slots: Vec<&GraphSlot> = found.iter().map(|slot| &plan.slots[*slot]).collect();
+    let mut slots: Vec<&PipelineGraphPosition> = found.iter().map(|slot| &plan.slots[*slot]).collect();
     slots.sort_by_key(|slot| slot.row);
     slots.into_iter().filter_map(|slot| slot.node.clone()).collect()
 }
 
 /// All items with a place, in the direction of the data.
 pub(super) fn build_rows(plan: &PipelineGraphLayout) -> Vec<PipelineTreeRow> {
-    let mut begins: Vec<&GraphSlot> = plan.slots.iter().filter(|slot| slot.node.is_some()).collect();
+    let mut begins: Vec<&PipelineGraphPosition> = plan.slots.iter().filter(|slot| slot.node.is_some()).collect();
     begins.sort_by_key(|slot| (slot.column, slot.row));
     let mut rows: Vec<PipelineTreeRow> = Vec::new();
     for node in begins.into_iter().filter_map(|slot| slot.node.clone()) {
@@ -77,7 +77,7 @@ pub(super) fn build_rows(plan: &PipelineGraphLayout) -> Vec<PipelineTreeRow> {
 }
 
 /// The visible part of the list: the details of the selected item need some rows.
-fn visible_rows(rows: &[PipelineTreeRow], selected: &PipelineNode, frame: ScreenLayout) -> VisibleRange {
+fn visible_rows(rows: &[PipelineTreeRow], selected: &PipelineNode, frame: ScreenLayout) -> VisibleListRange {
     let capacity = usize::from((frame.body.height * 3 / 5).max(frame.body.height.saturating_sub(9)));
     let at = rows.iter().position(|row| row.node == *selected).unwrap_or(0);
     visible_range(0, at, capacity.max(1), rows.len())
@@ -132,7 +132,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, selecte
     for row in rows.iter().skip(shown.first).take(shown.count) {
         let is_selected = row.node == *selected;
         if is_selected {
-            pen.draw_selection(area, area.x, y, BackgroundRole::Selection);
+            pen.draw_selection(area, area.x, y, ThemeBackground::Selection);
         }
         let (glyph, role) = details::node_glyph(pipelines, &row.node);
         let x = area.x + 1 + 2 * row.depth.min(6);

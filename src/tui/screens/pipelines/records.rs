@@ -5,13 +5,13 @@
 //! Not here: which records are shown (the command `pipelines APPLICATION --records`).
 
 use super::PipelineNode;
-use super::state::PipelineSampleState;
+use super::state::PipelineSamplePaneState;
 use crate::model::Model;
 use crate::pen::{Pen, to_single_line, truncate_middle, truncate_words, width};
 use crate::screens::records::format_timestamp;
 use crate::theme::ColorRole;
 use crate::widgets::json;
-use kafkarium_observer::pipelines::record_pairs::{InputOutputPair, InputOutputSample, SampledRecord};
+use kafkarium_observer::pipelines::record_pairs::{PipelineRecordPair, PipelineRecordSample, SampledPipelineRecord};
 use kafkarium_observer::view::ClusterView;
 use ratatui::layout::Rect;
 use serde_json::Value;
@@ -22,7 +22,7 @@ const KEY_CELLS: u16 = 14;
 const NO_RECORD: &str = "–";
 
 /// The topics that are read and written, for the title.
-pub(super) fn format_topics(sampling: &PipelineSampleState, name: &str) -> String {
+pub(super) fn format_topics(sampling: &PipelineSamplePaneState, name: &str) -> String {
     match sampling.result_for(name) {
         Some(Ok(tap)) if !tap.reads.is_empty() && !tap.writes.is_empty() => {
             format!("{} ► {}", tap.reads.join(", "), tap.writes.join(", "))
@@ -33,7 +33,7 @@ pub(super) fn format_topics(sampling: &PipelineSampleState, name: &str) -> Strin
 }
 
 /// Draws them, the newest first.
-pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, sampling: &PipelineSampleState, name: &str, area: Rect) {
+pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, sampling: &PipelineSamplePaneState, name: &str, area: Rect) {
     let theme = pen.theme;
     let tap = match sampling.result_for(name) {
         Some(Ok(tap)) => tap,
@@ -55,11 +55,11 @@ fn draw_notice(pen: &mut Pen<'_>, text: &str, role: ColorRole, area: Rect) {
     pen.draw_paragraph(area, area.y, text, pen.theme.fg(role));
 }
 
-fn draw_table(pen: &mut Pen<'_>, view: &ClusterView, tap: &InputOutputSample, area: Rect) {
+fn draw_table(pen: &mut Pen<'_>, view: &ClusterView, tap: &PipelineRecordSample, area: Rect) {
     let theme = pen.theme;
     let one_of =
-        |passage: &InputOutputPair| passage.before.clone().or_else(|| passage.after.clone()).unwrap_or_default();
-    let time_and_key = |passage: &InputOutputPair| {
+        |passage: &PipelineRecordPair| passage.before.clone().or_else(|| passage.after.clone()).unwrap_or_default();
+    let time_and_key = |passage: &PipelineRecordPair| {
         let record = one_of(passage);
         // The records are recent, so hours and minutes are known.
         let time = format_timestamp(view, record.timestamp).rsplit(':').next().unwrap_or_default().to_owned();
@@ -119,8 +119,8 @@ fn truncate_text(text: &str, cells: u16) -> String {
 }
 
 /// The new record: all of it, or only its new fields if both are JSON objects.
-fn format_output_record(before: Option<&SampledRecord>, after: &SampledRecord) -> String {
-    let object = |record: &SampledRecord| match serde_json::from_str(record.value.as_deref()?) {
+fn format_output_record(before: Option<&SampledPipelineRecord>, after: &SampledPipelineRecord) -> String {
+    let object = |record: &SampledPipelineRecord| match serde_json::from_str(record.value.as_deref()?) {
         Ok(Value::Object(fields)) => Some(fields),
         _ => None,
     };
@@ -153,7 +153,7 @@ fn format_value(value: Option<&str>) -> String {
 pub(super) fn active_sampling<'a>(
     model: &'a Model,
     selected: &'a PipelineNode,
-) -> Option<(&'a PipelineSampleState, &'a str)> {
+) -> Option<(&'a PipelineSamplePaneState, &'a str)> {
     let PipelineNode::Application(name) = selected else { return None };
     model.pipelines.sampling.as_ref().filter(|_| model.past.is_none()).map(|sampling| (sampling, &**name))
 }
@@ -162,8 +162,8 @@ pub(super) fn active_sampling<'a>(
 mod tests {
     use super::*;
 
-    fn record(value: &str) -> SampledRecord {
-        SampledRecord { value: Some(value.to_owned()), ..SampledRecord::default() }
+    fn record(value: &str) -> SampledPipelineRecord {
+        SampledPipelineRecord { value: Some(value.to_owned()), ..SampledPipelineRecord::default() }
     }
 
     #[test]
@@ -180,7 +180,7 @@ mod tests {
             assert_eq!(format_output_record(Some(&record(before)), &record(after)), expected, "{before} {after}");
         }
         assert_eq!(format_output_record(None, &record(r#"{"a":1}"#)), "{a: 1}");
-        assert_eq!(format_output_record(None, &SampledRecord::default()), "– tombstone");
+        assert_eq!(format_output_record(None, &SampledPipelineRecord::default()), "– tombstone");
         assert_eq!((truncate_text("abcdef", 4), truncate_text("abcd", 4)), ("abc…".to_owned(), "abcd".to_owned()));
     }
 }

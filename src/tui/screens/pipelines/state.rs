@@ -2,7 +2,7 @@
 
 use crate::list::ListState;
 use kafkarium_command::Reply;
-use kafkarium_observer::pipelines::record_pairs::InputOutputSample;
+use kafkarium_observer::pipelines::record_pairs::PipelineRecordSample;
 use kafkarium_observer::view::{PipelineApplication, PipelineGraph};
 use std::sync::Arc;
 
@@ -30,16 +30,16 @@ pub struct PipelinesScreen {
     /// The search, while the user types it.
     pub search: ListState<()>,
     /// Records of the selected application, if they are shown.
-    pub sampling: Option<PipelineSampleState>,
+    pub sampling: Option<PipelineSamplePaneState>,
 }
 
 /// Records before and after an application, requested repeatedly.
 #[derive(Debug, Clone, Default)]
-pub struct PipelineSampleState {
+pub struct PipelineSamplePaneState {
     /// The last request.
     pub request: Option<PipelineSampleRequest>,
     /// The application of the last response, and the records or the error.
-    response: Option<(Arc<str>, Result<InputOutputSample, String>)>,
+    response: Option<(Arc<str>, Result<PipelineRecordSample, String>)>,
 }
 
 /// A request for records.
@@ -55,9 +55,9 @@ pub struct PipelineSampleRequest {
     pub has_response: bool,
 }
 
-impl PipelineSampleState {
+impl PipelineSamplePaneState {
     /// The last response for an application.
-    pub fn result_for(&self, name: &str) -> Option<&Result<InputOutputSample, String>> {
+    pub fn result_for(&self, name: &str) -> Option<&Result<PipelineRecordSample, String>> {
         self.response.as_ref().filter(|(of, _)| **of == *name).map(|(_, result)| result)
     }
 

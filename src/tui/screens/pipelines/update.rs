@@ -3,8 +3,8 @@
 //! Invariant: the selection is a name, because the layout can change with every view.
 
 use super::canvas::GraphNodeGrid;
-use super::layout::{GraphSlot, PipelineGraphLayout};
-use super::{PipelineNode, PipelineSampleRequest, PipelineSampleState, list, view};
+use super::layout::{PipelineGraphLayout, PipelineGraphPosition};
+use super::{PipelineNode, PipelineSamplePaneState, PipelineSampleRequest, list, view};
 use crate::input::KeyEvent;
 use crate::layout::ScreenLayout;
 use crate::list::SelectionMove;
@@ -57,7 +57,7 @@ fn node_after_move(plan: &PipelineGraphLayout, selected: &PipelineNode, to: Sele
             slots.min_by_key(|slot| slot.row.abs_diff(here.row))
         }
         _ => {
-            let mut column: Vec<&GraphSlot> = nodes().filter(|slot| slot.column == here.column).collect();
+            let mut column: Vec<&PipelineGraphPosition> = nodes().filter(|slot| slot.column == here.column).collect();
             column.sort_by_key(|slot| slot.row);
             let at = column.iter().position(|slot| slot.row == here.row)?;
             column.get(to.apply(at, column.len(), 5)).copied()
@@ -128,7 +128,7 @@ pub(super) fn toggle_sampling(model: &mut Model) -> Vec<Cmd> {
     // The bottleneck may be another application when the records arrive.
     model.pipelines.chosen = selected_node(model);
     model.pipelines.sampling = match model.pipelines.sampling {
-        None => Some(PipelineSampleState::default()),
+        None => Some(PipelineSamplePaneState::default()),
         Some(_) => None,
     };
     request_sample(model)

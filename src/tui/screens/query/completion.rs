@@ -59,12 +59,12 @@ const DEPTH_MAX: usize = 8;
 
 /// The known names of fields, by the path of their object.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct JsonFieldIndex {
+pub struct JsonFieldCompletions {
     by_path: BTreeMap<Vec<String>, BTreeSet<String>>,
     count: usize,
 }
 
-impl JsonFieldIndex {
+impl JsonFieldCompletions {
     /// Finds the fields of a record.
     pub fn add_record(&mut self, record: &DisplayRecord) {
         for (column, text) in [("key", &record.key), ("value", &record.value)] {
@@ -115,7 +115,7 @@ pub struct SqlSuggestions {
 }
 
 /// The suggestions for the end of a text, which is the part before the cursor.
-pub fn suggest(before: &str, topics: &[Arc<str>], fields: &JsonFieldIndex) -> SqlSuggestions {
+pub fn suggest(before: &str, topics: &[Arc<str>], fields: &JsonFieldCompletions) -> SqlSuggestions {
     let from = |rest: &str| before.chars().count() - rest.chars().count();
     let matching = |typed: &str, items: &mut dyn Iterator<Item = String>| -> Vec<String> {
         let typed = typed.to_lowercase();
@@ -215,7 +215,7 @@ mod tests {
     use super::*;
 
     fn suggested(before: &str) -> (usize, Vec<String>) {
-        let mut fields = JsonFieldIndex::default();
+        let mut fields = JsonFieldCompletions::default();
         fields.add_record(&DisplayRecord {
             value: Some(r#"{"city":"Bern","items":[{"sku":1,"it's":2}],"customer":{"name":"x"}}"#.to_owned()),
             headers: vec![("trace".to_owned(), "1".to_owned())],

@@ -1,6 +1,6 @@
 //! The state of the SQL editor: the text, the last query, and its result.
 
-use super::completion::{JsonFieldIndex, SqlSuggestions, suggest};
+use super::completion::{JsonFieldCompletions, SqlSuggestions, suggest};
 use crate::list::ListState;
 use kafkarium_observer::view::{SqlQueryState, SqlResult, TailUpdate};
 use std::sync::Arc;
@@ -32,7 +32,7 @@ pub struct SqlScreen {
     /// Topics whose names match the typed text.
     pub topics: Vec<Arc<str>>,
     /// The known fields.
-    pub fields: JsonFieldIndex,
+    pub fields: JsonFieldCompletions,
     sampled: usize,
 }
 

@@ -16,7 +16,7 @@ use crate::screens::MouseClick;
 use crate::text_input::{edit_input, insert_text};
 use crate::update::actions::{dismiss_notices, show_refusal};
 use crate::update::{changes, time};
-use kafkarium_observer::view::{TailRequest, TailStart};
+use kafkarium_observer::view::{TailStart, TopicTailRequest};
 use tui_input::Input;
 
 /// The records of each partition that show the fields.
@@ -54,8 +54,11 @@ fn open_editor(model: &mut Model, topic: &str, sql: String) -> Vec<Cmd> {
     }
     model.screen = Screen::Topics;
     model.query = Some(SqlScreen::new(topic, sql));
-    let fields =
-        TailRequest { topic: topic.to_owned(), from: TailStart::Last(SAMPLE_PER_PARTITION), ..TailRequest::default() };
+    let fields = TopicTailRequest {
+        topic: topic.to_owned(),
+        from: TailStart::Last(SAMPLE_PER_PARTITION),
+        ..TopicTailRequest::default()
+    };
     let mut cmds = vec![Cmd::RequestTopics(String::new())];
     cmds.extend((!topic.is_empty()).then_some(Cmd::Read(fields)));
     cmds

@@ -2,7 +2,7 @@
 
 use super::update;
 use crate::key_binding::{
-    KeyBinding, RequiredCapability, help_only_binding, hint_only_binding, key_binding, pause_hint_binding,
+    KeyBinding, KeyBindingRequirement, help_only_binding, hint_only_binding, key_binding, pause_hint_binding,
 };
 use crate::keymap::{CONSUME, CUT, KILL, NEW_TOPIC, POWER_LOSS, PRODUCE, RESTART, SUSPEND};
 use crate::model::Model;
@@ -13,7 +13,7 @@ use crate::update::actions::open_help;
 pub(super) const KEYS: &[KeyBinding] = &[
     help_only_binding("h l ← →", "voter").with_hint(1, "h l", |_| "voter"),
     key_binding("↵ x", "all actions", update::open_actions)
-        .with_requirement(RequiredCapability::Cluster)
+        .with_requirement(KeyBindingRequirement::Cluster)
         .live_only()
         .with_hint(6, "↵", |model| if model.view.host.can.faults { "actions" } else { "" }),
     key_binding("v", "votes, newest records", update::toggle_votes).with_hint(3, "v", toggle_votes_hint),
@@ -22,13 +22,17 @@ pub(super) const KEYS: &[KeyBinding] = &[
     RESTART,
     SUSPEND,
     POWER_LOSS,
-    help_only_binding(".", "next step").with_requirement(RequiredCapability::Step).with_hint(2, ".", |_| "next step"),
+    help_only_binding(".", "next step").with_requirement(KeyBindingRequirement::Step).with_hint(
+        2,
+        ".",
+        |_| "next step",
+    ),
     PRODUCE,
     CONSUME,
     NEW_TOPIC,
     key_binding("/", "search the help", open_help).overriding_global(),
     pause_hint_binding(7),
-    hint_only_binding("[ ]", 8, |_| "±1 s").with_requirement(RequiredCapability::Rewind),
+    hint_only_binding("[ ]", 8, |_| "±1 s").with_requirement(KeyBindingRequirement::Rewind),
     key_binding("Esc", "", dismiss_or_show_cluster).with_hint(9, "Esc", |_| "cluster"),
 ];
 

@@ -9,7 +9,7 @@ use crate::numbers::{format_duration, format_offset, format_round_duration, plur
 use crate::pen::{Pen, StyledText, styled, truncate_middle, width, wrap};
 use crate::theme::ColorRole;
 use kafkarium_observer::view::{
-    ClusterView, InFlightQuorumRequest, LeaderTerm, MetadataRecordRow, QuorumView, VoteHistoryEntry,
+    ClusterView, InFlightQuorumRequestView, MetadataRecordRow, QuorumLeaderTerm, QuorumView, VoteHistoryEntry,
 };
 use ratatui::layout::Rect;
 
@@ -119,7 +119,7 @@ fn draw_controller_history(pen: &mut Pen<'_>, view: &ClusterView, quorum: &Quoru
         let place = at_ms.saturating_sub(from_ms).min(span_ms) * cells / span_ms.max(1);
         area.x + u16::try_from(place).unwrap_or(0)
     };
-    let is_shown = |term: &&LeaderTerm| term.until_ms.is_none_or(|until| until >= from_ms);
+    let is_shown = |term: &&QuorumLeaderTerm| term.until_ms.is_none_or(|until| until >= from_ms);
     for term in quorum.terms.iter().filter(is_shown) {
         let x = column(term.from_ms);
         let until = column(term.until_ms.unwrap_or(view.at_ms)).max(x + 1);
@@ -145,7 +145,7 @@ fn draw_in_flight_requests(pen: &mut Pen<'_>, quorum: &QuorumView, area: Rect) {
     let details = [styled(quorum.messages.len().to_string(), theme.fg(ColorRole::Dim))];
     pen.draw_heading(area, area.y, "Requests under way", &details);
     for (y, message) in (area.y + 1..area.bottom()).zip(&quorum.messages) {
-        let InFlightQuorumRequest { from, to, name, detail, lost } = message;
+        let InFlightQuorumRequestView { from, to, name, detail, lost } = message;
         let role = match (*name, lost) {
             (_, Some(_)) => ColorRole::Dead,
             ("Vote" | "PreVote", None) => ColorRole::Lag,

@@ -22,10 +22,10 @@ use crate::model::Model;
 use crate::numbers::{UNKNOWN, format_duration, format_offset};
 use crate::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width};
 use crate::screens::confirm_hint::draw_confirm_hint;
-use crate::theme::{BackgroundRole, ColorRole};
+use crate::theme::{ColorRole, ThemeBackground};
 use crate::widgets::hints::KeyHintRow;
 use kafkarium_observer::view::{
-    BrokerId, CandidateVotes, ClockMode, ClusterView, QuorumMemberView, QuorumReachability, QuorumState, QuorumView,
+    BrokerId, CandidateVotes, ClusterView, QuorumMemberView, QuorumReachability, QuorumState, QuorumView, ViewTimeMode,
     VoterAnswer,
 };
 use ratatui::layout::{Position, Rect};
@@ -37,7 +37,7 @@ const TALLY_CELLS: u16 = 15;
 const BALLOTS_MAX: usize = 2;
 
 /// The areas of the screen.
-struct QuorumLayout {
+struct QuorumScreenLayout {
     cards: Rect,
     votes: Rect,
     ballot_rows: u16,
@@ -53,7 +53,7 @@ fn is_bordered(frame: ScreenLayout) -> bool {
     frame.height > HeightBreakpoint::Short
 }
 
-fn layout(quorum: &QuorumView, frame: ScreenLayout) -> QuorumLayout {
+fn layout(quorum: &QuorumView, frame: ScreenLayout) -> QuorumScreenLayout {
     let body = Rect { x: frame.body.x + 1, width: frame.body.width.saturating_sub(2), ..frame.body };
     let bordered = is_bordered(frame);
     let is_spacious = body.height >= 32;
@@ -88,7 +88,7 @@ fn layout(quorum: &QuorumView, frame: ScreenLayout) -> QuorumLayout {
     };
     let (cards, votes, log) = (take(card_rows), take(votes), take(log_rows));
     let bottom = take(u16::MAX);
-    QuorumLayout { cards, votes, ballot_rows, log, lanes, lane_rows, lane_gap, bottom }
+    QuorumScreenLayout { cards, votes, ballot_rows, log, lanes, lane_rows, lane_gap, bottom }
 }
 
 /// Draws the screen into the frame's body.
@@ -120,7 +120,7 @@ fn replica_status(view: &ClusterView, replica: &QuorumMemberView, quorum: &Quoru
         None => String::new(),
     };
     // At full speed it would flicker.
-    let is_slow = !matches!(view.clock, ClockMode::Live { speed_permille } if speed_permille > 250);
+    let is_slow = !matches!(view.clock, ViewTimeMode::Live { speed_permille } if speed_permille > 250);
     let epoch = replica.epoch;
     match (replica.reach, replica.state) {
         (QuorumReachability::Down | QuorumReachability::Suspended, QuorumState::Leader) => format!("led epoch {epoch}"),
@@ -211,7 +211,7 @@ fn draw_small_card(
     let theme = pen.theme;
     let (glyph, role, word) = replica_glyph(replica);
     if is_selected {
-        pen.set_background(Rect { height: 1, ..card }, BackgroundRole::Raised);
+        pen.set_background(Rect { height: 1, ..card }, ThemeBackground::Raised);
         pen.draw_text(card.x, card.y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
     }
     let inside = Rect { x: card.x + 1, width: card.width.saturating_sub(1), ..card };
@@ -320,7 +320,7 @@ fn draw_vote_badge(pen: &mut Pen<'_>, quorum: &QuorumView, voter: BrokerId, insi
     pen.draw_text(inside.x + 1, inside.y, inside.width, &text, theme.bold(role));
 }
 
-fn draw_votes(pen: &mut Pen<'_>, view: &ClusterView, quorum: &QuorumView, layout: &QuorumLayout, bordered: bool) {
+fn draw_votes(pen: &mut Pen<'_>, view: &ClusterView, quorum: &QuorumView, layout: &QuorumScreenLayout, bordered: bool) {
     let (area, theme) = (layout.votes, pen.theme);
     let count = voters(quorum).count();
     let title = match quorum.ballots.first() {

@@ -1,7 +1,7 @@
 //! The keys of a topic's records.
 
 use super::update;
-use crate::key_binding::{KeyBinding, RequiredCapability, help_only_binding, key_binding, pause_hint_binding};
+use crate::key_binding::{KeyBinding, KeyBindingRequirement, help_only_binding, key_binding, pause_hint_binding};
 use crate::keymap::{CONSUME, NEW_TOPIC, PRODUCE};
 
 /// The key bindings of this screen.
@@ -11,18 +11,18 @@ pub(super) const KEYS: &[KeyBinding] = &[
     key_binding("o", "go to an offset", update::prompt_offset).with_hint(3, "o", |_| "offset"),
     key_binding("t", "go to a time", update::prompt_time).with_hint(4, "t", |_| "time"),
     key_binding("S", "query the topic with SQL", update::open_sql_editor)
-        .with_requirement(RequiredCapability::Sql)
+        .with_requirement(KeyBindingRequirement::Sql)
         .live_only(),
     key_binding("f", "follow the newest", update::follow_newest).with_hint(5, "f", |_| "follow"),
     key_binding("v", "show as text, JSON, bytes", update::toggle_raw).with_hint(8, "v", |_| "view as"),
     PRODUCE.with_hint(6, "p", |_| "produce"),
     key_binding("r", "edit and send a copy", update::open_resend_form)
-        .with_requirement(RequiredCapability::Change)
+        .with_requirement(KeyBindingRequirement::Change)
         .overriding_global()
         .live_only()
         .with_hint(7, "r", |_| "send again"),
     key_binding("b", "resend a dead letter", update::open_dead_letter_resend)
-        .with_requirement(RequiredCapability::Change)
+        .with_requirement(KeyBindingRequirement::Change)
         .live_only(),
     key_binding("y", "copy it", update::copy_value).overriding_global().with_hint(9, "y", |_| "copy"),
     key_binding("Tab", "next pane", update::switch_focus).with_hint(10, "Tab", |_| "pane"),

@@ -11,7 +11,7 @@ use crate::widgets::json::StyledJsonLine;
 use kafkarium_command::record_filter::RecordFilter;
 use kafkarium_command::values::parse_duration;
 use kafkarium_command::{DisplayRecord, record_filter as query};
-use kafkarium_observer::view::{ClusterView, PartitionName, TailRequest, TailStart, TailUpdate};
+use kafkarium_observer::view::{ClusterView, PartitionName, TailStart, TailUpdate, TopicTailRequest};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tui_input::Input;
@@ -30,7 +30,7 @@ pub type RecordSortKey = (i64, i32, i64);
 
 /// The field in the query bar that the user edits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum RecordFilterField {
+pub enum RecordsQueryBarField {
     /// Which records.
     Where,
     Offset,
@@ -40,7 +40,7 @@ pub enum RecordFilterField {
 /// A field that the user edits.
 #[derive(Debug, Clone)]
 pub struct RecordFilterPrompt {
-    pub field: RecordFilterField,
+    pub field: RecordsQueryBarField,
     pub input: Input,
 }
 
@@ -57,7 +57,7 @@ pub struct ValueLinesCache {
 #[derive(Debug, Clone)]
 pub struct RecordsScreen {
     pub topic: Arc<str>,
-    pub request: TailRequest,
+    pub request: TopicTailRequest,
     /// The condition, as the user typed it.
     pub condition: String,
     /// The start position, in words.
@@ -97,8 +97,11 @@ pub struct RecordsScreen {
 impl RecordsScreen {
     /// The newest records of a topic, followed.
     pub fn new(topic: &str) -> RecordsScreen {
-        let request =
-            TailRequest { topic: topic.to_owned(), from: TailStart::Last(INITIAL_RECORDS), ..TailRequest::default() };
+        let request = TopicTailRequest {
+            topic: topic.to_owned(),
+            from: TailStart::Last(INITIAL_RECORDS),
+            ..TopicTailRequest::default()
+        };
         RecordsScreen {
             topic: Arc::from(topic),
             request,
@@ -251,11 +254,11 @@ impl RecordsScreen {
         &self,
         prompt: &RecordFilterPrompt,
         view: &ClusterView,
-    ) -> Result<(TailRequest, String), String> {
+    ) -> Result<(TopicTailRequest, String), String> {
         let text = prompt.input.value().trim();
         let mut request = self.request.clone();
         let from = match prompt.field {
-            RecordFilterField::Where => {
+            RecordsQueryBarField::Where => {
                 request.query = query::parse(text, view.wall_ms, view.utc_offset_s)?;
                 // A search starts at the oldest record, unless the user chose a start.
                 match (
@@ -274,8 +277,8 @@ impl RecordsScreen {
                     _ => self.start_label.clone(),
                 }
             }
-            RecordFilterField::Offset => apply_offset_input(text, &mut request)?,
-            RecordFilterField::Time => apply_time_input(text, &mut request, view)?,
+            RecordsQueryBarField::Offset => apply_offset_input(text, &mut request)?,
+            RecordsQueryBarField::Time => apply_time_input(text, &mut request, view)?,
         };
         Ok((request, from))
     }
@@ -299,7 +302,7 @@ fn default_start_label() -> String {
 }
 
 /// `12,840` in every partition, `3:12840` in one, or `start`, `end`.
-fn apply_offset_input(text: &str, request: &mut TailRequest) -> Result<String, String> {
+fn apply_offset_input(text: &str, request: &mut TopicTailRequest) -> Result<String, String> {
     let (partition, number) = text.split_once([':', '@']).map_or((None, text), |(left, right)| (Some(left), right));
     let partitions = match partition.map(|text| text.trim().parse::<i32>()) {
         None => Vec::new(),
@@ -320,7 +323,7 @@ fn apply_offset_input(text: &str, request: &mut TailRequest) -> Result<String, S
 }
 
 /// `10m` or `-10m` ago, or a time of the day.
-fn apply_time_input(text: &str, request: &mut TailRequest, view: &ClusterView) -> Result<String, String> {
+fn apply_time_input(text: &str, request: &mut TopicTailRequest, view: &ClusterView) -> Result<String, String> {
     if let (Some(virtual_time), true) = (text.strip_prefix('T'), view.host.world.is_some()) {
         let joined: String = virtual_time.split_whitespace().collect();
         let since = parse_duration(&joined).ok().and_then(|since| i64::try_from(since.as_millis()).ok());
@@ -381,7 +384,7 @@ mod tests {
     fn a_search_reads_all_records_reports_progress_and_can_be_stopped() {
         let mut screen = RecordsScreen::new("orders");
         let submit = |screen: &mut RecordsScreen, text: &str| {
-            let prompt = RecordFilterPrompt { field: RecordFilterField::Where, input: Input::new(text.to_owned()) };
+            let prompt = RecordFilterPrompt { field: RecordsQueryBarField::Where, input: Input::new(text.to_owned()) };
             let read = screen.parse_prompt(&prompt, &ClusterView::default()).expect("a condition");
             (screen.request, screen.start_label) = read;
             screen.clear_records();
@@ -413,15 +416,18 @@ mod tests {
             let prompt = RecordFilterPrompt { field, input: Input::new(text.to_owned()) };
             screen.parse_prompt(&prompt, &view).map(|(request, _)| (request.from, request.partitions))
         };
-        assert_eq!(read(RecordFilterField::Offset, "12,840"), Ok((TailStart::Offset(12_840), vec![])));
-        assert_eq!(read(RecordFilterField::Offset, "3:7"), Ok((TailStart::Offset(7), vec![3])));
-        assert_eq!(read(RecordFilterField::Offset, "start"), Ok((TailStart::Start, vec![])));
-        assert!(read(RecordFilterField::Offset, "x:7").is_err() && read(RecordFilterField::Offset, "-1").is_err());
-        assert_eq!(read(RecordFilterField::Time, "10m"), Ok((TailStart::Time(43_471_520 - 600_000), vec![])));
-        assert_eq!(read(RecordFilterField::Time, "-10m"), read(RecordFilterField::Time, "10m"));
-        assert_eq!(read(RecordFilterField::Time, "12:04:31"), Ok((TailStart::Time(43_471_000), vec![])));
+        assert_eq!(read(RecordsQueryBarField::Offset, "12,840"), Ok((TailStart::Offset(12_840), vec![])));
+        assert_eq!(read(RecordsQueryBarField::Offset, "3:7"), Ok((TailStart::Offset(7), vec![3])));
+        assert_eq!(read(RecordsQueryBarField::Offset, "start"), Ok((TailStart::Start, vec![])));
         assert!(
-            read(RecordFilterField::Time, "later").is_err() && read(RecordFilterField::Where, "price > 1").is_err()
+            read(RecordsQueryBarField::Offset, "x:7").is_err() && read(RecordsQueryBarField::Offset, "-1").is_err()
+        );
+        assert_eq!(read(RecordsQueryBarField::Time, "10m"), Ok((TailStart::Time(43_471_520 - 600_000), vec![])));
+        assert_eq!(read(RecordsQueryBarField::Time, "-10m"), read(RecordsQueryBarField::Time, "10m"));
+        assert_eq!(read(RecordsQueryBarField::Time, "12:04:31"), Ok((TailStart::Time(43_471_000), vec![])));
+        assert!(
+            read(RecordsQueryBarField::Time, "later").is_err()
+                && read(RecordsQueryBarField::Where, "price > 1").is_err()
         );
     }
 }

@@ -3,7 +3,7 @@
 //! Invariants: a new filter or start position reads the records again, with a [`Cmd::Read`]. Input takes effect with
 //! `↵`, and `Esc` discards it.
 
-use super::state::{RecordFilterField, RecordFilterPrompt, RecordsScreen};
+use super::state::{RecordFilterPrompt, RecordsQueryBarField, RecordsScreen};
 use super::view::{self, max_scroll, row_at, visible_row_count};
 use crate::headline::sentence::HeadlineSeverity;
 use crate::input::{KeyCode, KeyEvent};
@@ -66,20 +66,20 @@ pub(super) fn toggle_raw(model: &mut Model) -> Vec<Cmd> {
 /// Opens the field for the condition.
 pub(super) fn prompt_condition(model: &mut Model) -> Vec<Cmd> {
     let condition = model.records.as_ref().map(|screen| screen.condition.clone());
-    open_prompt(model, RecordFilterField::Where, condition.unwrap_or_default())
+    open_prompt(model, RecordsQueryBarField::Where, condition.unwrap_or_default())
 }
 
 /// Opens the field for the first offset.
 pub(super) fn prompt_offset(model: &mut Model) -> Vec<Cmd> {
-    open_prompt(model, RecordFilterField::Offset, String::new())
+    open_prompt(model, RecordsQueryBarField::Offset, String::new())
 }
 
 /// Opens the field for the first time.
 pub(super) fn prompt_time(model: &mut Model) -> Vec<Cmd> {
-    open_prompt(model, RecordFilterField::Time, String::new())
+    open_prompt(model, RecordsQueryBarField::Time, String::new())
 }
 
-fn open_prompt(model: &mut Model, field: RecordFilterField, text: String) -> Vec<Cmd> {
+fn open_prompt(model: &mut Model, field: RecordsQueryBarField, text: String) -> Vec<Cmd> {
     if !time::reject_read_in_past(model)
         && let Some(screen) = &mut model.records
     {
@@ -187,7 +187,7 @@ fn on_prompt_key(model: &mut Model, key: &KeyEvent) -> Vec<Cmd> {
             let prompt = prompt.clone();
             // An invalid text stays in the field, and the bar shows the error.
             let Ok((request, from)) = screen.parse_prompt(&prompt, &view) else { return Vec::new() };
-            if prompt.field == RecordFilterField::Where {
+            if prompt.field == RecordsQueryBarField::Where {
                 screen.condition = prompt.input.value().trim().to_owned();
             }
             (screen.request, screen.start_label, screen.prompt) = (request, from, None);

@@ -12,14 +12,14 @@
 //! Not here: reading and filters (`cluster`), and keys (`update`).
 
 use super::keys;
-use super::state::{RecordFilterField, RecordsScreen, ValueLinesCache};
+use super::state::{RecordsQueryBarField, RecordsScreen, ValueLinesCache};
 use crate::key_binding::ScreenKeymap;
 use crate::layout::{ScreenLayout, WidthBreakpoint};
 use crate::list::{index_at_row, visible_range};
 use crate::model::Model;
 use crate::numbers::{format_cluster_time, format_count, format_duration, format_offset, format_time_of_day};
 use crate::pen::{Pen, StyledText, styled, to_single_line, truncate_middle, width, wrap};
-use crate::theme::{BackgroundRole, ColorRole};
+use crate::theme::{ColorRole, ThemeBackground};
 use crate::widgets::hints::KeyHintRow;
 use crate::widgets::json;
 use crate::widgets::panel::{draw_panel, has_borders};
@@ -101,7 +101,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
 /// The verdict on the typed text, if it does not fit beside it: below the bar, over the list.
 fn draw_input_feedback(pen: &mut Pen<'_>, text: &str, role: ColorRole, area: Rect) {
     for (line, y) in wrap(text, area.width.saturating_sub(2)).iter().zip(area.y..area.bottom()) {
-        pen.clear(Rect { y, height: 1, ..area }, BackgroundRole::Raised);
+        pen.clear(Rect { y, height: 1, ..area }, ThemeBackground::Raised);
         pen.draw_text(area.x + 1, y, area.width.saturating_sub(2), line, pen.theme.fg(role));
     }
 }
@@ -135,17 +135,17 @@ fn draw_query_bar(
     area: Rect,
 ) -> Option<(String, ColorRole)> {
     let theme = pen.theme;
-    pen.set_background(area, BackgroundRole::Raised);
+    pen.set_background(area, ThemeBackground::Raised);
     let (mut x, y, end) = (area.x + 1, area.y, area.right().saturating_sub(1));
     if let Some(prompt) = &screen.prompt {
         let (label, help) = match prompt.field {
-            RecordFilterField::Where => (
+            RecordsQueryBarField::Where => (
                 "where ",
                 "key ~ \"eu-\" and value.total > 100, partition = 2, time > -5m, header.source = web, or just text",
             ),
-            RecordFilterField::Offset => ("offset ", "12840 in every partition, 2:12840 in one, start, end"),
-            RecordFilterField::Time if view.host.world.is_some() => ("time ", "10s ago, or T 4.2s"),
-            RecordFilterField::Time => ("time ", "10m ago, or 12:04:31"),
+            RecordsQueryBarField::Offset => ("offset ", "12840 in every partition, 2:12840 in one, start, end"),
+            RecordsQueryBarField::Time if view.host.world.is_some() => ("time ", "10s ago, or T 4.2s"),
+            RecordsQueryBarField::Time => ("time ", "10m ago, or 12:04:31"),
         };
         x = pen.draw_text(x, y, end.saturating_sub(x), label, theme.bold(ColorRole::Focus));
         let cells = (area.width / 2).min(end.saturating_sub(x));
@@ -245,7 +245,7 @@ fn draw_list(pen: &mut Pen<'_>, screen: &RecordsScreen, view: &ClusterView, area
     pen.draw_more_line(area.x + 2, area.bottom() - 1, area.width, shown.below);
     for (y, (index, (_, record))) in (area.y + 1..).zip(listed) {
         if index == chosen {
-            pen.draw_selection(area, area.x.saturating_sub(1), y, BackgroundRole::Selection);
+            pen.draw_selection(area, area.x.saturating_sub(1), y, ThemeBackground::Selection);
         }
         let (glyph, role) = match record.value {
             Some(_) => (glyphs::ALIVE, ColorRole::SyncLow),

@@ -13,7 +13,7 @@ use crate::screen::Screen;
 use crate::screens::{MouseClick, cluster, query, records};
 use crate::update::actions::{dismiss_notices, open_new_topic_form, reject_if_read_only};
 use crate::update::changes;
-use kafkarium_observer::view::{PartitionName, SettingSource, TopicDetail, TopicSort, TopicsView};
+use kafkarium_observer::view::{PartitionName, TopicConfigSourceView, TopicDetail, TopicSort, TopicsView};
 use std::sync::Arc;
 
 /// A key of movement, in the topics or the settings of one.
@@ -169,7 +169,7 @@ pub(super) fn open_actions(model: &mut Model) -> Vec<Cmd> {
         ),
     ];
     let setting = &detail.settings.get(model.topics.selected_setting_index(detail));
-    if let Some(setting) = setting.filter(|setting| setting.set_by == SettingSource::Topic) {
+    if let Some(setting) = setting.filter(|setting| setting.set_by == TopicConfigSourceView::Topic) {
         let line = format!("config alter topic {name} --delete {}", setting.name);
         items.push(changes::new_menu_item('b', format!("{} back", setting.name), "as the cluster has it", line));
     }

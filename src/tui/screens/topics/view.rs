@@ -14,22 +14,22 @@
 
 use crate::glyphs;
 use crate::layout::ScreenLayout;
-use crate::list::{VisibleRange, index_at_row, visible_range};
+use crate::list::{VisibleListRange, index_at_row, visible_range};
 use crate::model::Model;
 use crate::numbers::{UNKNOWN, format_bytes, format_count, format_lag, format_long_duration, format_offset, pluralize};
 use crate::pen::{Pen, StyledText, styled, truncate_middle, truncate_words, wrap};
 use crate::screens::FilterPrompt;
-use crate::theme::{BackgroundRole, ColorRole};
+use crate::theme::{ColorRole, ThemeBackground};
 use crate::widgets::panel::{draw_panel, has_borders};
 use crate::widgets::sparkline;
 use kafkarium_observer::view::{
-    ClusterView, PartitionSeverity, SettingSource, TopicDetail, TopicRow, TopicSetting, TopicSort, TopicsView,
+    ClusterView, PartitionSeverity, TopicConfigSourceView, TopicDetail, TopicRow, TopicSetting, TopicSort, TopicsView,
 };
 use ratatui::layout::Rect;
 
 /// The content of a column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum TopicColumn {
+enum TopicsScreenColumn {
     Partitions,
     Replicas,
     MinIsr,
@@ -42,16 +42,16 @@ enum TopicColumn {
 }
 
 /// All columns but the first and the last: content, heading, cells, and a rank. The highest rank is left out first if there is no room.
-const COLUMNS: [(TopicColumn, &str, u16, u8); 9] = [
-    (TopicColumn::Partitions, "PART", 6, 0),
-    (TopicColumn::Replicas, "REPLICAS", 9, 0),
-    (TopicColumn::MinIsr, "MIN ISR", 9, 2),
-    (TopicColumn::UnderReplicated, "URP", 6, 1),
-    (TopicColumn::Rate, "IN/S", 8, 0),
-    (TopicColumn::Spark, "", 16, 5),
-    (TopicColumn::Size, "SIZE", 10, 0),
-    (TopicColumn::Cleanup, "CLEANUP", 16, 3),
-    (TopicColumn::Changed, "SET", 5, 4),
+const COLUMNS: [(TopicsScreenColumn, &str, u16, u8); 9] = [
+    (TopicsScreenColumn::Partitions, "PART", 6, 0),
+    (TopicsScreenColumn::Replicas, "REPLICAS", 9, 0),
+    (TopicsScreenColumn::MinIsr, "MIN ISR", 9, 2),
+    (TopicsScreenColumn::UnderReplicated, "URP", 6, 1),
+    (TopicsScreenColumn::Rate, "IN/S", 8, 0),
+    (TopicsScreenColumn::Spark, "", 16, 5),
+    (TopicsScreenColumn::Size, "SIZE", 10, 0),
+    (TopicsScreenColumn::Cleanup, "CLEANUP", 16, 3),
+    (TopicsScreenColumn::Changed, "SET", 5, 4),
 ];
 /// The least cells of a name, with the symbol before it.
 const NAME_CELLS: u16 = 20;
@@ -59,9 +59,9 @@ const NAME_CELLS: u16 = 20;
 const HEALTH_CELLS: u16 = 18;
 
 /// The columns that fit, and the cells of the name.
-fn fitting_columns(cells: u16) -> (Vec<(TopicColumn, &'static str, u16)>, u16) {
+fn fitting_columns(cells: u16) -> (Vec<(TopicsScreenColumn, &'static str, u16)>, u16) {
     let mut kept: Vec<_> = COLUMNS.to_vec();
-    let sum = |kept: &[(TopicColumn, &str, u16, u8)]| kept.iter().map(|column| column.2).sum::<u16>();
+    let sum = |kept: &[(TopicsScreenColumn, &str, u16, u8)]| kept.iter().map(|column| column.2).sum::<u16>();
     while sum(&kept) + NAME_CELLS + HEALTH_CELLS + 2 > cells {
         let Some(worst) = kept.iter().map(|column| column.3).max().filter(|rank| *rank > 0) else { break };
         kept.retain(|column| column.3 != worst);
@@ -94,7 +94,7 @@ pub(super) fn row_at(model: &Model, topics: &TopicsView, frame: ScreenLayout, y:
 }
 
 /// The visible topics, with the selected one among them.
-fn visible_topics(model: &Model, topics: &TopicsView, capacity: usize) -> VisibleRange {
+fn visible_topics(model: &Model, topics: &TopicsView, capacity: usize) -> VisibleListRange {
     visible_range(model.topics.list.first.max(topics.first_row), topics.selected_index, capacity, topics.total)
 }
 
@@ -194,10 +194,10 @@ fn draw_list(pen: &mut Pen<'_>, model: &Model, topics: &TopicsView, area: Rect) 
     );
     for (content, head, cells) in &columns {
         match content {
-            TopicColumn::Cleanup => {
+            TopicsScreenColumn::Cleanup => {
                 pen.draw_text(at + 2, area.y, cells - 2, head, theme.fg(ColorRole::Faint));
             }
-            TopicColumn::Size if by_size => {
+            TopicsScreenColumn::Size if by_size => {
                 pen.draw_text_right(at, at + cells, area.y, "SIZE ↓", theme.fg(ColorRole::Faint));
             }
             _ => {
@@ -221,14 +221,14 @@ fn draw_topic_row(
     pen: &mut Pen<'_>,
     row: &TopicRow,
     is_selected: bool,
-    columns: &[(TopicColumn, &'static str, u16)],
+    columns: &[(TopicsScreenColumn, &'static str, u16)],
     name_cells: u16,
     area: Rect,
 ) {
     let theme = pen.theme;
     let y = area.y;
     if is_selected {
-        pen.draw_selection(area, area.x.saturating_sub(1), y, BackgroundRole::Selection);
+        pen.draw_selection(area, area.x.saturating_sub(1), y, ThemeBackground::Selection);
     }
     let (glyph, role, health_text) = topic_health(row);
     pen.draw_text(area.x, y, 1, glyph, theme.bold(role));
@@ -242,22 +242,22 @@ fn draw_topic_row(
     let mut at = area.x + name_cells;
     for (content, _, cells) in columns {
         let (text, style) = match content {
-            TopicColumn::Partitions => (row.partitions.to_string(), theme.fg(ColorRole::Text)),
-            TopicColumn::Replicas => (row.replicas.to_string(), theme.fg(ColorRole::Text)),
-            TopicColumn::MinIsr | TopicColumn::Changed if !row.has_settings => {
+            TopicsScreenColumn::Partitions => (row.partitions.to_string(), theme.fg(ColorRole::Text)),
+            TopicsScreenColumn::Replicas => (row.replicas.to_string(), theme.fg(ColorRole::Text)),
+            TopicsScreenColumn::MinIsr | TopicsScreenColumn::Changed if !row.has_settings => {
                 (UNKNOWN.to_owned(), theme.fg(ColorRole::Dim))
             }
-            TopicColumn::MinIsr => (row.min_isr.to_string(), theme.fg(ColorRole::Text)),
-            TopicColumn::UnderReplicated if row.under_replicated > 0 => {
+            TopicsScreenColumn::MinIsr => (row.min_isr.to_string(), theme.fg(ColorRole::Text)),
+            TopicsScreenColumn::UnderReplicated if row.under_replicated > 0 => {
                 (row.under_replicated.to_string(), theme.bold(ColorRole::Lag))
             }
-            TopicColumn::UnderReplicated => ("0".to_owned(), theme.fg(ColorRole::Dim)),
-            TopicColumn::Rate => (format_lag(row.records_per_s), theme.fg(ColorRole::Text)),
-            TopicColumn::Size => {
+            TopicsScreenColumn::UnderReplicated => ("0".to_owned(), theme.fg(ColorRole::Dim)),
+            TopicsScreenColumn::Rate => (format_lag(row.records_per_s), theme.fg(ColorRole::Text)),
+            TopicsScreenColumn::Size => {
                 (row.bytes.map_or_else(|| UNKNOWN.to_owned(), format_bytes), theme.fg(ColorRole::Text))
             }
-            TopicColumn::Changed => (row.changed.to_string(), theme.fg(ColorRole::Dim)),
-            TopicColumn::Spark => {
+            TopicsScreenColumn::Changed => (row.changed.to_string(), theme.fg(ColorRole::Dim)),
+            TopicsScreenColumn::Spark => {
                 let style = theme.fg(if row.severity == PartitionSeverity::Healthy {
                     ColorRole::SyncLow
                 } else {
@@ -267,7 +267,7 @@ fn draw_topic_row(
                 at += cells;
                 continue;
             }
-            TopicColumn::Cleanup => {
+            TopicsScreenColumn::Cleanup => {
                 let cleanup = if row.has_settings { &row.cleanup } else { UNKNOWN };
                 pen.draw_text(at + 2, y, cells - 2, cleanup, theme.fg(ColorRole::Text));
                 at += cells;
@@ -283,10 +283,10 @@ fn draw_topic_row(
 /// The origin of a value, in a word.
 fn config_source_label(setting: &TopicSetting) -> &'static str {
     match setting.set_by {
-        SettingSource::Topic => "topic",
-        SettingSource::Brokers => "brokers",
-        SettingSource::Start => "start",
-        SettingSource::Default => "default",
+        TopicConfigSourceView::Topic => "topic",
+        TopicConfigSourceView::Brokers => "brokers",
+        TopicConfigSourceView::Start => "start",
+        TopicConfigSourceView::Default => "default",
     }
 }
 
@@ -331,14 +331,16 @@ fn draw_settings(pen: &mut Pen<'_>, model: &Model, detail: &TopicDetail, area: R
     pen.draw_more_line(area.x, area.y + u16::try_from(capacity).unwrap_or(0), area.width, visible.below);
     let listed = detail.settings.iter().enumerate().skip(visible.first).take(visible.count);
     for (y, (index, setting)) in (area.y + 1..).zip(listed) {
-        let is_changed = setting.set_by != SettingSource::Default;
+        let is_changed = setting.set_by != TopicConfigSourceView::Default;
         if model.topics.is_settings_focused && index == chosen {
-            pen.draw_selection(area, area.x.saturating_sub(1), y, BackgroundRole::Selection);
+            pen.draw_selection(area, area.x.saturating_sub(1), y, ThemeBackground::Selection);
         }
         let (name_style, value_style) = match setting.set_by {
-            SettingSource::Topic => (theme.bold(ColorRole::Text), theme.bold(ColorRole::Focus)),
-            SettingSource::Brokers | SettingSource::Start => (theme.fg(ColorRole::Text), theme.fg(ColorRole::Text)),
-            SettingSource::Default => (theme.fg(ColorRole::Dim), theme.fg(ColorRole::Dim)),
+            TopicConfigSourceView::Topic => (theme.bold(ColorRole::Text), theme.bold(ColorRole::Focus)),
+            TopicConfigSourceView::Brokers | TopicConfigSourceView::Start => {
+                (theme.fg(ColorRole::Text), theme.fg(ColorRole::Text))
+            }
+            TopicConfigSourceView::Default => (theme.fg(ColorRole::Dim), theme.fg(ColorRole::Dim)),
         };
         pen.draw_text(starts[0], y, name_cells - 1, &truncate_middle(setting.name, name_cells - 1), name_style);
         let value = format_setting(setting.name, setting.value.as_deref());

@@ -8,7 +8,7 @@ use super::state::selected_message;
 use crate::model::Model;
 use crate::numbers::format_count;
 use crate::pen::{Pen, truncate_middle, width, wrap};
-use crate::theme::{BackgroundRole, ColorRole};
+use crate::theme::{ColorRole, ThemeBackground};
 use kafkarium_observer::view::{
     NetworkMessageDetail, NetworkMessageField, NetworkMessageRow, NetworkMessageState, NetworkMessagesView,
 };
@@ -31,14 +31,14 @@ fn decoded_message(wire: &NetworkMessagesView) -> Option<&NetworkMessageRow> {
 }
 
 /// The areas of the panel.
-struct MessageDetailLayout {
+struct WireDetailPanelLayout {
     list: Rect,
     dump: Rect,
     meaning: Vec<String>,
 }
 
-impl MessageDetailLayout {
-    fn new(detail: &NetworkMessageDetail, area: Rect) -> MessageDetailLayout {
+impl WireDetailPanelLayout {
+    fn new(detail: &NetworkMessageDetail, area: Rect) -> WireDetailPanelLayout {
         let mut meaning = wrap(detail.meaning, area.width);
         meaning.truncate(3);
         let rows = area.height.saturating_sub(3 + u16::try_from(meaning.len()).unwrap_or(3));
@@ -47,7 +47,7 @@ impl MessageDetailLayout {
             wanted => (rows / 3).min(u16::try_from(wanted + 1).unwrap_or(u16::MAX)),
         };
         let list = Rect { y: area.y + 2, height: rows.saturating_sub(dump_rows), ..area };
-        MessageDetailLayout { list, dump: Rect { y: list.bottom(), height: dump_rows, ..area }, meaning }
+        WireDetailPanelLayout { list, dump: Rect { y: list.bottom(), height: dump_rows, ..area }, meaning }
     }
 }
 
@@ -74,7 +74,7 @@ fn selected_bytes(model: &Model, detail: &NetworkMessageDetail) -> Option<Range<
 /// The field at a cell: that of the row, or the innermost one with the byte.
 pub fn field_at(model: &Model, wire: &NetworkMessagesView, area: Rect, x: u16, y: u16) -> Option<usize> {
     let detail = wire.detail.as_ref()?;
-    let layout = MessageDetailLayout::new(detail, area);
+    let layout = WireDetailPanelLayout::new(detail, area);
     if layout.list.contains((x, y).into()) {
         let index = first_visible_field(model, detail, layout.list.height) + usize::from(y - layout.list.y);
         return (index < detail.fields.len()).then_some(index);
@@ -97,7 +97,7 @@ pub fn draw(pen: &mut Pen<'_>, model: &Model, wire: &NetworkMessagesView, area: 
     pen.draw_text(area.x, area.y, area.width, &truncate_middle(&text, area.width), theme.bold(ColorRole::Client));
     let (text, role) = delivery_status(message);
     pen.draw_text(area.x, area.y + 1, area.width, &text, theme.fg(role));
-    let MessageDetailLayout { list, dump: bytes, meaning } = MessageDetailLayout::new(detail, area);
+    let WireDetailPanelLayout { list, dump: bytes, meaning } = WireDetailPanelLayout::new(detail, area);
     draw_fields(pen, model, detail, list);
     draw_hex_dump(pen, model, detail, bytes);
     let y = area.bottom().saturating_sub(u16::try_from(meaning.len()).unwrap_or(0));
@@ -131,7 +131,7 @@ fn draw_fields(pen: &mut Pen<'_>, model: &Model, detail: &NetworkMessageDetail, 
     let step = if area.width < 44 { 1 } else { 2 };
     for (y, (index, field)) in (area.y..area.bottom()).zip(detail.fields.iter().enumerate().skip(first)) {
         if index == at && model.wire.is_detail_focused {
-            pen.set_background(Rect { y, height: 1, ..area }, BackgroundRole::Selection);
+            pen.set_background(Rect { y, height: 1, ..area }, ThemeBackground::Selection);
         }
         let indent = u16::try_from(field.depth * step).unwrap_or(0).min(names.saturating_sub(9));
         let name_cells = if field.value.is_empty() { area.width - indent } else { names - indent - 1 };

@@ -7,12 +7,12 @@ use crate::headline::sentence::{
     HeadlineSeverity, StatusHeadline, key_hint_span, new_headline, plain_span, strong_span,
 };
 use crate::numbers::{format_duration, pluralize};
-use kafkarium_observer::view::{ClockMode, ClusterView, NetworkMessageState, NetworkMessagesView};
+use kafkarium_observer::view::{ClusterView, NetworkMessageState, NetworkMessagesView, ViewTimeMode};
 
 /// Time is paused, and the user steps through messages.
 pub(crate) fn paused_headline(view: &ClusterView) -> Option<StatusHeadline> {
     let wire = view.wire.as_ref().filter(|_| view.host.can.step)?;
-    if matches!(view.clock, ClockMode::Live { .. }) {
+    if matches!(view.clock, ViewTimeMode::Live { .. }) {
         return None;
     }
     let messages = in_flight_messages(wire);

@@ -11,11 +11,11 @@ use crate::glyphs;
 use crate::model::Model;
 use crate::numbers::format_duration;
 use crate::pen::{Pen, truncate_middle, width};
-use crate::theme::{BackgroundRole, ColorRole};
+use crate::theme::{ColorRole, ThemeBackground};
 use crate::widgets::mark;
 use kafkarium_observer::messages::CAPACITY;
 use kafkarium_observer::view::{
-    BrokerId, ClusterView, NetworkEndpoint, NetworkMessageRow, NetworkMessageState, NetworkMessagesView,
+    BrokerId, CapturedMessageEndpoint, ClusterView, NetworkMessageRow, NetworkMessageState, NetworkMessagesView,
     QuorumRoleView, TimelineEvent, short_client_id,
 };
 use ratatui::layout::Rect;
@@ -41,7 +41,7 @@ enum SequenceDiagramRow<'a> {
 
 /// The lifelines, left to right.
 struct SequenceLifelines {
-    ends: Vec<NetworkEndpoint>,
+    ends: Vec<CapturedMessageEndpoint>,
     first_x: u16,
     step: u16,
     /// The difference between the host's time and wall time, in microseconds; 0 in a simulated cluster.
@@ -56,28 +56,28 @@ impl SequenceLifelines {
         let newest = messages.last().map_or(0, |message| message.id);
         let talk = messages.partition_point(|message| message.id + CAPACITY as u64 <= newest);
         let messages = &messages[talk..];
-        let uses = |end: &NetworkEndpoint| {
+        let uses = |end: &CapturedMessageEndpoint| {
             messages.iter().filter(|message| message.from == *end || message.to == *end).count()
         };
-        let mut clients: Vec<NetworkEndpoint> = Vec::new();
+        let mut clients: Vec<CapturedMessageEndpoint> = Vec::new();
         for end in messages.iter().flat_map(|message| [&message.from, &message.to]) {
-            if matches!(end, NetworkEndpoint::Client(_)) && !clients.contains(end) {
+            if matches!(end, CapturedMessageEndpoint::Client(_)) && !clients.contains(end) {
                 clients.push(end.clone());
             }
         }
         clients.sort_by_key(|end| (usize::MAX - uses(end), end.clone()));
-        let mut brokers: Vec<NetworkEndpoint> =
-            view.brokers.iter().map(|card| NetworkEndpoint::Broker(card.id)).collect();
+        let mut brokers: Vec<CapturedMessageEndpoint> =
+            view.brokers.iter().map(|card| CapturedMessageEndpoint::Broker(card.id)).collect();
         brokers.sort_by_key(|end| (usize::MAX - uses(end), end.clone()));
         brokers.truncate(most - usize::from(!clients.is_empty()));
         let client_lanes = most - brokers.len();
         if clients.len() > client_lanes {
             clients.truncate(client_lanes.saturating_sub(1));
-            clients.push(NetworkEndpoint::Client(OTHERS.into()));
+            clients.push(CapturedMessageEndpoint::Client(OTHERS.into()));
         }
         clients.sort();
         brokers.sort();
-        let ends: Vec<NetworkEndpoint> = clients.into_iter().chain(brokers).collect();
+        let ends: Vec<CapturedMessageEndpoint> = clients.into_iter().chain(brokers).collect();
         let step = available / u16::try_from(ends.len().max(1)).unwrap_or(1);
         let shift_us = match view.host.world {
             Some(_) => 0,
@@ -93,9 +93,9 @@ impl SequenceLifelines {
     }
 
     /// The column of an end's lifeline, if it has one.
-    fn column_of(&self, end: &NetworkEndpoint) -> Option<u16> {
-        let others = NetworkEndpoint::Client(OTHERS.into());
-        let is_client = matches!(end, NetworkEndpoint::Client(_));
+    fn column_of(&self, end: &CapturedMessageEndpoint) -> Option<u16> {
+        let others = CapturedMessageEndpoint::Client(OTHERS.into());
+        let is_client = matches!(end, CapturedMessageEndpoint::Client(_));
         let index = self.ends.iter().position(|lane| lane == end);
         let index = index.or_else(|| self.ends.iter().position(|lane| is_client && *lane == others))?;
         Some(self.first_x + self.step * u16::try_from(index).unwrap_or(0))
@@ -103,7 +103,7 @@ impl SequenceLifelines {
 }
 
 /// The areas of the diagram.
-struct SequenceLayout<'a> {
+struct SequenceDiagramLayout<'a> {
     lifelines: SequenceLifelines,
     rows: Vec<SequenceDiagramRow<'a>>,
     /// The first visible row.
@@ -113,8 +113,13 @@ struct SequenceLayout<'a> {
     upcoming_rows: u16,
 }
 
-impl<'a> SequenceLayout<'a> {
-    fn new(model: &Model, view: &'a ClusterView, wire: &'a NetworkMessagesView, area: Rect) -> SequenceLayout<'a> {
+impl<'a> SequenceDiagramLayout<'a> {
+    fn new(
+        model: &Model,
+        view: &'a ClusterView,
+        wire: &'a NetworkMessagesView,
+        area: Rect,
+    ) -> SequenceDiagramLayout<'a> {
         let lifelines = SequenceLifelines::new(view, &wire.messages, area);
         let rows = build_rows(view, wire, &lifelines);
         let follows = model.wire.list.selected.is_none_or(|id| wire.messages.last().is_some_and(|last| last.id == id));
@@ -128,7 +133,7 @@ impl<'a> SequenceLayout<'a> {
         let available = usize::from(list.height);
         let last = rows.len().saturating_sub(available);
         let first = if follows { last } else { index.unwrap_or(0).saturating_sub(available / 2).min(last) };
-        SequenceLayout { lifelines, rows, first, list, upcoming_rows }
+        SequenceDiagramLayout { lifelines, rows, first, list, upcoming_rows }
     }
 }
 
@@ -140,7 +145,7 @@ pub(super) fn message_at(
     area: Rect,
     y: u16,
 ) -> Option<u64> {
-    let layout = SequenceLayout::new(model, view, wire, area);
+    let layout = SequenceDiagramLayout::new(model, view, wire, area);
     let row = y.checked_sub(layout.list.y).filter(|row| *row < layout.list.height)?;
     match layout.rows.get(layout.first + usize::from(row))? {
         SequenceDiagramRow::Message(message) => Some(message.id),
@@ -150,8 +155,8 @@ pub(super) fn message_at(
 
 /// Draws the lifelines, the messages, and below the `now` rule those that follow.
 pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, wire: &NetworkMessagesView, area: Rect) {
-    let layout = SequenceLayout::new(model, view, wire, area);
-    let SequenceLayout { lifelines, rows, first, list, upcoming_rows } = &layout;
+    let layout = SequenceDiagramLayout::new(model, view, wire, area);
+    let SequenceDiagramLayout { lifelines, rows, first, list, upcoming_rows } = &layout;
     draw_headers(pen, view, lifelines, area);
     let chosen = selected_message(model, wire).map(|message| message.id);
     for y in list.y..list.bottom() {
@@ -162,7 +167,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, wire: &
         match row {
             SequenceDiagramRow::Message(message) => {
                 if Some(message.id) == chosen {
-                    pen.draw_selection(cells, area.x.saturating_sub(1), y, BackgroundRole::Selection);
+                    pen.draw_selection(cells, area.x.saturating_sub(1), y, ThemeBackground::Selection);
                 }
                 draw_arrow(pen, wire, lifelines, message, cells, None);
             }
@@ -216,8 +221,8 @@ fn draw_headers(pen: &mut Pen<'_>, view: &ClusterView, lifelines: &SequenceLifel
     for end in &lifelines.ends {
         let Some(x) = lifelines.column_of(end) else { continue };
         let (text, role) = match end {
-            NetworkEndpoint::Client(name) => (format!("▸ {}", short_client_id(name)), ColorRole::Client),
-            NetworkEndpoint::Broker(id) => {
+            CapturedMessageEndpoint::Client(name) => (format!("▸ {}", short_client_id(name)), ColorRole::Client),
+            CapturedMessageEndpoint::Broker(id) => {
                 let is_dead = is_dead(view, *id);
                 let card = view.brokers.iter().find(|card| card.id == *id);
                 let is_controller = card.is_some_and(|card| card.quorum == QuorumRoleView::Controller);
@@ -244,7 +249,7 @@ fn is_dead(view: &ClusterView, id: BrokerId) -> bool {
 fn draw_lifelines(pen: &mut Pen<'_>, view: &ClusterView, lifelines: &SequenceLifelines, y: u16) {
     for end in &lifelines.ends {
         let Some(x) = lifelines.column_of(end) else { continue };
-        let is_dead = matches!(end, NetworkEndpoint::Broker(id) if is_dead(view, *id));
+        let is_dead = matches!(end, CapturedMessageEndpoint::Broker(id) if is_dead(view, *id));
         let (glyph, role) = if is_dead { ("┊", ColorRole::DeadLow) } else { ("│", ColorRole::Line) };
         pen.draw_text(x, y, 1, glyph, pen.theme.fg(role));
     }
@@ -253,7 +258,7 @@ fn draw_lifelines(pen: &mut Pen<'_>, view: &ClusterView, lifelines: &SequenceLif
 pub(super) fn message_color(message: &NetworkMessageRow) -> ColorRole {
     match (&message.from, &message.to) {
         _ if message.error.is_some() || matches!(message.state, NetworkMessageState::Dropped(..)) => ColorRole::Dead,
-        (NetworkEndpoint::Client(_), _) | (_, NetworkEndpoint::Client(_)) => ColorRole::Client,
+        (CapturedMessageEndpoint::Client(_), _) | (_, CapturedMessageEndpoint::Client(_)) => ColorRole::Client,
         _ if matches!(message.api, "Vote" | "BeginQuorumEpoch" | "EndQuorumEpoch" | "AlterPartition") => {
             ColorRole::Lead
         }
@@ -359,7 +364,9 @@ fn draw_gap(pen: &mut Pen<'_>, silence_us: u64, hidden: u32, row: Rect) {
 
 /// An event of a broker, on its lifeline.
 fn draw_event(pen: &mut Pen<'_>, lifelines: &SequenceLifelines, event: &TimelineEvent, row: Rect) {
-    let Some(x) = event.broker.and_then(|broker| lifelines.column_of(&NetworkEndpoint::Broker(broker))) else { return };
+    let Some(x) = event.broker.and_then(|broker| lifelines.column_of(&CapturedMessageEndpoint::Broker(broker))) else {
+        return;
+    };
     let mark = mark::for_event(event.kind);
     let available = (row.right().saturating_sub(x)).saturating_mul(2).min(row.width.saturating_sub(TIME_CELLS)).max(8);
     let text = format!(" {} {} ", mark.glyph, truncate_middle(&event.text, available.saturating_sub(4)));

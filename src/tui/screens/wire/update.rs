@@ -14,7 +14,7 @@ use crate::screens::MouseClick;
 use crate::update::actions::dismiss_notices;
 use crate::update::{changes, time};
 use kafkarium_command::Command;
-use kafkarium_observer::view::{NetworkEndpoint, NetworkMessageRow, NetworkMessagesView};
+use kafkarium_observer::view::{CapturedMessageEndpoint, NetworkMessageRow, NetworkMessagesView};
 use std::sync::Arc;
 
 /// How much later a delayed message arrives.
@@ -187,18 +187,19 @@ fn format_drop_command(message: &NetworkMessageRow) -> String {
     let kind = if message.is_response { "response" } else { "request" };
     // A broker drops messages that it sends, and those from its clients.
     let broker = match (&message.from, &message.to) {
-        (NetworkEndpoint::Broker(id), _) | (NetworkEndpoint::Client(_), NetworkEndpoint::Broker(id)) => {
+        (CapturedMessageEndpoint::Broker(id), _)
+        | (CapturedMessageEndpoint::Client(_), CapturedMessageEndpoint::Broker(id)) => {
             format!(" --broker {id}")
         }
-        (NetworkEndpoint::Client(_), NetworkEndpoint::Client(_)) => String::new(),
+        (CapturedMessageEndpoint::Client(_), CapturedMessageEndpoint::Client(_)) => String::new(),
     };
     format!("drop next {kind} of {}{broker}", message.api)
 }
 
 /// The name of an end in the command language.
-fn endpoint_name(end: &NetworkEndpoint) -> String {
+fn endpoint_name(end: &CapturedMessageEndpoint) -> String {
     match end {
-        NetworkEndpoint::Client(_) => "clients".to_owned(),
-        NetworkEndpoint::Broker(id) => id.to_string(),
+        CapturedMessageEndpoint::Client(_) => "clients".to_owned(),
+        CapturedMessageEndpoint::Broker(id) => id.to_string(),
     }
 }

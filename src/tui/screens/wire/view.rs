@@ -18,7 +18,9 @@ use crate::numbers::{format_count, format_duration};
 use crate::pen::{Pen, styled, truncate_middle};
 use crate::screens::FilterPrompt;
 use crate::theme::ColorRole;
-use kafkarium_observer::view::{ClockMode, ClusterView, NetworkMessageRow, NetworkMessageState, NetworkMessagesView};
+use kafkarium_observer::view::{
+    ClusterView, NetworkMessageRow, NetworkMessageState, NetworkMessagesView, ViewTimeMode,
+};
 use ratatui::layout::{Margin, Rect};
 
 /// The rows of the panel for messages in flight, with its border.
@@ -38,7 +40,7 @@ impl WireScreenLayout {
         let body = frame.body;
         let narrow = |area: Rect| (area, Rect { x: area.x + 1, width: area.width.saturating_sub(2), ..area });
         let framed = |area: Rect| (area, area.inner(Margin::new(2, 1)));
-        let has_flight = !matches!(view.clock, ClockMode::Live { .. }) || !wire.breaks.is_empty();
+        let has_flight = !matches!(view.clock, ViewTimeMode::Live { .. }) || !wire.breaks.is_empty();
         if frame.width < WidthBreakpoint::Medium || frame.height < HeightBreakpoint::Middle {
             let rows = u16::from(has_flight && !model.wire.is_detail_focused);
             let (list, flight) = split_bottom_rows(body, rows);

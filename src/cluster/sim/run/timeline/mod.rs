@@ -20,11 +20,11 @@ use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_command::{BrokerCommand, Command, Reply, resolve_selector};
 use kafkarium_engine::panics::catch_expected;
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::cluster_api::{ClusterReport, ReportScope};
-use kafkarium_observer::command_history::{CommandHistory, CommandHistoryEntry};
+use kafkarium_observer::cluster_api::{ClusterReport, ClusterReportScope};
+use kafkarium_observer::command_history::{ClusterCommandHistory, CommandHistoryEntry};
 use kafkarium_observer::messages::MessageCaptureRing;
 use kafkarium_observer::observation::Observer;
-use kafkarium_observer::view::{BrokerState, ClockMode, NetworkMessageRow, NetworkMessagesRequest, ViewRequest};
+use kafkarium_observer::view::{BrokerState, NetworkMessageRow, NetworkMessagesRequest, ViewRequest, ViewTimeMode};
 use kafkarium_protocol::ids::BrokerId;
 use std::any::Any;
 use std::fmt;
@@ -64,7 +64,7 @@ impl fmt::Display for TimedViolation {
 
 /// A command that was given.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ExecutedCommand {
+pub struct ExecutedSimCommand {
     /// The step at which it was given.
     pub step: u64,
     pub at: Instant,
@@ -80,7 +80,7 @@ pub struct ExecutedCommand {
 pub struct SimTimeline {
     run: SimRun,
     steps: u64,
-    commands: Vec<ExecutedCommand>,
+    commands: Vec<ExecutedSimCommand>,
     next_command: usize,
     checkpoints: Vec<SimCheckpoint>,
     is_in_command: bool,
@@ -154,7 +154,7 @@ impl SimTimeline {
     ///
     /// # Panics
     /// Without an observer.
-    pub fn refresh_observer(&mut self, clock: ClockMode, request: &ViewRequest) -> &mut Observer {
+    pub fn refresh_observer(&mut self, clock: ViewTimeMode, request: &ViewRequest) -> &mut Observer {
         let feed = self.observer.as_mut().expect("the timeline has an observer");
         // A restored checkpoint has its own selection.
         feed.observer.select_partition(request.partition_detail.as_ref());
@@ -166,7 +166,7 @@ impl SimTimeline {
     ///
     /// # Panics
     /// Without an observer.
-    pub fn cluster_report(&self, clock: ClockMode, scope: &ReportScope) -> ClusterReport {
+    pub fn cluster_report(&self, clock: ViewTimeMode, scope: &ClusterReportScope) -> ClusterReport {
         let mut feed = self.observer.clone().expect("the timeline has an observer");
         feed.refresh(&self.run.world, clock);
         feed.observer.report(scope)
@@ -250,12 +250,12 @@ impl SimTimeline {
     }
 
     /// The commands of this branch that changed something or may have.
-    pub fn commands(&self) -> &[ExecutedCommand] {
+    pub fn commands(&self) -> &[ExecutedSimCommand] {
         &self.commands
     }
 
     /// The commands up to now, for a lesson.
-    pub fn command_history(&self, seed: u64) -> CommandHistory {
+    pub fn command_history(&self, seed: u64) -> ClusterCommandHistory {
         let so_far = |moment: Instant| Duration::from_millis(moment.as_millis());
         let entries = self.commands.iter().take(self.next_command).filter_map(|entry| {
             let (until, _) = entry.outcome.filter(|(_, is_done)| *is_done)?;
@@ -267,7 +267,7 @@ impl SimTimeline {
         });
         // Nothing happens before the first checkpoint.
         let first = self.checkpoints.first().map_or(self.world(), |checkpoint| &checkpoint.run.world);
-        CommandHistory {
+        ClusterCommandHistory {
             brokers: u8::try_from(first.nodes.len()).unwrap_or(u8::MAX),
             seed: Some(seed),
             entries: entries.collect(),
@@ -358,7 +358,7 @@ impl SimTimeline {
     }
 
     /// Removes and returns the first command that fits and all later ones.
-    fn split_off_commands(&mut self, matches: impl Fn(&ExecutedCommand) -> bool) -> Vec<ExecutedCommand> {
+    fn split_off_commands(&mut self, matches: impl Fn(&ExecutedSimCommand) -> bool) -> Vec<ExecutedSimCommand> {
         let index = self.commands.iter().position(matches).unwrap_or(self.commands.len());
         self.commands.split_off(index)
     }
@@ -390,7 +390,7 @@ impl SimTimeline {
             };
         self.checkpoint_if_due();
         self.start_branch();
-        self.commands.push(ExecutedCommand {
+        self.commands.push(ExecutedSimCommand {
             step: self.steps,
             at: self.now(),
             command,
@@ -463,7 +463,7 @@ impl SimTimeline {
 
     /// Removes a command that has failed an assertion of the engine, and restores the state before it.
     fn roll_back_command(&mut self, entry: usize, panic: &(dyn Any + Send)) -> Reply {
-        let ExecutedCommand { step, at, .. } = self.commands[entry];
+        let ExecutedSimCommand { step, at, .. } = self.commands[entry];
         self.commands.truncate(entry);
         self.restore_last_checkpoint();
         self.is_in_command = false;
@@ -499,7 +499,7 @@ impl SimTimeline {
     /// Executes the commands that were given at this point, up to a moment.
     fn replay_commands(&mut self, until: Option<Instant>) -> Option<Reply> {
         let mut reply = None;
-        while let Some(ExecutedCommand { step, at, command, .. }) = self.commands.get(self.next_command).cloned()
+        while let Some(ExecutedSimCommand { step, at, command, .. }) = self.commands.get(self.next_command).cloned()
             && step <= self.steps
             && until.is_none_or(|until| at <= until)
         {
@@ -616,7 +616,7 @@ mod tests {
         let before = (timeline.step_count(), timeline.now(), timeline.world().trace.hash());
         let command = parse_line("start 3").expect("a command");
         let (step, at) = (timeline.steps, timeline.now());
-        timeline.commands.push(ExecutedCommand { step, at, command, outcome: None, end_step: step });
+        timeline.commands.push(ExecutedSimCommand { step, at, command, outcome: None, end_step: step });
         timeline.next_command += 1;
         // What a panic may leave behind.
         timeline.run.world.nodes.clear();

@@ -26,7 +26,7 @@ pub use damage::DiskDamageKind;
 
 /// One log of an image.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SimLog {
+pub struct SimDiskPartitionLog {
     pub partition: PartitionId,
     /// The topic's name.
     pub topic: String,
@@ -38,7 +38,7 @@ pub struct SimLog {
     pub batches: ChunkedList<Batch>,
 }
 
-impl SimLog {
+impl SimDiskPartitionLog {
     /// The index of the batch that holds an offset, or of the first after it.
     pub fn batch_index(&self, offset: i64) -> usize {
         self.batches.partition_point(|batch| batch.header.last_offset() < offset)
@@ -53,14 +53,14 @@ impl SimLog {
 /// Logs and named values at one moment.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SimDiskImage {
-    logs: BTreeMap<LogId, Arc<SimLog>>,
+    logs: BTreeMap<LogId, Arc<SimDiskPartitionLog>>,
     /// The log of each partition.
     partitions: BTreeMap<PartitionId, LogId>,
     meta: BTreeMap<String, Bytes>,
 }
 
 impl SimDiskImage {
-    fn log_mut(&mut self, log: LogId) -> &mut SimLog {
+    fn log_mut(&mut self, log: LogId) -> &mut SimDiskPartitionLog {
         Arc::make_mut(self.logs.get_mut(&log).expect("an operation names a log that exists"))
     }
 
@@ -72,7 +72,7 @@ impl SimDiskImage {
         }
     }
 
-    fn insert_log(&mut self, id: LogId, log: Arc<SimLog>) {
+    fn insert_log(&mut self, id: LogId, log: Arc<SimDiskPartitionLog>) {
         if !self.is_future_log(id) {
             self.partitions.insert(log.partition, id);
         }
@@ -101,8 +101,13 @@ impl SimDiskImage {
         match op {
             StorageOp::CreateLog { log, partition, topic } => {
                 let (partition, topic) = (*partition, topic.clone());
-                let empty =
-                    SimLog { partition, topic, start_offset: 0, end_offset: 0, batches: ChunkedList::default() };
+                let empty = SimDiskPartitionLog {
+                    partition,
+                    topic,
+                    start_offset: 0,
+                    end_offset: 0,
+                    batches: ChunkedList::default(),
+                };
                 assert!(!self.logs.contains_key(log), "a log id is used once");
                 self.insert_log(*log, Arc::new(empty));
             }
@@ -514,18 +519,18 @@ impl SimDisk {
     }
 
     /// The log of a partition, if this disk has one.
-    pub fn partition_log(&self, partition: PartitionId) -> Option<&SimLog> {
+    pub fn partition_log(&self, partition: PartitionId) -> Option<&SimDiskPartitionLog> {
         self.log(*self.live.partitions.get(&partition)?)
     }
 
-    pub fn log(&self, log: LogId) -> Option<&SimLog> {
+    pub fn log(&self, log: LogId) -> Option<&SimDiskPartitionLog> {
         self.live.logs.get(&log).map(Arc::as_ref)
     }
 }
 
 impl LogReader for SimDisk {
     fn logs(&self) -> Vec<StoreLogSummary> {
-        let info = |(log, data): (&LogId, &Arc<SimLog>)| StoreLogSummary {
+        let info = |(log, data): (&LogId, &Arc<SimDiskPartitionLog>)| StoreLogSummary {
             log: *log,
             partition: data.partition,
             topic: data.topic.clone(),

@@ -13,22 +13,22 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Assignor {
+pub enum ServerSideAssignor {
     /// Balanced and sticky.
     Uniform,
     /// Adjacent partitions, with the same numbers in all topics.
     Range,
 }
 
-impl Assignor {
-    pub fn from_name(name: &str) -> Option<Assignor> {
-        [Assignor::Uniform, Assignor::Range].into_iter().find(|assignor| assignor.name() == name)
+impl ServerSideAssignor {
+    pub fn from_name(name: &str) -> Option<ServerSideAssignor> {
+        [ServerSideAssignor::Uniform, ServerSideAssignor::Range].into_iter().find(|assignor| assignor.name() == name)
     }
 
     pub fn name(self) -> &'static str {
         match self {
-            Assignor::Uniform => "uniform",
-            Assignor::Range => "range",
+            ServerSideAssignor::Uniform => "uniform",
+            ServerSideAssignor::Range => "range",
         }
     }
 
@@ -39,11 +39,11 @@ impl Assignor {
         counts: &BTreeMap<TopicId, i32>,
     ) -> BTreeMap<Arc<str>, PartitionSet> {
         match self {
-            Assignor::Range => assign_range(members, counts),
-            Assignor::Uniform if members.windows(2).all(|pair| pair[0].topics == pair[1].topics) => {
+            ServerSideAssignor::Range => assign_range(members, counts),
+            ServerSideAssignor::Uniform if members.windows(2).all(|pair| pair[0].topics == pair[1].topics) => {
                 assign_uniform_homogeneous(members, counts)
             }
-            Assignor::Uniform => assign_uniform_heterogeneous(members, counts),
+            ServerSideAssignor::Uniform => assign_uniform_heterogeneous(members, counts),
         }
     }
 }

@@ -29,23 +29,23 @@ fn assigned_numbers(assignment: &BTreeMap<Arc<str>, PartitionSet>, member: &str,
 #[test]
 fn uniform_moves_no_more_than_it_has_to() {
     let members = [candidate("a", &[1], &[(1, &[0, 1, 2])]), candidate("b", &[1], &[(1, &[3, 4, 5])])];
-    let same = Assignor::Uniform.assign(&members, &counts(&[(1, 6)]));
+    let same = ServerSideAssignor::Uniform.assign(&members, &counts(&[(1, 6)]));
     assert_eq!((assigned_numbers(&same, "a", 1), assigned_numbers(&same, "b", 1)), (vec![0, 1, 2], vec![3, 4, 5]));
     let mut more = members.to_vec();
     more.push(candidate("0", &[1], &[]));
-    let three = Assignor::Uniform.assign(&more, &counts(&[(1, 6)]));
+    let three = ServerSideAssignor::Uniform.assign(&more, &counts(&[(1, 6)]));
     assert_eq!((assigned_numbers(&three, "a", 1), assigned_numbers(&three, "b", 1)), (vec![0, 1], vec![3, 4]));
     assert_eq!(assigned_numbers(&three, "0", 1), [2, 5]);
     // The member with one partition more keeps it.
     let uneven = [candidate("a", &[1], &[(1, &[0])]), candidate("b", &[1], &[(1, &[1, 2])])];
-    let retained = Assignor::Uniform.assign(&uneven, &counts(&[(1, 3)]));
+    let retained = ServerSideAssignor::Uniform.assign(&uneven, &counts(&[(1, 3)]));
     assert_eq!((assigned_numbers(&retained, "a", 1), assigned_numbers(&retained, "b", 1)), (vec![0], vec![1, 2]));
 }
 
 #[test]
 fn uniform_drops_topics_and_partitions_that_no_longer_exist() {
     let members = [candidate("a", &[1], &[(1, &[0, 7]), (2, &[0])]), candidate("b", &[1], &[(1, &[0])])];
-    let found = Assignor::Uniform.assign(&members, &counts(&[(1, 2)]));
+    let found = ServerSideAssignor::Uniform.assign(&members, &counts(&[(1, 2)]));
     assert_eq!((assigned_numbers(&found, "a", 1), assigned_numbers(&found, "b", 1)), (vec![0], vec![1]));
     assert!(!found["a"].contains_key(&topic(2)));
 }
@@ -53,23 +53,23 @@ fn uniform_drops_topics_and_partitions_that_no_longer_exist() {
 #[test]
 fn range_assigns_adjacent_partitions_with_the_same_numbers_in_each_topic() {
     let members = [candidate("b", &[1, 2], &[]), candidate("a", &[1, 2], &[]), candidate("c", &[2], &[])];
-    let found = Assignor::Range.assign(&members, &counts(&[(1, 3), (2, 3)]));
+    let found = ServerSideAssignor::Range.assign(&members, &counts(&[(1, 3), (2, 3)]));
     assert_eq!((assigned_numbers(&found, "a", 1), assigned_numbers(&found, "b", 1)), (vec![0, 1], vec![2]));
     assert_eq!((assigned_numbers(&found, "a", 2), assigned_numbers(&found, "b", 2)), (vec![0], vec![1]));
     assert_eq!(assigned_numbers(&found, "c", 2), [2]);
     let mut statics = members.to_vec();
     statics[0].instance = Some(Arc::from("0"));
-    let found = Assignor::Range.assign(&statics, &counts(&[(1, 3)]));
+    let found = ServerSideAssignor::Range.assign(&statics, &counts(&[(1, 3)]));
     assert_eq!((assigned_numbers(&found, "b", 1), assigned_numbers(&found, "a", 1)), (vec![0, 1], vec![2]));
 }
 
 #[test]
 fn no_members_or_no_topics_give_an_empty_assignment() {
-    for assignor in [Assignor::Uniform, Assignor::Range] {
+    for assignor in [ServerSideAssignor::Uniform, ServerSideAssignor::Range] {
         assert!(assignor.assign(&[], &counts(&[(1, 3)])).is_empty());
         let found = assignor.assign(&[candidate("a", &[], &[])], &counts(&[]));
         assert!(found["a"].is_empty());
-        assert_eq!(Assignor::from_name(assignor.name()), Some(assignor));
+        assert_eq!(ServerSideAssignor::from_name(assignor.name()), Some(assignor));
     }
 }
 
@@ -114,9 +114,9 @@ fn random_groups_get_complete_balanced_and_stable_assignments() {
                 candidate(&format!("m{number}"), &topics, &[(1, &[0, 1, 2]), (2, &[8])])
             })
             .collect();
-        for assignor in [Assignor::Uniform, Assignor::Range] {
+        for assignor in [ServerSideAssignor::Uniform, ServerSideAssignor::Range] {
             let found = assignor.assign(&members, &counts);
-            assert_valid(&members, &counts, &found, assignor == Assignor::Uniform);
+            assert_valid(&members, &counts, &found, assignor == ServerSideAssignor::Uniform);
             for candidate in &mut members {
                 candidate.target = found[&candidate.member].clone();
             }

@@ -11,7 +11,7 @@ use crate::config::{TimestampType, TopicConfig};
 use crate::time::WallTime;
 use kafkarium_protocol::batch::{Batch, BatchHeader};
 use kafkarium_protocol::error::ErrorCode;
-use kafkarium_protocol::records::{self, Compression, ScannedRecord};
+use kafkarium_protocol::records::{self, Compression, ValidatedRecordSummary};
 use std::ops::ControlFlow;
 
 /// The maximum number of records with their own error, because a small request can have millions.
@@ -112,7 +112,11 @@ fn validate_records(batch: &Batch, wall: WallTime, config: &TopicConfig) -> Resu
     }
 }
 
-fn check_record(record: &ScannedRecord, wall: WallTime, config: &TopicConfig) -> Result<(), (ErrorCode, String)> {
+fn check_record(
+    record: &ValidatedRecordSummary,
+    wall: WallTime,
+    config: &TopicConfig,
+) -> Result<(), (ErrorCode, String)> {
     if config.cleanup_compact && !record.has_key {
         return Err((ErrorCode::InvalidRecord, "a compacted topic cannot take a record without a key".to_owned()));
     }

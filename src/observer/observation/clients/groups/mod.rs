@@ -12,7 +12,7 @@ use crate::view::{
     GroupsViewRequest, NON_CONSUMER_GROUP_TYPES, PartitionName, RebalanceOutcome, STUCK_AFTER_MS, StuckGroup,
 };
 use kafkarium_command::PartitionArg;
-use kafkarium_command::predicate::{GroupMetrics, GroupPhase};
+use kafkarium_command::predicate::{GroupPredicateValues, PredicateGroupState};
 use kafkarium_engine::group::classic::ClassicGroupState as Classic;
 use kafkarium_engine::group::consumer::image::ConsumerGroupState;
 use kafkarium_engine::group::offsets::lag;
@@ -92,7 +92,7 @@ pub(crate) struct ObservedGroupStatus {
 }
 
 /// The data that groups need from partitions and coordinators.
-pub(crate) trait GroupDataSource {
+pub(crate) trait GroupObservationSource {
     fn high_watermark(&self, topic: &str, partition: i32) -> Option<i64>;
     /// The coordinator of the groups in a partition of `__consumer_offsets`; `None` if there is none now.
     fn coordinator(&self, partition: i32) -> Option<BrokerId>;
@@ -141,13 +141,13 @@ pub fn group_stats(
     snapshot: &GroupSnapshot,
     state: GroupState,
     high_watermark: impl Fn(&str, i32) -> Option<i64>,
-) -> Option<GroupMetrics> {
+) -> Option<GroupPredicateValues> {
     let phase = match state {
         GroupState::NoCoordinator => return None,
-        GroupState::Empty => GroupPhase::Empty,
-        GroupState::Stable => GroupPhase::Stable,
+        GroupState::Empty => PredicateGroupState::Empty,
+        GroupState::Stable => PredicateGroupState::Stable,
         GroupState::Preparing | GroupState::Completing | GroupState::Assigning | GroupState::Reconciling => {
-            GroupPhase::Rebalancing
+            PredicateGroupState::Rebalancing
         }
     };
     let committed: Vec<(PartitionArg, i64)> = snapshot
@@ -164,7 +164,7 @@ pub fn group_stats(
     // The sum is only known if the lag of every partition is.
     let lag = behind.sum::<Option<u64>>().filter(|_| !committed.is_empty()).and_then(|lag| i64::try_from(lag).ok());
     let generation = (snapshot.generation >= 0).then_some(snapshot.generation);
-    Some(GroupMetrics { phase, members: snapshot.members.len(), generation, lag, committed, share_stats: None })
+    Some(GroupPredicateValues { phase, members: snapshot.members.len(), generation, lag, committed, share_stats: None })
 }
 
 impl ObservedGroups {
@@ -190,7 +190,7 @@ impl ObservedGroups {
         at_ms: u64,
         snapshot: &[GroupSnapshot],
         requested: Option<&[Arc<str>]>,
-        context: &dyn GroupDataSource,
+        context: &dyn GroupObservationSource,
     ) {
         let names: BTreeSet<&str> = snapshot.iter().map(|group| &*group.group).collect();
         // The broker is still the coordinator and does not report the group: it was deleted, or never persisted.
@@ -229,7 +229,7 @@ impl ObservedGroups {
     }
 
     /// The window of rows, and one group in detail. Other groups cost only a comparison.
-    pub(crate) fn view(&self, request: &GroupsViewRequest, context: &dyn GroupDataSource) -> GroupsView {
+    pub(crate) fn view(&self, request: &GroupsViewRequest, context: &dyn GroupObservationSource) -> GroupsView {
         let (is_inverted, pattern) = match request.filter.strip_prefix('!') {
             Some(pattern) => (true, pattern),
             None => (false, &request.filter[..]),
@@ -258,12 +258,12 @@ impl ObservedGroups {
     }
 
     /// The group that has made no progress for longest.
-    pub(crate) fn longest_stuck(&self, now_ms: u64, context: &dyn GroupDataSource) -> Option<StuckGroup> {
+    pub(crate) fn longest_stuck(&self, now_ms: u64, context: &dyn GroupObservationSource) -> Option<StuckGroup> {
         let stuck = self.known.values().filter(|known| known.is_stuck).take(STUCK_MAX);
         stuck.filter_map(|known| known.detail(1, context).stuck_summary(now_ms)).max_by_key(|stuck| stuck.stalled_ms)
     }
 
-    pub(crate) fn detail(&self, name: &str, context: &dyn GroupDataSource) -> Option<GroupDetail> {
+    pub(crate) fn detail(&self, name: &str, context: &dyn GroupObservationSource) -> Option<GroupDetail> {
         Some(self.known.get(name)?.detail(1, context))
     }
 
@@ -280,7 +280,7 @@ impl ObservedGroups {
     pub(crate) fn groups_reading_topic(
         &self,
         topic: &str,
-        context: &dyn GroupDataSource,
+        context: &dyn GroupObservationSource,
     ) -> Vec<(Arc<str>, usize, u64)> {
         let user = |(name, known): (&Arc<str>, &Arc<ObservedGroup>)| {
             let reads = known.snapshot.members.iter().any(|member| member.owns.iter().any(|(owned, _)| owned == topic));
@@ -305,7 +305,7 @@ impl ObservedGroups {
     }
 
     /// The data about groups that pipelines need.
-    pub(crate) fn pipeline_group_inputs(&self, context: &dyn GroupDataSource) -> Vec<PipelineGroupInput> {
+    pub(crate) fn pipeline_group_inputs(&self, context: &dyn GroupObservationSource) -> Vec<PipelineGroupInput> {
         let high_watermark = |topic: &str, partition| context.high_watermark(topic, partition);
         let input = |known: &Arc<ObservedGroup>| {
             let mut input = PipelineGroupInput::from_snapshot(&known.snapshot, high_watermark);
@@ -336,7 +336,7 @@ impl ObservedGroups {
 
     /// The state of a group, its present or last coordinator, the time of its last change of state, and the event of its last
     /// rebalance.
-    pub(crate) fn state_info(&self, group: &str, context: &dyn GroupDataSource) -> Option<ObservedGroupStatus> {
+    pub(crate) fn state_info(&self, group: &str, context: &dyn GroupObservationSource) -> Option<ObservedGroupStatus> {
         let known = self.known.get(group)?;
         Some(ObservedGroupStatus {
             state: known.current_state(context),
@@ -350,9 +350,9 @@ impl ObservedGroups {
     pub(crate) fn stats(
         &self,
         name: &str,
-        context: &dyn GroupDataSource,
+        context: &dyn GroupObservationSource,
         high_watermark: impl Fn(&str, i32) -> Option<i64>,
-    ) -> Option<GroupMetrics> {
+    ) -> Option<GroupPredicateValues> {
         let known = self.known.get(name)?;
         group_stats(&known.snapshot, known.current_state(context), high_watermark)
     }
@@ -389,7 +389,7 @@ impl ObservedGroup {
         snapshot: &GroupSnapshot,
         broker: BrokerId,
         at_ms: u64,
-        context: &dyn GroupDataSource,
+        context: &dyn GroupObservationSource,
     ) -> bool {
         let is_same = || self.coordinator == broker && *self.snapshot == *snapshot;
         let lags = || snapshot.offsets.iter().flat_map(|(topic, all)| all.iter().map(move |one| (topic, one)));
@@ -431,7 +431,7 @@ impl ObservedGroup {
         broker: BrokerId,
         previous_ms: u64,
         at_ms: u64,
-        context: &dyn GroupDataSource,
+        context: &dyn GroupObservationSource,
     ) {
         if self.coordinator != broker {
             let cause = format!("coordinator moved {} → {broker}", self.coordinator);
@@ -496,7 +496,7 @@ impl ObservedGroup {
         }
     }
 
-    fn sample_lag(&mut self, at_ms: u64, context: &dyn GroupDataSource) {
+    fn sample_lag(&mut self, at_ms: u64, context: &dyn GroupObservationSource) {
         let partitions = self.snapshot.offsets.iter().flat_map(|(topic, all)| all.iter().map(move |one| (topic, one)));
         let is_share = self.snapshot.protocol_type.as_deref() == Some(SHARE_GROUP_TYPE);
         self.lag = if is_share { context.share_group_lag(&self.snapshot.group) } else { None };
@@ -595,11 +595,11 @@ impl ObservedGroup {
         }
     }
 
-    fn current_state(&self, context: &dyn GroupDataSource) -> GroupState {
+    fn current_state(&self, context: &dyn GroupObservationSource) -> GroupState {
         if context.coordinator(self.snapshot.partition).is_none() { GroupState::NoCoordinator } else { self.state }
     }
 
-    fn row(&self, name: &Arc<str>, samples: usize, context: &dyn GroupDataSource) -> GroupRow {
+    fn row(&self, name: &Arc<str>, samples: usize, context: &dyn GroupObservationSource) -> GroupRow {
         let most = |samples: &[u64]| samples.iter().copied().max().unwrap_or(0);
         let window_ms = SAMPLE_MS * SAMPLES as u64;
         GroupRow {
@@ -613,7 +613,7 @@ impl ObservedGroup {
         }
     }
 
-    fn detail(&self, samples: usize, context: &dyn GroupDataSource) -> GroupDetail {
+    fn detail(&self, samples: usize, context: &dyn GroupObservationSource) -> GroupDetail {
         let mut members: Vec<GroupMember> = self.snapshot.members.iter().map(to_group_member).collect();
         members.sort_by(|left, right| (&left.client, &left.id).cmp(&(&right.client, &right.id)));
         let committed = self.snapshot.offsets.iter().flat_map(|(topic, partitions)| {

@@ -8,7 +8,7 @@ use std::cell::Cell;
 /// Every partition ends at 100, and one broker coordinates all groups.
 struct FixedOffsetSource(Cell<Option<i32>>);
 
-impl GroupDataSource for FixedOffsetSource {
+impl GroupObservationSource for FixedOffsetSource {
     fn high_watermark(&self, _topic: &str, _partition: i32) -> Option<i64> {
         Some(100)
     }
@@ -20,7 +20,7 @@ impl GroupDataSource for FixedOffsetSource {
 /// Every partition ends at this offset.
 struct GrowingOffsetSource(i64);
 
-impl GroupDataSource for GrowingOffsetSource {
+impl GroupObservationSource for GrowingOffsetSource {
     fn high_watermark(&self, _topic: &str, _partition: i32) -> Option<i64> {
         Some(self.0)
     }
@@ -199,7 +199,7 @@ struct PolledOffsetSource {
     reported_ms: u64,
 }
 
-impl GroupDataSource for PolledOffsetSource {
+impl GroupObservationSource for PolledOffsetSource {
     fn high_watermark(&self, _topic: &str, _partition: i32) -> Option<i64> {
         Some(self.end)
     }

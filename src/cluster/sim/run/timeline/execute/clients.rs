@@ -14,7 +14,7 @@ use kafkarium_admin::reassignment::{ReassignmentRunner, ReassignmentStateMachine
 use kafkarium_client::consumer::{ConsumerOptions, StartOffset};
 use kafkarium_command::values::RecordRate;
 use kafkarium_command::{
-    AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeOptions, DEMO_TOPICS, ProduceOptions, Reply,
+    AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeOptions, DEMO_TOPICS, ProduceCommandArgs, Reply,
 };
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::ledger::WorkloadId;
@@ -36,9 +36,9 @@ const LOAD_INTERVAL: Duration = Duration::from_millis(20);
 const ONE_SHOT_TIMEOUT_MS: u64 = 24 * 60 * 60 * 1_000;
 
 /// The clients that commands start in a simulated cluster.
-pub(super) struct SimWorkload<'a>(pub &'a mut SimTimeline);
+pub(super) struct SimWorkloadControl<'a>(pub &'a mut SimTimeline);
 
-impl WorkloadClients for SimWorkload<'_> {
+impl WorkloadClients for SimWorkloadControl<'_> {
     fn start_demo(&mut self) -> bool {
         if is_load_running(self.0.world(), DEMO) {
             return false;
@@ -56,7 +56,7 @@ impl WorkloadClients for SimWorkload<'_> {
         true
     }
 
-    fn start_load(&mut self, produce: &ProduceOptions) -> bool {
+    fn start_load(&mut self, produce: &ProduceCommandArgs) -> bool {
         let is_free = !is_load_running(self.0.world(), produce.workload_name());
         if is_free {
             start_load_with_reader(
@@ -97,7 +97,7 @@ impl WorkloadClients for SimWorkload<'_> {
         names
     }
 
-    fn produce_once(&mut self, produce: &ProduceOptions) -> Reply {
+    fn produce_once(&mut self, produce: &ProduceCommandArgs) -> Reply {
         let writer = SimOneShotProducer::new(OneShotProducer::new(ProduceJob::from_command(produce)));
         let id = add_client(
             &mut self.0.run_mut().world,

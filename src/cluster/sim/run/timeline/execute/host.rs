@@ -1,6 +1,6 @@
 //! The simulated host's part of commands.
 
-use super::clients::SimWorkload;
+use super::clients::SimWorkloadControl;
 use super::query::{self, build_pipeline_graph, newest_image, serving_leader};
 use super::tail::SimTailReader;
 use super::{COMMAND_TIMEOUT_MS, SimTransport, advance_until, align_election_timers, resolve_brokers};
@@ -13,15 +13,15 @@ use kafkarium_admin::Transport;
 use kafkarium_command::link_faults::{CLIENTS, Link, LinkFaults, MessageDropRule};
 use kafkarium_command::predicate::{PredicateResult, PredicateValueSource};
 use kafkarium_command::{
-    BrokerSelector, ClusterPredicate, Command, DisplayRecord, DropMessageCommand, ElectCommand, LinkCommand, Reply,
-    RequestOrResponse,
+    BrokerSelector, ClusterPredicate, Command, DisplayRecord, DropMessageCommand, ElectCommand, LinkFaultCommand,
+    Reply, RequestOrResponse,
 };
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::io::LogReader;
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::cluster_api::ReportScope;
-use kafkarium_observer::view::{BrokerState, PipelineGraph, TailRequest, TailUpdate};
+use kafkarium_observer::cluster_api::ClusterReportScope;
+use kafkarium_observer::view::{BrokerState, PipelineGraph, TailUpdate, TopicTailRequest};
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
 use kafkarium_protocol::peer::PeerMessage;
 use kafkarium_workload::commands::WorkloadClients;
@@ -78,7 +78,7 @@ impl ClusterHost for SimTimeline {
         resolve_brokers(self.world(), selector)
     }
 
-    fn query_state<T>(&mut self, _: &ReportScope, query: impl FnOnce(&dyn PredicateValueSource) -> T) -> T {
+    fn query_state<T>(&mut self, _: &ClusterReportScope, query: impl FnOnce(&dyn PredicateValueSource) -> T) -> T {
         query(self.world())
     }
 
@@ -87,7 +87,7 @@ impl ClusterHost for SimTimeline {
     }
 
     /// Reads records without a trace in the run, and without virtual time.
-    fn read_records(&mut self, request: &TailRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
+    fn read_records(&mut self, request: &TopicTailRequest, max: usize) -> Result<Vec<DisplayRecord>, String> {
         let TailUpdate { records, problem: error, .. } = SimTailReader::new(request).poll(self.world(), max);
         if records.is_empty() && !error.is_empty() { Err(error) } else { Ok(records) }
     }
@@ -200,11 +200,11 @@ impl ClusterHost for SimTimeline {
         Ok(())
     }
 
-    fn apply_link_command(&mut self, command: &LinkCommand) {
+    fn apply_link_command(&mut self, command: &LinkFaultCommand) {
         let world = &mut self.run_mut().world;
         for (from, to) in command.link_selector().directed_links() {
             let released = world.links.update_faults((from, to), |faults| command.apply_to(faults));
-            if matches!(command, LinkCommand::Heal { .. }) && from != CLIENTS && to != CLIENTS {
+            if matches!(command, LinkFaultCommand::Heal { .. }) && from != CLIENTS && to != CLIENTS {
                 world.network.link_mut(from, to).is_cut = false;
             }
             send_held_messages(world, (from, to), released);
@@ -304,7 +304,7 @@ impl ClusterHost for SimTimeline {
     }
 
     fn workload_clients(&mut self) -> Box<dyn WorkloadClients + '_> {
-        Box::new(SimWorkload(self))
+        Box::new(SimWorkloadControl(self))
     }
 
     fn new_transport(&mut self) -> Result<Box<dyn Transport + '_>, String> {

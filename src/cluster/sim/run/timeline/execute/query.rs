@@ -8,7 +8,7 @@ use crate::sim::run::observer_feed;
 use crate::sim::world::{SimBroker, SimProcessState, World, wall_time};
 use kafkarium_command::PartitionArg;
 use kafkarium_command::predicate::{
-    ClusterMetric, GroupMetrics, PartitionMetric, PredicateValueSource, ReplicaListKind, TopicAccessKind,
+    ClusterMetric, GroupPredicateValues, PartitionMetric, PredicateValueSource, ReplicaListKind, TopicAccessKind,
 };
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::controller::image::MetadataImage;
@@ -19,7 +19,7 @@ use kafkarium_engine::share::snapshot::SharePartitionSnapshot;
 use kafkarium_observer::observation::groups::{group_state, group_stats};
 use kafkarium_observer::observation::{ClusterTime, shares};
 use kafkarium_observer::pipelines::{PipelineGraphInput, PipelineGroupInput, build_pipelines};
-use kafkarium_observer::view::{BrokerState, ClockMode, PartitionName, PipelineGraph, SharePartitionView};
+use kafkarium_observer::view::{BrokerState, PartitionName, PipelineGraph, SharePartitionView, ViewTimeMode};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use std::sync::Arc;
 
@@ -88,7 +88,7 @@ pub(super) fn build_pipeline_graph(world: &World) -> PipelineGraph {
     }
     groups.sort_by(|one, other| one.name.cmp(&other.name));
     let moment =
-        ClusterTime { at_ms: world.now.as_millis(), wall_ms: wall_time(world.now).0, clock: ClockMode::default() };
+        ClusterTime { at_ms: world.now.as_millis(), wall_ms: wall_time(world.now).0, clock: ViewTimeMode::default() };
     build_pipelines(&PipelineGraphInput {
         moment,
         flows: &world.client_traffic(),
@@ -191,7 +191,7 @@ impl PredicateValueSource for World {
         Some(build_pipeline_graph(self).applications_accessing(access, topic))
     }
 
-    fn group_metrics(&self, name: &str) -> Option<GroupMetrics> {
+    fn group_metrics(&self, name: &str) -> Option<GroupPredicateValues> {
         let broker = self.nodes.get(&coordinator_of(self, name)?)?.broker.as_ref()?;
         let snapshot = broker.group_snapshot(name)?;
         let end = |topic: &str, partition| {

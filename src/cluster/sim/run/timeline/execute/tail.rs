@@ -9,7 +9,7 @@ use kafkarium_client::consumer::ConsumerRecord;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::PartitionArg;
 use kafkarium_command::predicate::{PartitionMetric, PredicateValueSource};
-use kafkarium_observer::view::{TailRequest, TailStart, TailUpdate};
+use kafkarium_observer::view::{TailStart, TailUpdate, TopicTailRequest};
 use kafkarium_protocol::ids::PartitionId;
 use kafkarium_protocol::records;
 use kafkarium_workload::to_display_record;
@@ -21,14 +21,14 @@ const SCANNED_MAX: u64 = 5_000;
 /// Reads the committed records of a simulated topic for the console, without affecting the run.
 #[derive(Debug, Clone)]
 pub struct SimTailReader {
-    request: TailRequest,
+    request: TopicTailRequest,
     /// The next offset of each partition that was read.
     next_offsets: BTreeMap<i32, i64>,
 }
 
 impl SimTailReader {
     /// A tail that has read nothing. The first poll determines where it starts.
-    pub fn new(request: &TailRequest) -> SimTailReader {
+    pub fn new(request: &TopicTailRequest) -> SimTailReader {
         SimTailReader { request: request.clone(), next_offsets: BTreeMap::new() }
     }
 
