@@ -1,6 +1,6 @@
 //! `kafkarium status`: prints a cluster's health once, with an exit code for scripts.
 //!
-//! Not here: what counts as healthy (`hosts::attached`).
+//! Not here: what counts as healthy (`cluster/attached`).
 
 use super::attach::{self, RequestRateArgs};
 use super::connection::ConnectionArgs;
@@ -22,6 +22,13 @@ pub struct StatusArgs {
     #[arg(long, value_name = "DURATION", default_value = "5s", help_heading = "Connection")]
     #[arg(value_parser = kafkarium_command::values::parse_duration)]
     within: Duration,
+    /// Diagnose each problem, and each group that falls behind
+    #[arg(long)]
+    why: bool,
+    /// How long --why observes the cluster [default: 3s, and 18s if a group has a lag]
+    #[arg(long = "for", value_name = "DURATION", requires = "why")]
+    #[arg(value_parser = kafkarium_command::values::parse_duration)]
+    observe_for: Option<Duration>,
     /// The format of the result
     #[arg(long, value_enum, value_name = "FORMAT", default_value_t = OutputFormat::Text, help_heading = "Output")]
     output: OutputFormat,
@@ -32,7 +39,7 @@ impl StatusArgs {
     pub fn run(&self) -> CliResult {
         let cluster = attach::attach_cluster(&self.cluster, None, self.looks.budget, false)?;
         cluster.wait_for_brokers(self.within);
-        let (health, reply) = cluster.status();
+        let (health, reply) = if self.why { cluster.status_with_diagnosis(self.observe_for) } else { cluster.status() };
         match (&reply, self.output) {
             (Reply::Done { data, .. }, OutputFormat::Json) => output::print_json(data)?,
             (_, OutputFormat::Text) if health != ClusterHealth::Unreachable => {

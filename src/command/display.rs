@@ -176,7 +176,7 @@ fn build_command_line(command: &Command) -> CommandLine {
         Command::Wait { predicate, within } => {
             CommandLine::new("wait").with_words(predicate).flag("--within", format_duration_arg(*within))
         }
-        Command::Status => CommandLine::new("status"),
+        Command::Status { why } => CommandLine::new("status").flag_if("--why", *why),
         Command::Pipelines { name, tapping } => {
             tapping.append_args(name.iter().fold(CommandLine::new("pipelines"), |line, name| line.arg(name)))
         }

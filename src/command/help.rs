@@ -500,7 +500,12 @@ const COMMAND_HELP: &[ExtendedCommandHelp] = &[
         &["demo"],
         &["produce", "produce stop"],
     ),
-    define_help("status", "Changes nothing.", &["status"], &["broker list", "quorum describe"]),
+    define_help(
+        "status",
+        "Changes nothing. A diagnosis names the broker, disk, link, group or client at fault, or lists the suspects.",
+        &["status", "status --why"],
+        &["broker list", "quorum describe"],
+    ),
     define_help(
         "pipelines",
         "Changes nothing. The brokers observe the clients: the table covers the last minute, and applications need not register.",

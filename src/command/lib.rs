@@ -270,7 +270,11 @@ pub enum Command {
     /// Start the demo workload: producers, and a group of two consumers
     Demo,
     /// Check the cluster's health
-    Status,
+    Status {
+        /// Diagnose each problem, and each group that falls behind
+        #[arg(long)]
+        why: bool,
+    },
     /// Show which applications write and read which topics, and where records wait
     Pipelines {
         /// Show this application in detail
@@ -358,7 +362,7 @@ impl Command {
     /// Whether the command only queries the cluster, so that it can be repeated.
     pub fn is_query(&self) -> bool {
         match self {
-            Command::Status | Command::Pipelines { .. } | Command::Expect { .. } | Command::Quorum(_) => true,
+            Command::Status { .. } | Command::Pipelines { .. } | Command::Expect { .. } | Command::Quorum(_) => true,
             planned if planned.is_dry_run() => true,
             Command::Broker(broker) => matches!(broker, BrokerCommand::List),
             Command::Topic(topic) => matches!(topic, TopicCommand::List { .. } | TopicCommand::Describe { .. }),

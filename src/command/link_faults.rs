@@ -300,11 +300,7 @@ mod tests {
 
     fn message(n: u64) -> PeerMessage {
         let body = BeginQuorumEpochRequest { epoch: 1, leader: BrokerId(1) };
-        PeerMessage {
-            correlation_id: n,
-            cause: None,
-            body: PeerMessageBody::Request(PeerRequest::BeginQuorumEpoch(body)),
-        }
+        PeerMessage::new(n, PeerMessageBody::Request(PeerRequest::BeginQuorumEpoch(body)))
     }
 
     fn at(ms: u64) -> Instant {

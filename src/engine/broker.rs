@@ -16,6 +16,7 @@ use crate::data_loss::StoreDataLoss;
 use crate::group::snapshot::GroupSnapshot;
 use crate::group::{GroupCoordinators, OFFSETS_TOPIC};
 use crate::io::{Ctx, Effect, Input, LogReadError, LogReader, Wake};
+use crate::io_metrics::BrokerIoMeter;
 use crate::lifecycle::BrokerLifecycle;
 use crate::mutant::Mutant;
 use crate::observe::{BrokerSnapshot, BrokerSnapshotScope, EventKind, LeaderLogCleanupProgress};
@@ -50,6 +51,7 @@ pub struct Broker {
     pub(crate) config: BrokerConfig,
     pub(crate) image: Arc<MetadataImage>,
     pub(crate) rpc: RpcTracker,
+    io_meter: BrokerIoMeter,
     pub(crate) quorum: Quorum,
     pub(crate) controller: Option<ControllerRuntime>,
     pub(crate) lifecycle: BrokerLifecycle,
@@ -104,6 +106,7 @@ impl Broker {
         let mut broker = Broker {
             image: Arc::new(MetadataImage::default()),
             rpc: RpcTracker::for_incarnation(config.incarnation),
+            io_meter: BrokerIoMeter::default(),
             quorum,
             controller: None,
             lifecycle: BrokerLifecycle::recover(&mut cx, &losses),
@@ -133,6 +136,7 @@ impl Broker {
         }
         broker.quorum.start(&mut cx, &mut broker.rpc);
         broker.finish_step(&mut cx);
+        broker.io_meter.on_step_end(&mut cx);
         cx.finish();
         Ok(broker)
     }
@@ -141,6 +145,7 @@ impl Broker {
     pub fn step(&mut self, mut cx: Ctx, input: Input) {
         cx.mutant = self.config.cluster.mutant;
         self.groups.shared.detect_pause(cx.now, &self.config.cluster);
+        self.io_meter.on_input(cx.now.as_millis(), &input);
         match input {
             Input::Wake => self.on_wake(&mut cx),
             Input::Request { token, connection, header, request } => {
@@ -195,6 +200,7 @@ impl Broker {
         if let Some(quotas) = &mut self.quotas {
             quotas.throttle_responses(&mut cx);
         }
+        self.io_meter.on_step_end(&mut cx);
         cx.finish();
     }
 
@@ -308,6 +314,7 @@ impl Broker {
                 + self.forwards.len()
                 + self.verifications.len(),
             next_wake: self.next_wake(),
+            io: self.io_meter.snapshot(),
         }
     }
 

@@ -367,6 +367,11 @@ impl<'a> Ctx<'a> {
         self.write(op);
     }
 
+    /// Whether this step has written anything.
+    pub(crate) fn has_written(&self) -> bool {
+        self.has_written
+    }
+
     /// The sequence number with which all writes of this step are persisted.
     pub fn persist_seq(&self) -> u64 {
         self.seqs.persist + 1

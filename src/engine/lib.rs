@@ -19,6 +19,7 @@ pub mod coordinator;
 pub mod data_loss;
 pub mod group;
 pub mod io;
+pub mod io_metrics;
 pub mod lifecycle;
 pub mod log;
 pub mod mutant;

@@ -6,6 +6,7 @@ use crate::access::failure::LoginError;
 use crate::controller::image::MetadataImage;
 use crate::controller::record::MetadataRecord;
 use crate::group::snapshot::GroupSnapshot;
+use crate::io_metrics::BrokerIoMetrics;
 use crate::log::{CleanerStats, DescribedProducerState};
 use crate::quota::limit::{QuotaLimit, QuotaType};
 use crate::share::snapshot::SharePartitionSnapshot;
@@ -282,6 +283,8 @@ pub struct BrokerSnapshot {
     pub parked_requests: usize,
     /// Its next timer.
     pub next_wake: Option<Wake>,
+    /// What it measures of its disk, links and clients.
+    pub io: BrokerIoMetrics,
 }
 
 /// A broker's state in the metadata quorum.

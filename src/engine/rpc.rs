@@ -87,13 +87,13 @@ impl RpcTracker {
         let deadline = cx.now.plus_millis(timeout_ms);
         self.in_flight.insert(id, InFlightRpc { id, to, purpose, deadline });
         self.deadlines.insert((deadline, id));
-        cx.send(to, PeerMessage { correlation_id: id, cause: None, body: PeerMessageBody::Request(request) });
+        cx.send(to, PeerMessage::new(id, PeerMessageBody::Request(request)));
         id
     }
 
     /// Responds to another broker's request.
     pub fn send_response(cx: &mut Ctx, to: BrokerId, correlation_id: u64, response: PeerResponse) {
-        cx.send(to, PeerMessage { correlation_id, cause: None, body: PeerMessageBody::Response(response) });
+        cx.send(to, PeerMessage::new(correlation_id, PeerMessageBody::Response(response)));
     }
 
     /// The request for a response, if it is still in flight.

@@ -546,8 +546,7 @@ impl<F: Fixture> TestCluster<F> {
 
     /// Sends a request in the name of another broker. Returns the response, if it comes before any time passes.
     pub fn request_as_peer(&mut self, to: impl NodeId, from: BrokerId, request: PeerRequest) -> Option<PeerResponse> {
-        let message =
-            PeerMessage { correlation_id: TEST_CORRELATION_ID, cause: None, body: PeerMessageBody::Request(request) };
+        let message = PeerMessage::new(TEST_CORRELATION_ID, PeerMessageBody::Request(request));
         self.peer_response = None;
         F::on_input(self, to.id(), Input::Peer { from, message });
         self.run_until_idle();

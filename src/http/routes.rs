@@ -90,7 +90,7 @@ async fn post_command(State(service): SharedApiState, request: Request) -> Handl
 #[utoipa::path(get, path = "/status", operation_id = "status",
     responses((status = 200, description = "The state", body = StatusSchema)))]
 async fn get_status(State(service): SharedApiState) -> HandlerResult<Json<Value>> {
-    reply_to_json(service.call_api(|api| api.execute(Command::Status)).await?)
+    reply_to_json(service.call_api(|api| api.execute(Command::Status { why: false })).await?)
 }
 
 fn reply_to_json(reply: Reply) -> HandlerResult<Json<Value>> {

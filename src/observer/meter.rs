@@ -91,7 +91,7 @@ impl<T: Copy + Default> TimeSeriesRing<T> {
         self.newest = Some(sample);
     }
 
-    fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.ring.len() + usize::from(self.newest.is_some())
     }
 

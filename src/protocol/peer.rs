@@ -32,8 +32,26 @@ pub struct PeerMessage {
     /// Matches a response to its request. The sender chooses it, and never repeats it.
     pub correlation_id: u64,
     pub cause: Option<CausalEventId>,
+    /// The sending broker sets it at the end of its step.
+    pub stamp: PeerSendStamp,
     /// The request or response.
     pub body: PeerMessageBody,
+}
+
+impl PeerMessage {
+    /// A message without a cause or a stamp.
+    pub fn new(correlation_id: u64, body: PeerMessageBody) -> PeerMessage {
+        PeerMessage { correlation_id, cause: None, stamp: PeerSendStamp::default(), body }
+    }
+}
+
+/// The sequence number and send time of a message, from which its receiver measures loss and delay, as TCP does.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct PeerSendStamp {
+    /// Counts the messages of the sender's process to this receiver, from 1.
+    pub seq: u64,
+    /// The cluster's monotonic time, in milliseconds.
+    pub sent_at_ms: u64,
 }
 
 /// A request or a response.

@@ -136,10 +136,7 @@ fn reset(
 ) -> Result<Reply, AdminError> {
     let coordinator = find_coordinator(name, transport)?;
     let is_share = require_no_members(name, coordinator, transport)?;
-    let before = match is_share {
-        true => share_groups::fetch_start_offsets(name, coordinator, transport)?,
-        false => fetch_committed(name, coordinator, transport)?,
-    };
+    let before = fetch_positions(name, is_share, coordinator, transport)?;
     let found = fetch_topic_metadata(topic, transport)?;
     let after = resolve_reset_offsets(&found, to, transport);
     if after.len() < found.partitions.len() {
@@ -147,12 +144,36 @@ fn reset(
     }
     let after = after.into_iter().map(|(part, offset)| ((topic.to_owned(), part), offset)).collect();
     if execute {
-        match is_share {
-            true => share_groups::alter_start_offsets(name, &after, coordinator, transport)?,
-            false => commit(name, &after, coordinator, transport)?,
-        }
+        set_positions(name, is_share, &after, coordinator, transport)?;
     }
     Ok(offset_reset_reply(name, &before, &after, execute))
+}
+
+/// The committed offsets of a group, or the start offsets of a share group.
+fn fetch_positions(
+    name: &str,
+    is_share: bool,
+    coordinator: BrokerId,
+    transport: &mut dyn Transport,
+) -> Result<OffsetsByPartition, AdminError> {
+    match is_share {
+        true => share_groups::fetch_start_offsets(name, coordinator, transport),
+        false => fetch_committed(name, coordinator, transport),
+    }
+}
+
+/// Changes what [`fetch_positions`] returns.
+fn set_positions(
+    name: &str,
+    is_share: bool,
+    offsets: &OffsetsByPartition,
+    coordinator: BrokerId,
+    transport: &mut dyn Transport,
+) -> Result<(), AdminError> {
+    match is_share {
+        true => share_groups::alter_start_offsets(name, offsets, coordinator, transport),
+        false => commit(name, offsets, coordinator, transport),
+    }
 }
 
 /// Refuses a group with members, whose commits would overwrite a reset. Returns whether it is a share group.

@@ -16,6 +16,7 @@ use kafkarium_client::metadata::to_topic_name;
 use kafkarium_command::Reply;
 use kafkarium_engine::group::snapshot::SHARE_GROUP_TYPE;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::newer_versions::LAG;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -63,20 +64,33 @@ pub(super) fn fetch_start_offsets(
     coordinator: BrokerId,
     transport: &mut dyn Transport,
 ) -> Result<OffsetsByPartition, AdminError> {
+    fetch_starts_and_lags(group, coordinator, transport).map(|(starts, _)| starts)
+}
+
+/// The start offsets, and the lags that the coordinator knows (KIP-1226).
+fn fetch_starts_and_lags(
+    group: &str,
+    coordinator: BrokerId,
+    transport: &mut dyn Transport,
+) -> Result<(OffsetsByPartition, OffsetsByPartition), AdminError> {
     let request_group =
         DescribeShareGroupOffsetsRequestGroup::default().with_group_id(to_group_id(group)).with_topics(None);
     let request = DescribeShareGroupOffsetsRequest::default().with_groups(vec![request_group]);
     let response = send_request!(transport, RequestTarget::Broker(coordinator), DescribeShareGroupOffsets, request)?;
-    let mut offsets = OffsetsByPartition::new();
+    let (mut offsets, mut lags) = (OffsetsByPartition::new(), OffsetsByPartition::new());
     for found in response.groups {
         check_error(group, found.error_code, found.error_message.as_ref())?;
         for topic in found.topics {
             let name = topic.topic_name.0.to_string();
             let known = topic.partitions.iter().filter(|one| one.error_code == 0 && one.start_offset >= 0);
-            offsets.extend(known.map(|one| ((name.clone(), one.partition_index), one.start_offset)));
+            for one in known {
+                let (partition, lag) = ((name.clone(), one.partition_index), LAG.get(&one.unknown_tagged_fields));
+                lags.extend((lag >= 0).then(|| (partition.clone(), lag)));
+                offsets.insert(partition, one.start_offset);
+            }
         }
     }
-    Ok(offsets)
+    Ok((offsets, lags))
 }
 
 /// Changes start offsets.
@@ -114,7 +128,7 @@ pub(super) fn describe(
     coordinator: BrokerId,
     transport: &mut dyn Transport,
 ) -> Result<Reply, AdminError> {
-    let starts = fetch_start_offsets(name, coordinator, transport)?;
+    let (starts, lags) = fetch_starts_and_lags(name, coordinator, transport)?;
     let names = member_display_names(&group.members);
     let mut readers: BTreeMap<(String, i32), Vec<&MemberDescription>> = BTreeMap::new();
     for member in &group.members {
@@ -133,19 +147,21 @@ pub(super) fn describe(
     let (mut rows, mut data) = (Vec::new(), Vec::new());
     for partition in keys {
         let (start, end) = (starts.get(partition).copied(), ends.get(partition).copied());
+        // Without the coordinator's lag, acknowledged records beyond the start offset count too.
+        let lag = lags.get(partition).copied().or_else(|| Some((end? - start?).max(0)));
         let members: Vec<&MemberDescription> = readers.get(partition).cloned().unwrap_or_default();
         let shown: Vec<&str> = members.iter().map(|member| names[member.id.as_str()].as_str()).collect();
         let shown = if shown.is_empty() { PLACEHOLDER.to_owned() } else { shown.join(", ") };
         let render = |number: Option<i64>| number.map_or_else(|| PLACEHOLDER.to_owned(), |number| number.to_string());
-        rows.push(vec![format!("{}/{}", partition.0, partition.1), render(start), render(end), shown]);
+        rows.push(vec![format!("{}/{}", partition.0, partition.1), render(start), render(end), render(lag), shown]);
         data.push(json!({
-            "topic": partition.0, "partition": partition.1, "start": start, "end": end,
+            "topic": partition.0, "partition": partition.1, "start": start, "end": end, "lag": lag,
             "members": members.iter().map(|member| member.id.as_str()).collect::<Vec<_>>(),
         }));
     }
     let partitions = match rows.is_empty() {
         true => "nothing read".to_owned(),
-        false => format_table(&["PARTITION", "START", "END", "MEMBERS"], &rows),
+        false => format_table(&["PARTITION", "START", "END", "LAG", "MEMBERS"], &rows),
     };
     let text = format!("{}\n{partitions}", format_heading(name, group, coordinator));
     let data: Vec<Value> = data;

@@ -139,7 +139,8 @@ impl AttachedCluster {
         };
         let mut clients = &self.inner.workload;
         match &command {
-            Command::Status | Command::Broker(_) => status::cluster_status(self).1,
+            Command::Status { why: true } => self.status_with_diagnosis(None).1,
+            Command::Status { why: false } | Command::Broker(_) => status::cluster_status(self).1,
             Command::Wait { predicate, within } => {
                 self.with_predicate_polled(predicate, || self.wait_for_predicate(predicate, *within))
             }

@@ -11,6 +11,7 @@ use super::remote_state::{BROKER_EPOCH, PolledClusterState};
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::group::classic::RebalanceStart;
+use kafkarium_engine::io_metrics::BrokerIoMetrics;
 use kafkarium_engine::observe::{
     BrokerEvent, BrokerSnapshot, CausalEventId, EventKind, GroupCoordinatorEvent, PartitionElectionReason, QuorumRole,
     ReplicaLogOutline,
@@ -361,6 +362,7 @@ impl PollEventEmitter {
             shares: Vec::new(),
             transactions: remote.transactions.get(&broker).into_iter().flatten().map(|(_, one)| one.clone()).collect(),
             parked_requests: 0,
+            io: BrokerIoMetrics::default(),
             next_wake: None,
         }
     }

@@ -2,7 +2,7 @@
 
 use super::feed::PollEventEmitter;
 use super::poller::{AttachedClusterPollScope, AwaitedPredicate, ClusterPoller};
-use super::remote_state::{GroupProtocolKind, MIN_ISR, PolledBroker};
+use super::remote_state::{MIN_ISR, PolledBroker};
 use kafkarium_admin::permissions::RequiredAcl;
 use kafkarium_admin::reassignment::ReassignmentStateMachine;
 use kafkarium_client::{RequestError, RequestErrorKind};
@@ -155,12 +155,12 @@ pub struct AttachedCluster {
     pub(super) inner: Arc<AttachedClusterInner>,
 }
 
-fn build_observer_config(options: &AttachOptions) -> ObserverConfig {
+pub(super) fn build_observer_config(name: &str, bootstrap_servers: String) -> ObserverConfig {
     let capabilities =
         HostCapabilities { pause: true, recall: true, refresh: true, sql: true, ..HostCapabilities::default() };
     ObserverConfig {
-        name: options.name.clone(),
-        bootstrap_servers: options.config.bootstrap_servers(),
+        name: name.to_owned(),
+        bootstrap_servers,
         can: capabilities,
         quit_loses: None,
         utc_offset_s: 0,
@@ -190,7 +190,7 @@ impl AttachedCluster {
         };
         let observed = AttachedObserverState {
             servers: options.config.bootstrap_servers(),
-            observer: Observer::for_attached(build_observer_config(&options)),
+            observer: Observer::for_attached(build_observer_config(&options.name, options.config.bootstrap_servers())),
             recorder: ClusterStateRecorder::default(),
             feed: PollEventEmitter::default(),
             coverage: PollCoverage {
@@ -326,11 +326,8 @@ impl AttachedObserverState {
         coverage.settings.clone_from(&remote.settings);
         let groups = remote.groups.values().flatten().filter(|(_, group)| group.described_ms.is_some());
         coverage.described_groups = groups.map(|(name, _)| Arc::clone(name)).collect();
-        let groups = remote
-            .groups
-            .values()
-            .flatten()
-            .filter(|(_, group)| group.offsets_ms.is_some() || group.kind == GroupProtocolKind::Other);
+        let groups = remote.groups.values().flatten();
+        let groups = groups.filter(|(_, group)| group.offsets_ms.is_some() || !poller.can_fetch_offsets(group.kind));
         coverage.groups_with_offsets = groups.map(|(name, _)| Arc::clone(name)).collect();
         (coverage.knows_groups, coverage.knows_topics) = (poller.knows_groups(), remote.metadata_ms.is_some());
         if self.polls_everything {
@@ -375,7 +372,7 @@ impl AttachedObserverState {
                 names.push(Arc::clone(name));
                 names.sort();
             }
-            self.scope.groups = Some(names);
+            (self.scope.groups, self.scope.transactions) = (Some(names), true);
         }
         partitions.extend(
             self.predicates.iter().filter_map(|watched| self.observer.partition_id(watched.predicate.partition()?)),
@@ -447,6 +444,7 @@ impl AttachedObserverState {
             // Sorted by name: a new order in the view is no reason to ask again.
             names.into_iter().collect()
         });
+        let groups = groups.or_else(|| request.pipelines.map(|_| self.observer.group_names(GROUPS_MAX)));
         self.sorts_by_lag = request.groups.as_ref().is_some_and(|request| request.by_lag);
         let topics = view.topics.iter().flat_map(|topics| {
             let detail = topics.detail.iter().map(|detail| detail.row.name.to_string());

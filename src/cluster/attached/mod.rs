@@ -11,6 +11,8 @@
 mod api;
 mod backend;
 mod budget;
+#[cfg(test)]
+mod diagnosis_tests;
 mod execute;
 mod feed;
 mod forecast;

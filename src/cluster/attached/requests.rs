@@ -7,6 +7,7 @@ use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use kafka_protocol::messages::describe_producers_request::TopicRequest as ProducersOfTopic;
 use kafka_protocol::messages::describe_quorum_request::{PartitionData, TopicData};
+use kafka_protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use kafka_protocol::messages::describe_topic_partitions_request::TopicRequest;
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
@@ -14,6 +15,7 @@ use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::metadata::to_topic_name;
 use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::ids::BrokerId;
+use kafkarium_protocol::messages::StreamsGroupDescribeRequest;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -94,6 +96,24 @@ pub(super) fn build_describe_groups(names: &[Arc<str>]) -> Request {
 pub(super) fn build_consumer_group_describe(names: &[Arc<str>]) -> Request {
     let groups = names.iter().map(|name| to_group_id(name)).collect();
     Request::ConsumerGroupDescribe(m::ConsumerGroupDescribeRequest::default().with_group_ids(groups))
+}
+
+pub(super) fn build_share_group_describe(names: &[Arc<str>]) -> Request {
+    let groups = names.iter().map(|name| to_group_id(name)).collect();
+    Request::ShareGroupDescribe(m::ShareGroupDescribeRequest::default().with_group_ids(groups))
+}
+
+pub(super) fn build_streams_group_describe(names: &[Arc<str>]) -> Request {
+    let group_ids = names.iter().map(|name| str_bytes(name)).collect();
+    Request::StreamsGroupDescribe(StreamsGroupDescribeRequest { group_ids, include_authorized_operations: false })
+}
+
+pub(super) fn build_describe_share_offsets(names: &[Arc<str>]) -> Request {
+    let group = |name: &Arc<str>| {
+        DescribeShareGroupOffsetsRequestGroup::default().with_group_id(to_group_id(name)).with_topics(None)
+    };
+    let groups = names.iter().map(group).collect();
+    Request::DescribeShareGroupOffsets(m::DescribeShareGroupOffsetsRequest::default().with_groups(groups))
 }
 
 pub(super) fn build_offset_fetch(names: &[Arc<str>]) -> Request {

@@ -10,6 +10,11 @@ use kafkarium_observer::view::{
     AttachedClusterStatus, BrokerState, PartitionHealthCounts, UnavailableClusterData, ViewRequest,
 };
 use serde_json::{Value, json};
+use std::time::Duration;
+
+/// How long offsets are observed to see a stalled high watermark, in milliseconds, and a growing lag.
+const STALL_TREND_MS: u64 = 3_000;
+const LAG_TREND: Duration = Duration::from_secs(18);
 
 /// The health of a cluster, in one word.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -123,5 +128,26 @@ impl AttachedCluster {
     /// The cluster's health, and a summary.
     pub fn status(&self) -> (ClusterHealth, Reply) {
         cluster_status(self)
+    }
+
+    /// The same with the cause of each problem. A trend needs several responses, so this first observes the cluster: for
+    /// `duration`, or else for as long as the trend of a lag takes, if a group has one.
+    pub fn status_with_diagnosis(&self, duration: Option<Duration>) -> (ClusterHealth, Reply) {
+        let started_ms = self.inner.now_ms();
+        let limit = duration.unwrap_or(LAG_TREND);
+        let limit_ms = u64::try_from(limit.as_millis()).unwrap_or(u64::MAX);
+        self.inner.lock_state().all_groups_until_ms =
+            started_ms.saturating_add(limit_ms).saturating_add(STALL_TREND_MS);
+        self.inner.wait_until(limit, |observed| {
+            let is_settled =
+                self.inner.now_ms() >= started_ms + STALL_TREND_MS && !observed.coverage.attached.is_loading;
+            let is_unreachable = observed.coverage.last_response_ms.is_none();
+            is_unreachable || duration.is_none() && is_settled && !observed.observer.has_group_lag()
+        });
+        let (health, status) = cluster_status(self);
+        if health == ClusterHealth::Unreachable {
+            return (health, status);
+        }
+        (health, self.inner.lock_state().observer.diagnosis_report().append_to(status))
     }
 }

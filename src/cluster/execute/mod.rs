@@ -24,6 +24,7 @@ use kafkarium_command::{
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::cluster_api::{ClusterReportScope, ReportItemSelection};
+use kafkarium_observer::observation::ClusterDiagnosisReport;
 use kafkarium_observer::view::{BrokerState, PipelineGraph, TopicTailRequest};
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
 use kafkarium_workload::commands::{self, WorkloadClients};
@@ -82,6 +83,8 @@ pub trait ClusterHost {
     /// Queries the present state of the cluster. Offsets and groups outside the scope cost nothing, and may be out of
     /// date.
     fn query_state<T>(&mut self, scope: &ClusterReportScope, query: impl FnOnce(&dyn PredicateValueSource) -> T) -> T;
+    /// The causes of the present problems; `None` if nothing observes this cluster.
+    fn diagnose(&mut self) -> Option<ClusterDiagnosisReport>;
     /// What clients do with topics.
     fn pipelines(&mut self) -> PipelineGraph;
     /// Reads existing records, `max` at most, and waits for none.
@@ -273,7 +276,8 @@ fn try_execute(host: &mut impl ClusterHost, command: &Command) -> CommandResult 
         Command::Consume(command) => Ok(commands::execute_consume(&mut *host.workload_clients(), command)),
         Command::Wait { predicate, within } => Ok(execute_wait(host, predicate, *within)),
         Command::Expect { predicate } => Ok(execute_expect(host, predicate)),
-        Command::Status => Ok(status::execute_status(host)),
+        Command::Status { why: false } => Ok(status::execute_status(host)),
+        Command::Status { why: true } => status::execute_status_with_diagnosis(host),
         Command::Pipelines { name, tapping } => {
             let observed = host.pipelines();
             let read = &mut |request: &TopicTailRequest, max| host.read_records(request, max);

@@ -1,6 +1,6 @@
 //! `status`: the health of the cluster in a few lines.
 
-use super::ClusterHost;
+use super::{ClusterHost, CommandResult};
 use crate::racks;
 use kafkarium_command::Reply;
 use kafkarium_command::predicate::ClusterMetric;
@@ -65,6 +65,13 @@ pub fn with_http_url(status: Reply, url: Option<&str>) -> Reply {
         }
         (status, _) => status,
     }
+}
+
+/// The status, and the cause of each problem.
+pub(super) fn execute_status_with_diagnosis(host: &mut impl ClusterHost) -> CommandResult {
+    let report =
+        host.diagnose().ok_or_else(|| Reply::unavailable("this run has no observer: `kafkarium up --sim` has one"))?;
+    Ok(report.append_to(execute_status(host)))
 }
 
 /// Brokers, partitions, faults, and the state of our own records.

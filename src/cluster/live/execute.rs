@@ -25,6 +25,7 @@ use kafkarium_net::scram_users::DEFAULT_ITERATIONS;
 use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_observer::cluster_api::ClusterReportScope;
 use kafkarium_observer::command_history::CommandHistoryEntry;
+use kafkarium_observer::observation::ClusterDiagnosisReport;
 use kafkarium_observer::view::{BrokerCard, NewScramCredential, PipelineGraph, TopicTailRequest};
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
 use kafkarium_workload::commands::WorkloadClients;
@@ -57,7 +58,7 @@ impl LiveCluster {
         };
         let started_at = supervisor.host.clock.now();
         let reply = execute(&mut host, &command);
-        if command == Command::Status {
+        if matches!(command, Command::Status { .. }) {
             let url = supervisor.host.lock_observer().observer.http_url().map(str::to_owned);
             return with_http_url(reply, url.as_deref());
         }
@@ -183,6 +184,11 @@ impl ClusterHost for LiveCluster {
     fn query_state<T>(&mut self, scope: &ClusterReportScope, check: impl FnOnce(&dyn PredicateValueSource) -> T) -> T {
         self.inner.refresh_scope(scope);
         check(&self.inner.host.lock_observer().observer)
+    }
+
+    fn diagnose(&mut self) -> Option<ClusterDiagnosisReport> {
+        self.inner.refresh_groups(None);
+        Some(self.inner.host.lock_observer().observer.diagnosis_report())
     }
 
     fn pipelines(&mut self) -> PipelineGraph {

@@ -306,7 +306,7 @@ mod tests {
         let gets_link_down = || {
             let body = BeginQuorumEpochRequest { epoch: 1, leader: one };
             let body = PeerMessageBody::Request(PeerRequest::BeginQuorumEpoch(body));
-            host.send_to_peer(one, two, PeerMessage { correlation_id: 1, cause: None, body });
+            host.send_to_peer(one, two, PeerMessage::new(1, body));
             let mut items = Vec::new();
             sender.receive(&mut items, Some(Instant::ZERO), &host.clock);
             matches!(items[..], [MailboxItem::LinkDown { peer: BrokerId(2), .. }])

@@ -371,11 +371,7 @@ mod tests {
 
     fn message(n: u64) -> PeerMessage {
         let body = AllocateProducerIdsRequest { broker: BrokerId(2), broker_epoch: 1 };
-        PeerMessage {
-            correlation_id: n,
-            cause: None,
-            body: PeerMessageBody::Request(PeerRequest::AllocateProducerIds(body)),
-        }
+        PeerMessage::new(n, PeerMessageBody::Request(PeerRequest::AllocateProducerIds(body)))
     }
 
     fn peer(n: u64) -> MailboxItem {

@@ -145,7 +145,7 @@ impl LiveObserver {
                     cause,
                     is_ongoing: true,
                 };
-                let id = self.observer.record_link_event(brokers, note);
+                let id = self.observer.record_host_event(note);
                 if let Some(again) = self.active_faults.insert(text.clone(), id) {
                     self.observer.end_event(again);
                 }

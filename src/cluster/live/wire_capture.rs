@@ -317,7 +317,7 @@ mod tests {
 
     fn message(number: u64) -> PeerMessage {
         let request = PeerRequest::BeginQuorumEpoch(BeginQuorumEpochRequest { epoch: 1, leader: BrokerId(1) });
-        PeerMessage { correlation_id: number, cause: None, body: PeerMessageBody::Request(request) }
+        PeerMessage::new(number, PeerMessageBody::Request(request))
     }
 
     fn wire_view(recorder: &WireRecorder, running: &[i32]) -> NetworkMessagesView {

@@ -407,7 +407,7 @@ mod tests {
         for number in 0..count {
             let request = BeginQuorumEpochRequest { epoch: 7, leader: BrokerId(1) };
             let body = PeerMessageBody::Request(PeerRequest::BeginQuorumEpoch(request));
-            let message = PeerMessage { correlation_id: number, cause: None, body };
+            let message = PeerMessage::new(number, body);
             let (from, to) =
                 (CapturedMessageEndpoint::Broker(BrokerId(1)), CapturedMessageEndpoint::Broker(BrokerId(2)));
             ring.record_sent(Instant::from_millis(number), key(number), from, to, CapturedBody::Peer(message));

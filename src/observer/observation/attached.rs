@@ -76,6 +76,11 @@ impl Observer {
         self.groups.names(limit)
     }
 
+    /// Whether any group has a lag.
+    pub fn has_group_lag(&self) -> bool {
+        self.groups.has_lag()
+    }
+
     /// Every partition, in order.
     pub fn partition_ids(&self) -> Vec<PartitionId> {
         self.partitions.ids()
@@ -141,12 +146,15 @@ impl Observer {
         ids
     }
 
-    /// The lag of a group. It is only known if the end of every partition is.
+    /// The lag of a group. It is only known if its offsets are recent, and the end of every partition is known.
     pub fn group_lag(&self, group: &str) -> GroupLag {
         let is_unreported = |(topic, number): (&Arc<str>, &i32)| {
             let partition = self.partitions.by_name(topic, *number);
             partition.is_some_and(|one| one.high_watermark.is_none() && one.reachable_leader(&self.liveness).is_some())
         };
+        if self.groups.has_stale_offsets(group, self.time.at_ms) {
+            return GroupLag::Pending;
+        }
         let committed = self.groups.committed_offsets(group).into_iter().flatten();
         let mut keys = committed.flat_map(|(topic, all)| all.keys().map(move |number| (topic, number)));
         match keys.any(is_unreported) {

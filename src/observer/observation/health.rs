@@ -44,6 +44,8 @@ impl Observer {
             stuck: self.groups.longest_stuck(now_ms, &self.group_data_source()),
             lost: self.lost_records(),
             disk: self.disk_loss(),
+            diagnoses: self.cluster_diagnoses(),
+            lagging: None,
             no_topics: self.image.topics.is_empty(),
         }
     }

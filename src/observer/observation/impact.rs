@@ -5,9 +5,9 @@
 //!
 //! Not here: the short prediction (`forecast`), and the display.
 
+use super::Observer;
 use super::broker::ObservedBroker;
 use super::forecast::OutageForecast;
-use super::{HostEventDescription, Observer};
 use crate::meter::RateMeter;
 use crate::view::{
     CommandEffectSeverity, CommandForecast, CommandForecastItem, FaultKind, FaultsScreenDataRequest, ForecastItemKind,
@@ -16,7 +16,6 @@ use crate::view::{
 use kafkarium_command::link_faults::{CLIENTS, Link, LinkFaults};
 use kafkarium_command::values::format_duration_arg;
 use kafkarium_command::{BrokerSelector, Command, DiskCommand, parse_line};
-use kafkarium_engine::observe::CausalEventId;
 use kafkarium_protocol::ids::BrokerId;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -255,14 +254,6 @@ impl Observer {
             copies.behind += partition.replica_lag(follower).0;
         }
         copies
-    }
-
-    /// Adds an event about faults of links, which are a problem of the brokers at both ends.
-    pub fn record_link_event(&mut self, ends: &[BrokerId], note: HostEventDescription) -> CausalEventId {
-        let event = self.record_host_event(note);
-        self.events
-            .set_network_link_ends(self.events.last_id(), ends.iter().copied().filter(|end| *end != CLIENTS).collect());
-        event
     }
 
     /// Whether one of two brokers cannot reach the other.

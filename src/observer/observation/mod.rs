@@ -14,6 +14,7 @@ pub mod active_faults;
 mod attached;
 mod brokers;
 mod clients;
+mod diagnosis;
 mod events;
 mod explain;
 mod forecast;
@@ -43,12 +44,13 @@ use partitions::{detail, partition, topics};
 
 pub use attached::{GroupLag, coordinator_pseudo_partition, format_time_range};
 pub use broker::DiskUsage;
+pub use diagnosis::ClusterDiagnosisReport;
 pub use impact::NetworkLinkReport;
 
 use super::ledger::LedgerReport;
 use super::rules::InvariantChecker;
 use super::view::{
-    ActiveFault, BrokerCard, BrokerState, ClusterView, FaultBadge, HostCapabilities, LedgerView,
+    ActiveFault, BrokerCard, BrokerState, ClusterView, FaultBadge, HealthSummary, HostCapabilities, LedgerView,
     ObservedInvariantViolation, PartitionHealthCounts, PartitionSeverity, TimelineEventKind, ViewRequest,
     ViewUpdateKind,
 };
@@ -150,8 +152,8 @@ impl groups::GroupObservationSource for GroupObservationInputs<'_> {
         self.offsets_reported_at.map(|reported| reported.get(group).copied().unwrap_or(0))
     }
 
-    fn share_group_lag(&self, group: &str) -> Option<u64> {
-        shares::share_group_lag(self.coordinated, self.partitions, self.liveness, group)
+    fn share_partition_lags(&self, group: &str) -> Vec<shares::SharePartitionLag> {
+        shares::share_partition_lags(self.coordinated, self.partitions, self.liveness, group)
     }
 }
 
@@ -209,6 +211,9 @@ pub struct Observer {
     quorum: quorum::ObservedQuorum,
     xray: detail::PartitionDetailTracker,
     disk_losses: disk_loss::ObservedDiskRecordLosses,
+    /// The disks and links whose measurements are not normal.
+    #[serde(default)]
+    io: diagnosis::IoAnomalyDetector,
     /// Rises with every change of a state on the screen.
     revision: u64,
     /// Rises with every change of a number.
@@ -265,6 +270,7 @@ impl Observer {
             quorum: quorum::ObservedQuorum::default(),
             xray: detail::PartitionDetailTracker::default(),
             disk_losses: disk_loss::ObservedDiskRecordLosses::default(),
+            io: diagnosis::IoAnomalyDetector::default(),
             revision: 0,
             progress: 0,
             shown: (u64::MAX, u64::MAX),
@@ -306,6 +312,7 @@ impl Observer {
 
     /// Removes a broker permanently.
     pub fn remove_broker(&mut self, broker: BrokerId) {
+        self.io.forget_broker(broker);
         if let Some(entry) = self.brokers.remove(&broker).and_then(|broker| broker.state_event) {
             self.events.end(entry, self.time.at_ms);
         }
@@ -403,6 +410,7 @@ impl Observer {
         let follows = matches!(state, BrokerState::Running | BrokerState::Stopped);
         let cause = cause.or(before.filter(|_| follows));
         broker.set_host_state(at_ms, state.clone(), line.is_some().then_some(event));
+        self.io.forget_broker(id);
         if state.is_dead() {
             self.quorum.end_term(id, at_ms);
         }
@@ -525,8 +533,11 @@ impl Observer {
         let Some(partition) = self.partitions.get(id) else { return };
         if transition.to == PartitionSeverity::Stalled {
             let waits_for = partition.blocking_broker(transition.to, &self.liveness);
-            let fault = waits_for.and_then(|broker| self.events.ongoing_fault_of(broker)).map(|entry| entry.event);
+            let fault = waits_for.and_then(|broker| self.events.ongoing_outage_of(broker)).map(|entry| entry.event);
             let text = match waits_for {
+                Some(broker) if partition.state.leader == Some(broker) => {
+                    format!("{}'s high watermark waits for the disk of its leader {broker}", partition.name)
+                }
                 Some(broker) => format!("{}'s high watermark waits for {broker}", partition.name),
                 None => format!("{}'s high watermark does not advance", partition.name),
             };
@@ -665,6 +676,7 @@ impl Observer {
         self.last_request = request.clone();
         let now_ms = self.time.at_ms;
         let brokers = self.broker_cards(request.spark_samples);
+        let groups = request.groups.as_ref().map(|request| self.groups_view(request));
         let timeline = self.timeline(request.end_ms.unwrap_or(now_ms), request);
         ClusterView {
             at_ms: now_ms,
@@ -681,7 +693,10 @@ impl Observer {
             },
             rows: self.partitions.rows(request, &self.liveness),
             timeline,
-            health: self.health_summary(),
+            health: HealthSummary {
+                lagging: groups.as_ref().and_then(|groups| self.lagging_group_for(groups)),
+                ..self.health_summary()
+            },
             explanation: request.explain.as_ref().and_then(|about| self.explain(about)),
             verdict: self.rules_verdict(),
             ledger: self.ledger.as_ref().map(|report| LedgerView {
@@ -692,7 +707,7 @@ impl Observer {
             // The player of lessons and the recorder fill these in.
             lesson: None,
             recorded: None,
-            groups: request.groups.as_ref().map(|request| self.groups_view(request)),
+            groups,
             topics: (request.topics.as_ref())
                 .map(|request| self.partitions.topics_mut().view(request, &self.image, &self.setup.cluster)),
             placement: request.placement.as_ref().map(|request| topics::preview_placement(request, &self.image)),

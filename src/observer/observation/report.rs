@@ -5,6 +5,7 @@
 use super::Observer;
 use super::attached::GroupLag;
 use super::broker::ObservedBroker;
+use super::groups::GroupObservationSource;
 use super::partition::ObservedPartition;
 use crate::cluster_api::{
     BrokerCounters, BrokerReport, ClusterEventJson, ClusterReport, ClusterReportScope, CommittedOffsetReport,
@@ -133,6 +134,14 @@ impl Observer {
 
     fn group_report(&self, group: &GroupDetail) -> GroupReport {
         let mut report = group_report(group);
+        let mut shared = self.group_data_source().share_partition_lags(&group.name);
+        shared.sort_by(|one, other| one.name.cmp(&other.name));
+        for one in shared {
+            report.lag = Some(report.lag.unwrap_or(0) + one.lag);
+            let PartitionName { topic, partition } = one.name;
+            let (high_watermark, lag) = (Some(one.end), Some(one.lag));
+            report.offsets.push(CommittedOffsetReport { topic, partition, committed: one.start, high_watermark, lag });
+        }
         report.lag = report.lag.filter(|_| !self.is_attached || self.group_lag(&group.name) != GroupLag::Pending);
         report
     }

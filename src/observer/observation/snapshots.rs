@@ -36,6 +36,7 @@ impl Observer {
                 &context,
             );
         }
+        self.update_io_symptoms();
     }
 
     /// Applies the snapshot of a broker. False if it does not count.
@@ -47,6 +48,7 @@ impl Observer {
             // It was in flight when the broker ended.
             return false;
         }
+        let is_running = broker.host_state.is_responsive();
         broker.apply_snapshot(snapshot);
         self.coordinated.apply_snapshot(snapshot);
         self.apply_quorum_snapshot(snapshot);
@@ -57,6 +59,9 @@ impl Observer {
         }
         if !self.is_attached {
             self.adopt_image_if_newer(snapshot);
+            if is_running {
+                self.io.apply_snapshot(snapshot, self.setup.cluster.peer_request_timeout_ms);
+            }
         }
         let at_ms = snapshot.at.as_millis();
         let mut bytes = 0;

@@ -39,6 +39,8 @@ pub struct GroupTopicLag {
     pub records: Option<u64>,
     /// Records a second by which its committed offsets move, if that is known.
     pub commits_per_s: Option<u64>,
+    /// The age of the oldest record that it has not committed, in milliseconds, if that is known.
+    pub behind_ms: Option<u64>,
 }
 
 /// A group, with the data that pipelines need.
@@ -64,7 +66,7 @@ impl PipelineGroupInput {
                 Some(lag(committed.offset, high_watermark(topic, *partition)?))
             });
             let records = behind.reduce(|one, other| one + other);
-            (Arc::clone(topic), GroupTopicLag { records, commits_per_s: None })
+            (Arc::clone(topic), GroupTopicLag { records, ..GroupTopicLag::default() })
         };
         let owned =
             snapshot.members.iter().flat_map(|member| member.owns.iter().map(|(topic, _)| Arc::from(topic.as_str())));
@@ -74,6 +76,13 @@ impl PipelineGroupInput {
             members: snapshot.members.iter().map(|one| (Arc::clone(&one.client_id), Arc::clone(&one.host))).collect(),
             topics: owned.chain(subscribed).collect(),
             waiting: snapshot.offsets.iter().map(behind).collect(),
+        }
+    }
+
+    /// Adds the lag of a share group in partitions, each by its topic. Their leaders report it, not the coordinator.
+    pub fn add_share_lags<'a>(&mut self, lags: impl Iterator<Item = (&'a Arc<str>, u64)>) {
+        for (topic, lag) in lags {
+            *self.waiting.entry(Arc::clone(topic)).or_default().records.get_or_insert(0) += lag;
         }
     }
 }
@@ -218,6 +227,7 @@ impl<'a> PipelineGraphBuilder<'a> {
                 .or_insert_with(|| PipelineEdge { topic, ..PipelineEdge::default() });
             edge.waits = waiting.records.or(edge.waits);
             edge.commits_per_s = waiting.commits_per_s.or(edge.commits_per_s);
+            edge.age_ms = waiting.behind_ms.or(edge.age_ms);
         }
     }
 
@@ -229,6 +239,7 @@ impl<'a> PipelineGraphBuilder<'a> {
                 let waiting = group.waiting.get(&edge.topic).copied().unwrap_or_default();
                 edge.waits = edge.waits.or(waiting.records);
                 edge.commits_per_s = edge.commits_per_s.or(waiting.commits_per_s);
+                edge.age_ms = edge.age_ms.or(waiting.behind_ms);
             }
         }
     }
@@ -496,11 +507,10 @@ impl<'a> PipelineApplicationBuilder<'a> {
             let rate = edge.records_per_s.or(if is_counted { Some(0) } else { edge.commits_per_s });
             let of_topic = inputs.iter().filter(|(topic, _)| *topic == edge.topic);
             let last = of_topic.filter_map(|(_, stream)| stream.transfer_before(u64::MAX)).max();
-            PipelineEdge {
-                records_per_s: rate,
-                age_ms: last.and_then(|mark| age_from_timestamp_ms(input.moment, mark.0, mark.1)),
-                ..edge
-            }
+            // Clients fetch ahead, so records of a group that lags are much older when it processes them.
+            let behind_ms = edge.age_ms.filter(|behind_ms| *behind_ms >= BOTTLENECK_LAG_MS);
+            let fetched_ms = last.and_then(|mark| age_from_timestamp_ms(input.moment, mark.0, mark.1));
+            PipelineEdge { records_per_s: rate, age_ms: behind_ms.or(fetched_ms), ..edge }
         };
         let written = |edge: PipelineEdge| {
             // The last written record was made from the last record that was read before it.
@@ -572,6 +582,7 @@ fn find_bottleneck(applications: &[PipelineApplication], topics: &[PipelineTopic
             application: Arc::clone(&one.name),
             topic: Arc::clone(&edge.topic),
             waits,
+            behind_ms: edge.age_ms.filter(|age_ms| *age_ms >= BOTTLENECK_LAG_MS).unwrap_or(behind_ms),
             takes_per_s,
             offered_per_s,
         };

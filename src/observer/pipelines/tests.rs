@@ -111,7 +111,7 @@ fn graph_of(clients: &[FakeClient], groups: &[PipelineGroupInput]) -> PipelineGr
 fn group(name: &str, clients: &[&str], topics: &[(&str, u64)]) -> PipelineGroupInput {
     let member = |client: &&str| (Arc::from(*client), Arc::from("/127.0.0.1"));
     let waiting = |(topic, records): &(&str, u64)| {
-        (Arc::from(*topic), GroupTopicLag { records: Some(*records), commits_per_s: None })
+        (Arc::from(*topic), GroupTopicLag { records: Some(*records), ..GroupTopicLag::default() })
     };
     PipelineGroupInput {
         name: Arc::from(name),
@@ -370,10 +370,7 @@ fn the_application_that_reads_less_than_is_written_is_the_bottleneck() {
     ];
     let groups = [group("slow", &["slow"], &[("orders", 12_000)]), group("quick", &["quick"], &[("orders", 3_000)])];
     let slow = graph_of(&clients, &groups).bottleneck.expect("one is slow");
-    assert_eq!(
-        (&*slow.application, &*slow.topic, slow.waits, slow.delay_ms()),
-        ("slow", "orders", 12_000, Some(30_000))
-    );
+    assert_eq!((&*slow.application, &*slow.topic, slow.waits, slow.behind_ms), ("slow", "orders", 12_000, 12_000));
     let groups = [group("slow", &["slow"], &[("orders", 2_000)]), group("quick", &["quick"], &[("orders", 3_000)])];
     assert_eq!(graph_of(&clients, &groups).bottleneck, None, "that is written in a few seconds");
 }

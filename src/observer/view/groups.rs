@@ -264,7 +264,7 @@ pub struct GroupPartitionView {
     pub owner: Option<usize>,
     /// The follower that this member reads it from, if it does not read from the leader (KIP-392).
     pub follower: Option<BrokerId>,
-    /// How long ago the committed offset was the end of the partition, in milliseconds; at most [`BEHIND_MAX_MS`].
+    /// How long ago the committed offset was the end of the partition, in milliseconds. Beyond [`BEHIND_MAX_MS`] it is estimated.
     pub behind_ms: Option<u64>,
     /// How long the committed offset has not moved although records wait, in milliseconds.
     pub stalled_ms: u64,

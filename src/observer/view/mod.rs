@@ -12,6 +12,7 @@ mod attached;
 mod backend;
 mod brokers;
 mod clock;
+mod diagnosis;
 mod faults;
 mod groups;
 mod lesson;
@@ -29,6 +30,7 @@ pub use attached::{AttachedClusterStatus, ClusterDataKind, UnavailableClusterDat
 pub use backend::*;
 pub use brokers::{BrokerCard, BrokerState, FaultBadge, FaultKind, NextBrokerTimer, QuorumRoleView};
 pub use clock::{ClusterTime, SimulationInfo, ViewTimeMode, to_wall_ms};
+pub use diagnosis::{Diagnosis, DiagnosisCause, FaultSuspect, GroupLagDiagnosis};
 pub use faults::{
     CommandForecast, CommandForecastItem, FaultsScreenDataRequest, ForecastItemKind, LinkAndForecastView,
     LinkReplicationStats, LinkTraffic, NetworkLinkView,
@@ -593,6 +595,10 @@ pub struct HealthSummary {
     pub lost: Option<LostRecords>,
     /// The worst loss of records on a disk.
     pub disk: Option<DiskRecordLossView>,
+    /// The causes of the cluster's problems, the most severe first.
+    pub diagnoses: Vec<Diagnosis>,
+    /// If groups are requested: the selected group if it falls behind, else the one that is furthest behind.
+    pub lagging: Option<GroupLagDiagnosis>,
     /// There are no topics yet.
     pub no_topics: bool,
 }
@@ -634,7 +640,8 @@ pub struct UnhealthyPartition {
     pub name: PartitionName,
     pub severity: PartitionSeverity,
     pub since_ms: u64,
-    /// The broker that blocks the partition: the one with the last complete replica, or the slowest in the ISR.
+    /// The broker that blocks the partition: the one with the last complete replica, or a member of the ISR that
+    /// has not persisted the next record. `None`: it is not known.
     pub waits_for: Option<BrokerId>,
 }
 

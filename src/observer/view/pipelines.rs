@@ -142,8 +142,8 @@ pub struct PipelineEdge {
     pub bytes_per_s: Option<u64>,
     /// The lag of the group's committed offsets, in records.
     pub waits: Option<u64>,
-    /// The age of the records when they pass, in milliseconds. For reads: since they were written. For writes of an application that also reads: since the
-    /// records that they were made from were written.
+    /// The age of the records when they pass, in milliseconds. For reads: since they were written, until a group that lags commits them.
+    /// For writes of an application that also reads: since the records that they were made from were written.
     pub age_ms: Option<u64>,
     /// No other application writes or reads the topic: it is the application's own state.
     pub own: bool,
@@ -174,22 +174,17 @@ pub struct PipelineBottleneck {
     pub topic: Arc<str>,
     /// The lag in records.
     pub waits: u64,
+    /// The age of the oldest record that waits, in milliseconds.
+    pub behind_ms: u64,
     /// Records a second that it reads.
     pub takes_per_s: u64,
     /// Records a second that are written.
     pub offered_per_s: u64,
 }
 
-impl PipelineBottleneck {
-    /// How long a record that is written now waits, in milliseconds; `None` while the application reads nothing.
-    pub fn delay_ms(&self) -> Option<u64> {
-        (self.waits * 1_000).checked_div(self.takes_per_s)
-    }
-}
-
 impl fmt::Display for PipelineBottleneck {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let PipelineBottleneck { application, topic, waits, takes_per_s, offered_per_s } = self;
+        let PipelineBottleneck { application, topic, waits, takes_per_s, offered_per_s, .. } = self;
         write!(
             f,
             "{application} is the bottleneck: it takes {takes_per_s} records/s of {offered_per_s} from {topic}, and {waits} wait."

@@ -6,6 +6,7 @@
 //! Not here: the chain of causes, which `w` requests from the host.
 
 mod attached;
+mod diagnosis;
 mod disk;
 pub mod sentence;
 #[cfg(test)]
@@ -43,6 +44,7 @@ fn select_headline(view: &ClusterView) -> StatusHeadline {
     let with_subject = |candidate: Option<StatusHeadline>, about: ExplanationSubject| {
         candidate.map(|candidate| candidate.with_subject(about))
     };
+    let with_suspects = |headline| diagnosis::with_suspects(headline, view);
     let of_quorum = |candidate| with_subject(candidate, ExplanationSubject::Quorum);
     attached::unreachable_headline(view)
         .or_else(|| all_down_headline(view))
@@ -50,22 +52,34 @@ fn select_headline(view: &ClusterView) -> StatusHeadline {
         .or_else(|| records_lost_headline(view))
         .or_else(|| disk::permanent_loss_headline(view))
         .or_else(|| with_subject(wire::paused_headline(view), ExplanationSubject::Clock))
+        .or_else(|| diagnosis::lag_headline(view, false))
         .or_else(|| groups::for_selected_group(view))
         .or_else(|| of_quorum(quorum::problem_headline(view)))
         .or_else(|| of_quorum(quorum::new_controller_headline(view)))
+        .or_else(|| diagnosis::outage_cause_headline(view))
         .or_else(|| quorum::no_spare_voter_headline(view))
         .or_else(|| attached::down_since_attach_headline(view))
         .or_else(|| broker_down_headline(view))
+        .or_else(|| diagnosis::device_headline(view))
         .or_else(|| with_subject(leaderless_headline(view), worst_partition_subject(view, PartitionSeverity::NoLeader)))
         .or_else(|| {
             with_subject(catch_up_headline(view), worst_partition_subject(view, PartitionSeverity::MissingCopy))
         })
-        .or_else(|| with_subject(stalled_headline(view), worst_partition_subject(view, PartitionSeverity::Stalled)))
+        .or_else(|| {
+            with_subject(
+                stalled_headline(view).map(with_suspects),
+                worst_partition_subject(view, PartitionSeverity::Stalled),
+            )
+        })
+        .or_else(|| diagnosis::lag_headline(view, true))
         .or_else(|| groups::find_stuck_headline(view))
         .or_else(|| disk::repairable_loss_headline(view))
         .or_else(|| reassignment_headline(view))
         .or_else(|| {
-            with_subject(under_replicated_headline(view), worst_partition_subject(view, PartitionSeverity::MissingCopy))
+            with_subject(
+                under_replicated_headline(view).map(with_suspects),
+                worst_partition_subject(view, PartitionSeverity::MissingCopy),
+            )
         })
         .or_else(|| empty_cluster_headline(view))
         // In reverse order: the view of a lesson also has messages, and their headline comes last.
@@ -433,7 +447,7 @@ fn stalled_headline(view: &ClusterView) -> Option<StatusHeadline> {
             ],
             vec![
                 waiting_span(format!("{name}'s high watermark has stood for {ago}: ")),
-                plain_span(format!("{blocker} is in the ISR and does not fetch, so acks=all waits.{more}")),
+                plain_span(format!("{blocker} is in the ISR and lacks the records, so acks=all waits.{more}")),
             ],
         ],
     ))

@@ -66,6 +66,7 @@ pub fn view() -> PipelineGraph {
         .map(topic)
         .into(),
         bottleneck: Some(PipelineBottleneck {
+            behind_ms: 36_000,
             application: Arc::from("enrich"),
             topic: Arc::from("orders"),
             waits: 8_980,

@@ -3,6 +3,7 @@
 use kafkarium_engine::config::{ClusterConfig, Timing};
 use kafkarium_engine::controller::image::{BrokerImage, MetadataImage, TopicImage};
 use kafkarium_engine::controller::record::PartitionState;
+use kafkarium_engine::io_metrics::BrokerIoMetrics;
 use kafkarium_engine::observe::{BrokerSnapshot, QuorumNodeStatus, QuorumRole, ReplicaRole, ReplicaSnapshot};
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::observation::{ClusterTime, Observer, ObserverConfig};
@@ -123,6 +124,7 @@ impl SnapshotFeed {
             shares: Vec::new(),
             requested_groups: None,
             parked_requests: 0,
+            io: BrokerIoMetrics::default(),
             next_wake: None,
         }
     }

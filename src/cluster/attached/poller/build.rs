@@ -65,6 +65,15 @@ impl ClusterPoller {
             AttachedClusterPollKind::ConsumerGroups(broker) => {
                 describe(broker, GroupProtocolKind::Consumer, requests::build_consumer_group_describe)
             }
+            AttachedClusterPollKind::ShareGroups(broker) => {
+                describe(broker, GroupProtocolKind::Share, requests::build_share_group_describe)
+            }
+            AttachedClusterPollKind::StreamsGroups(broker) => {
+                describe(broker, GroupProtocolKind::Streams, requests::build_streams_group_describe)
+            }
+            AttachedClusterPollKind::ShareStartOffsets(broker) => {
+                describe(broker, GroupProtocolKind::Share, requests::build_describe_share_offsets)
+            }
             AttachedClusterPollKind::CommittedOffsets(broker) => self.build_offset_fetch(broker),
             AttachedClusterPollKind::TopicConfigs => {
                 // One of them is `min.insync.replicas`, which decides whether a partition accepts writes.

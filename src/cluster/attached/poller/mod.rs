@@ -7,10 +7,11 @@
 
 mod build;
 mod poll_kind;
+mod responses;
 
 use super::budget::PollerRateLimiter;
 use super::remote_state::{GroupProtocolKind, PolledClusterState};
-use super::requests::{CONSUMER_REPLICA_ID, DEBUGGING_REPLICA_ID, EARLIEST, LATEST, PartitionsByTopic};
+use super::requests::PartitionsByTopic;
 use kafkarium_client::{
     Client, ClientRequestResult, ClientStateMachineOutput, OutgoingRequest, RequestError, RequestErrorKind,
     RequestTarget,
@@ -18,9 +19,8 @@ use kafkarium_client::{
 use kafkarium_command::ClusterPredicate;
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_net::address::BrokerAddress;
-use kafkarium_net::wall_ms;
 use kafkarium_observer::view::ClusterDataKind;
-use kafkarium_protocol::codec::{Request, Response};
+use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use poll_kind::AttachedClusterPollKind;
 use std::collections::{BTreeMap, BTreeSet};
@@ -178,6 +178,9 @@ impl ClusterPoller {
                     kind,
                     AttachedClusterPollKind::ClassicGroups(_)
                         | AttachedClusterPollKind::ConsumerGroups(_)
+                        | AttachedClusterPollKind::ShareGroups(_)
+                        | AttachedClusterPollKind::StreamsGroups(_)
+                        | AttachedClusterPollKind::ShareStartOffsets(_)
                         | AttachedClusterPollKind::CommittedOffsets(_)
                 )
             });
@@ -259,6 +262,9 @@ impl ClusterPoller {
                 AttachedClusterPollKind::Groups(broker)
                 | AttachedClusterPollKind::ClassicGroups(broker)
                 | AttachedClusterPollKind::ConsumerGroups(broker)
+                | AttachedClusterPollKind::ShareGroups(broker)
+                | AttachedClusterPollKind::StreamsGroups(broker)
+                | AttachedClusterPollKind::ShareStartOffsets(broker)
                 | AttachedClusterPollKind::CommittedOffsets(broker) => coordinates(broker),
                 _ => true,
             }
@@ -315,6 +321,12 @@ impl ClusterPoller {
         };
         let is_refused = self.remote.unavailable.contains_key(&ClusterDataKind::Groups);
         self.scope.groups.is_some() && !is_refused && self.remote.nodes.keys().all(is_known)
+    }
+
+    /// Whether the cluster returns the offsets of groups of a kind.
+    pub(super) fn can_fetch_offsets(&self, kind: GroupProtocolKind) -> bool {
+        kind.commits_offsets()
+            || !self.unsupported.contains(AttachedClusterPollKind::ShareStartOffsets(BrokerId(0)).name())
     }
 
     fn partition_count(&self) -> u64 {
@@ -378,6 +390,9 @@ impl ClusterPoller {
             AttachedClusterPollKind::Quorum if self.scope.quorum => view_ms,
             AttachedClusterPollKind::ClassicGroups(_)
             | AttachedClusterPollKind::ConsumerGroups(_)
+            | AttachedClusterPollKind::ShareGroups(_)
+            | AttachedClusterPollKind::StreamsGroups(_)
+            | AttachedClusterPollKind::ShareStartOffsets(_)
             | AttachedClusterPollKind::CommittedOffsets(_) => 2_000,
             AttachedClusterPollKind::TransactionDetails(_) | AttachedClusterPollKind::Producers => 2_000,
             // The user follows the progress of a move.
@@ -429,6 +444,9 @@ impl ClusterPoller {
                 AttachedClusterPollKind::Groups(broker),
                 AttachedClusterPollKind::ClassicGroups(broker),
                 AttachedClusterPollKind::ConsumerGroups(broker),
+                AttachedClusterPollKind::ShareGroups(broker),
+                AttachedClusterPollKind::StreamsGroups(broker),
+                AttachedClusterPollKind::ShareStartOffsets(broker),
                 AttachedClusterPollKind::CommittedOffsets(broker),
                 AttachedClusterPollKind::Transactions(broker),
                 AttachedClusterPollKind::TransactionDetails(broker),
@@ -500,9 +518,11 @@ impl ClusterPoller {
 
     /// The groups whose offsets a broker is asked for next: those in view, then as many others as fit, in turn.
     fn next_offset_fetch_groups(&self, broker: BrokerId) -> Vec<Arc<str>> {
-        let mut names = self.groups_in_view(broker, |_| true);
+        let mut names = self.groups_in_view(broker, GroupProtocolKind::commits_offsets);
         let coordinated = self.remote.groups.get(&broker);
-        let is_here = |name: &&Arc<str>| coordinated.is_some_and(|groups| groups.contains_key(&***name));
+        let is_here = |name: &&Arc<str>| {
+            coordinated.and_then(|groups| groups.get(&***name)).is_some_and(|group| group.kind.commits_offsets())
+        };
         let offscreen: Vec<&Arc<str>> = self.scope.offscreen_groups.iter().filter(is_here).collect();
         let from = self.group_cursors.get(&broker).copied().unwrap_or(0).checked_rem(offscreen.len()).unwrap_or(0);
         let capacity = DETAILS_MAX.saturating_sub(names.len()).min(offscreen.len());
@@ -513,7 +533,7 @@ impl ClusterPoller {
     /// A group in view whose committed offsets are not known yet.
     fn first_group_without_offsets(&self, broker: BrokerId) -> Option<Arc<str>> {
         let is_pending = |name: &Arc<str>| self.remote.group(name).is_some_and(|group| group.offsets_ms.is_none());
-        self.groups_in_view(broker, |_| true).into_iter().find(is_pending)
+        self.groups_in_view(broker, GroupProtocolKind::commits_offsets).into_iter().find(is_pending)
     }
 
     /// The receiver of requests that any broker answers: always the same one, to keep one connection.
@@ -526,76 +546,6 @@ impl ClusterPoller {
         let healthy = || self.responding.keys().filter(|broker| !self.suspect.contains(broker));
         let index = failures.checked_rem(healthy().count()).unwrap_or(0);
         healthy().nth(index).map_or(RequestTarget::Any, |broker| RequestTarget::Broker(*broker))
-    }
-
-    /// Handles a response.
-    fn on_response(&mut self, now_ms: u64, pending: &InFlightPoll, response: &Response) {
-        match (pending.kind, response) {
-            (
-                AttachedClusterPollKind::Metadata | AttachedClusterPollKind::MetadataInView,
-                Response::Metadata(response),
-            ) => {
-                self.bootstrap_error = None;
-                let before = Arc::clone(&self.remote.image);
-                self.remote.on_metadata(now_ms, response, pending.is_full);
-                if !Arc::ptr_eq(&before, &self.remote.image) {
-                    // Only the list of moves shows whether a replica is missing or being added.
-                    self.last_sent_ms.remove(&AttachedClusterPollKind::Reassignments);
-                }
-                let address =
-                    |(id, node): (&BrokerId, &super::remote_state::PolledBroker)| (*id, node.host.clone(), node.port);
-                self.addresses = self.remote.nodes.iter().map(address).collect();
-            }
-            (AttachedClusterPollKind::HighWatermarks(broker), Response::ListOffsets(response)) => {
-                self.remote.on_list_offsets(now_ms, broker, (CONSUMER_REPLICA_ID, LATEST), response);
-            }
-            (AttachedClusterPollKind::EndOffsets(broker), Response::ListOffsets(response)) => {
-                self.remote.on_list_offsets(now_ms, broker, (DEBUGGING_REPLICA_ID, LATEST), response);
-            }
-            (AttachedClusterPollKind::StartOffsets(broker), Response::ListOffsets(response)) => {
-                self.remote.on_list_offsets(now_ms, broker, (DEBUGGING_REPLICA_ID, EARLIEST), response);
-            }
-            (AttachedClusterPollKind::Quorum, Response::DescribeQuorum(response)) => {
-                self.remote.on_describe_quorum(now_ms, wall_ms(), response)
-            }
-            (AttachedClusterPollKind::Groups(broker), Response::ListGroups(response)) => {
-                self.remote.on_list_groups(broker, response)
-            }
-            (AttachedClusterPollKind::ClassicGroups(broker), Response::DescribeGroups(response)) => {
-                self.remote.on_describe_groups(now_ms, broker, response);
-            }
-            (AttachedClusterPollKind::ConsumerGroups(broker), Response::ConsumerGroupDescribe(response)) => {
-                self.remote.on_describe_consumer_groups(now_ms, broker, response);
-            }
-            (AttachedClusterPollKind::CommittedOffsets(broker), Response::OffsetFetch(response)) => {
-                self.remote.on_offset_fetch(now_ms, broker, &pending.groups, response);
-            }
-            (
-                AttachedClusterPollKind::TopicConfigs | AttachedClusterPollKind::BrokerConfigs,
-                Response::DescribeConfigs(response),
-            ) => {
-                self.remote.on_describe_configs(response);
-            }
-            (AttachedClusterPollKind::LogDirs(broker), Response::DescribeLogDirs(response)) => {
-                self.remote.on_log_dirs(broker, response, pending.is_full);
-            }
-            (AttachedClusterPollKind::Transactions(broker), Response::ListTransactions(response)) => {
-                self.remote.on_list_transactions(broker, response);
-            }
-            (AttachedClusterPollKind::TransactionDetails(broker), Response::DescribeTransactions(response)) => {
-                self.remote.on_describe_transactions(broker, response);
-            }
-            (AttachedClusterPollKind::Producers, Response::DescribeProducers(response)) => {
-                self.remote.on_describe_producers(response)
-            }
-            (AttachedClusterPollKind::EligibleLeaders, Response::DescribeTopicPartitions(response)) => {
-                self.remote.on_describe_topic_partitions(response)
-            }
-            (AttachedClusterPollKind::Reassignments, Response::ListPartitionReassignments(response)) => {
-                self.remote.on_reassignments(response)
-            }
-            _ => {}
-        }
     }
 
     /// Records that the cluster does not support a kind of request.

@@ -24,7 +24,10 @@ pub(super) enum AttachedClusterPollKind {
     Groups(BrokerId),
     ClassicGroups(BrokerId),
     ConsumerGroups(BrokerId),
+    ShareGroups(BrokerId),
+    StreamsGroups(BrokerId),
     CommittedOffsets(BrokerId),
+    ShareStartOffsets(BrokerId),
     TopicConfigs,
     BrokerConfigs,
     LogDirs(BrokerId),
@@ -48,7 +51,10 @@ impl AttachedClusterPollKind {
             AttachedClusterPollKind::Groups(_) => "groups",
             AttachedClusterPollKind::ClassicGroups(_) => "classic groups",
             AttachedClusterPollKind::ConsumerGroups(_) => "consumer groups",
+            AttachedClusterPollKind::ShareGroups(_) => "share groups",
+            AttachedClusterPollKind::StreamsGroups(_) => "streams groups",
             AttachedClusterPollKind::CommittedOffsets(_) => "committed",
+            AttachedClusterPollKind::ShareStartOffsets(_) => "share start offsets",
             AttachedClusterPollKind::TopicConfigs => "topic settings",
             AttachedClusterPollKind::BrokerConfigs => "broker settings",
             AttachedClusterPollKind::LogDirs(_) => "log dirs",
@@ -82,6 +88,9 @@ impl AttachedClusterPollKind {
             | AttachedClusterPollKind::MetadataInView
             | AttachedClusterPollKind::Probe(_)
             | AttachedClusterPollKind::ConsumerGroups(_)
+            | AttachedClusterPollKind::ShareGroups(_)
+            | AttachedClusterPollKind::StreamsGroups(_)
+            | AttachedClusterPollKind::ShareStartOffsets(_)
             | AttachedClusterPollKind::EligibleLeaders => return None,
         })
     }
@@ -136,6 +145,9 @@ impl AttachedClusterPollKind {
             AttachedClusterPollKind::Groups(_)
             | AttachedClusterPollKind::ClassicGroups(_)
             | AttachedClusterPollKind::ConsumerGroups(_)
+            | AttachedClusterPollKind::ShareGroups(_)
+            | AttachedClusterPollKind::StreamsGroups(_)
+            | AttachedClusterPollKind::ShareStartOffsets(_)
             | AttachedClusterPollKind::CommittedOffsets(_) => predicate.group().is_some(),
             AttachedClusterPollKind::TopicConfigs
             | AttachedClusterPollKind::BrokerConfigs

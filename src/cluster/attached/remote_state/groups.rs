@@ -15,11 +15,12 @@ use kafkarium_engine::group::consumer::image::ConsumerGroupState;
 use kafkarium_engine::group::consumer::record::MemberReconciliationState;
 use kafkarium_engine::group::record::CommittedOffset;
 use kafkarium_engine::group::snapshot::{
-    ConsumerGroupSnapshot, GroupMemberSnapshot, GroupSnapshot, MemberReconciliation,
+    ConsumerGroupSnapshot, GroupMemberSnapshot, GroupSnapshot, MemberReconciliation, SHARE_GROUP_TYPE,
+    STREAMS_GROUP_TYPE,
 };
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::observation::coordinator_pseudo_partition;
-use kafkarium_observer::view::{ClusterDataKind, NON_CONSUMER_GROUP_TYPES};
+use kafkarium_observer::view::ClusterDataKind;
 use kafkarium_protocol::consumer_protocol::{decode_assignment, decode_subscription};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, TopicId};
@@ -43,8 +44,17 @@ pub(crate) enum GroupProtocolKind {
     Classic,
     /// ConsumerGroupDescribe (KIP-848).
     Consumer,
-    /// Share and streams groups: they are not described here.
-    Other,
+    /// ShareGroupDescribe (KIP-932).
+    Share,
+    /// StreamsGroupDescribe (KIP-1071).
+    Streams,
+}
+
+impl GroupProtocolKind {
+    /// Whether OffsetFetch returns its positions.
+    pub(crate) fn commits_offsets(self) -> bool {
+        self != GroupProtocolKind::Share
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -60,7 +70,7 @@ pub(crate) struct AttachedClusterGroup {
 }
 
 /// The states of a classic group, and of the newer protocol those that are nearest.
-fn parse_group_state(name: &str) -> ClassicGroupState {
+pub(super) fn parse_group_state(name: &str) -> ClassicGroupState {
     match name {
         "PreparingRebalance" | "Assigning" => ClassicGroupState::PreparingRebalance,
         "CompletingRebalance" | "Reconciling" => ClassicGroupState::CompletingRebalance,
@@ -76,6 +86,11 @@ fn parse_consumer_state(name: &str) -> ConsumerGroupState {
         "Stable" => ConsumerGroupState::Stable,
         _ => ConsumerGroupState::Empty,
     }
+}
+
+pub(super) fn committed_offset(offset: i64, leader_epoch: i32) -> CommittedOffset {
+    let (metadata, topic_id) = (Arc::from(""), TopicId::NONE);
+    CommittedOffset { offset, leader_epoch, metadata, committed_at_ms: 0, expires_at_ms: None, topic_id }
 }
 
 fn empty_group_snapshot(name: &Arc<str>, broker: BrokerId) -> GroupSnapshot {
@@ -184,7 +199,7 @@ fn rebalance_cause(before: &GroupSnapshot, after: &GroupSnapshot) -> Option<Stri
 
 impl PolledClusterState {
     /// Records an error about a group. Returns true if there is none.
-    fn record_if_group_error(&mut self, name: &str, code: i16) -> bool {
+    pub(super) fn record_if_group_error(&mut self, name: &str, code: i16) -> bool {
         if ErrorCode::from_code(code) == ErrorCode::TopicAuthorizationFailed {
             // A group of the newer protocol needs Describe on all topics that it reads (KIP-848). The error does not name the topics.
             return self.record_if_error(
@@ -214,7 +229,8 @@ impl PolledClusterState {
             let name: Arc<str> = Arc::from(listed.group_id.as_str());
             let kind = match listed.group_type.as_str() {
                 "consumer" => GroupProtocolKind::Consumer,
-                kind if NON_CONSUMER_GROUP_TYPES.contains(&kind) => GroupProtocolKind::Other,
+                SHARE_GROUP_TYPE => GroupProtocolKind::Share,
+                STREAMS_GROUP_TYPE => GroupProtocolKind::Streams,
                 _ => GroupProtocolKind::Classic,
             };
             // The previous coordinator may have described it already.
@@ -237,7 +253,7 @@ impl PolledClusterState {
             if !listed.group_type.is_empty() {
                 group.kind = kind;
             }
-            if kind == GroupProtocolKind::Other {
+            if matches!(kind, GroupProtocolKind::Share | GroupProtocolKind::Streams) {
                 group.snapshot.protocol_type = Some(Arc::from(listed.group_type.as_str()));
             }
             reported.insert(name, group);
@@ -316,7 +332,7 @@ impl PolledClusterState {
         }
     }
 
-    fn update_group(
+    pub(super) fn update_group(
         &mut self,
         now_ms: u64,
         broker: BrokerId,
@@ -351,14 +367,6 @@ impl PolledClusterState {
         requested: &[Arc<str>],
         response: &OffsetFetchResponse,
     ) {
-        let committed = |offset: i64, leader_epoch: i32| CommittedOffset {
-            offset,
-            leader_epoch,
-            metadata: Arc::from(""),
-            committed_at_ms: 0,
-            expires_at_ms: None,
-            topic_id: TopicId::NONE,
-        };
         let mut all = Vec::new();
         for group in &response.groups {
             // The group is gone, or another request returns the offsets of its kind.
@@ -369,7 +377,10 @@ impl PolledClusterState {
             let topic = |topic: &kafka_protocol::messages::offset_fetch_response::OffsetFetchResponseTopics| {
                 let reported = topic.partitions.iter().filter(|reported| reported.committed_offset >= 0);
                 let reported = reported.map(|reported| {
-                    (reported.partition_index, committed(reported.committed_offset, reported.committed_leader_epoch))
+                    (
+                        reported.partition_index,
+                        committed_offset(reported.committed_offset, reported.committed_leader_epoch),
+                    )
                 });
                 (Arc::from(topic.name.0.as_str()), reported.collect::<BTreeMap<_, _>>())
             };
@@ -384,7 +395,10 @@ impl PolledClusterState {
             let topic = |topic: &kafka_protocol::messages::offset_fetch_response::OffsetFetchResponseTopic| {
                 let reported = topic.partitions.iter().filter(|reported| reported.committed_offset >= 0);
                 let reported = reported.map(|reported| {
-                    (reported.partition_index, committed(reported.committed_offset, reported.committed_leader_epoch))
+                    (
+                        reported.partition_index,
+                        committed_offset(reported.committed_offset, reported.committed_leader_epoch),
+                    )
                 });
                 (Arc::from(topic.name.0.as_str()), reported.collect::<BTreeMap<_, _>>())
             };

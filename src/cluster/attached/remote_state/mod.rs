@@ -8,6 +8,7 @@
 mod configs;
 mod groups;
 mod quorum;
+mod share_and_streams_groups;
 mod transactions;
 
 pub(super) use configs::MIN_ISR;

@@ -235,7 +235,7 @@ impl InteractiveSim {
                 Reply::done(format!("Time runs ×{speed}."))
             }
             Command::Speed { .. } => Reply::failed("a simulated world runs 0.01 to 1000 times as fast as real time"),
-            Command::Status => with_http_url(self.timeline.execute_query(Command::Status), self.http_url.as_deref()),
+            Command::Status { .. } => with_http_url(self.timeline.execute_query(command), self.http_url.as_deref()),
             command if command.is_query() => self.timeline.execute_query(command),
             command if command.needs_running_clock() && self.is_paused => Reply::failed("paused: `run` continues"),
             command => {

@@ -155,12 +155,16 @@ impl SimObserver {
                 self.processes.get_mut(id).expect("was added").is_stopping = true;
                 self.observer.set_broker_state(*id, BrokerState::Stopping, None);
             }
-            self.report_process(*id, node);
+            let disk_error = events.iter().find_map(|event| match &event.kind {
+                observe::EventKind::StorageFailed { reason } if event.id.broker == *id => Some(reason),
+                _ => None,
+            });
+            self.report_process(*id, node, disk_error);
         }
     }
 
     /// Reports how a broker's process has changed since the last time.
-    fn report_process(&mut self, id: BrokerId, node: &SimBroker) {
+    fn report_process(&mut self, id: BrokerId, node: &SimBroker, disk_error: Option<&String>) {
         let observed = self.processes.get_mut(&id).expect("every broker was seen");
         if (observed.incarnation, observed.power) == (node.incarnation, node.power) {
             return;
@@ -179,10 +183,11 @@ impl SimObserver {
         let has_ended = before.power != SimProcessState::Off
             && (node.power == SimProcessState::Off || node.incarnation != before.incarnation);
         if has_ended {
-            let exit = match () {
-                () if before.is_stopping => BrokerState::Stopped,
-                () if node.power_losses > before.power_losses => BrokerState::PowerLost,
-                () => BrokerState::Killed,
+            let exit = match disk_error {
+                Some(error) => BrokerState::Crashed { message: error.clone() },
+                None if before.is_stopping => BrokerState::Stopped,
+                None if node.power_losses > before.power_losses => BrokerState::PowerLost,
+                None => BrokerState::Killed,
             };
             self.observer.set_broker_state(id, exit, None);
             self.observer.apply_stored_logs(id, &current_logs(&node.disk));
@@ -237,10 +242,13 @@ impl SimObserver {
                 let text = found.text.clone();
                 let brokers = found.brokers();
                 let broker = brokers.first().copied().filter(|_| brokers.len() == 1);
-                self.observer.record_link_event(
-                    &brokers,
-                    HostEventDescription { kind, text, broker, cause: None, is_ongoing: true },
-                )
+                self.observer.record_host_event(HostEventDescription {
+                    kind,
+                    text,
+                    broker,
+                    cause: None,
+                    is_ongoing: true,
+                })
             });
             self.active_faults.insert(found.text.clone(), SimActiveFault { since: world.now, event });
         }

@@ -347,7 +347,7 @@ impl World {
             if registered == Some(request.broker_epoch) { ErrorCode::None } else { ErrorCode::StaleBrokerEpoch };
         let response = AlterPartitionResponse { error, partitions: results };
         let body = PeerMessageBody::Response(PeerResponse::AlterPartition(response));
-        let reply = PeerMessage { correlation_id: message.correlation_id, cause: None, body };
+        let reply = PeerMessage::new(message.correlation_id, body);
         self.messages.push_back((CONTROLLER, from, reply));
     }
 

@@ -87,6 +87,9 @@ pub(crate) struct ObservedBroker {
     in_history: TimeSeriesRing<u64>,
     out_history: TimeSeriesRing<u64>,
     pub(crate) disk: Option<DiskUsage>,
+    /// The error of its disk, if that has ended its process.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) disk_error: Option<String>,
     log_bytes: u64,
     pub(crate) chips: Vec<FaultBadge>,
     /// The time of its last snapshot, in milliseconds.
@@ -120,6 +123,7 @@ impl ObservedBroker {
             in_history: TimeSeriesRing::new(HISTORY_EVERY_MS, HISTORY_LENGTH),
             out_history: TimeSeriesRing::new(HISTORY_EVERY_MS, HISTORY_LENGTH),
             disk: None,
+            disk_error: None,
             log_bytes: 0,
             chips: Vec::new(),
             snapshot_at_ms: at_ms,
@@ -198,6 +202,7 @@ impl ObservedBroker {
         };
         let is_fenced = state == BrokerState::Fenced || image.brokers.get(&self.id).is_some_and(|known| known.fenced);
         if state == BrokerState::Running {
+            self.disk_error.take_if(|_| self.state != BrokerState::Running);
             // For a broker that is down, the metadata may be older than the event of its fencing.
             (self.fenced_at_ms, self.fencing) = (None, None);
         } else if is_fenced && state != BrokerState::Starting && self.fenced_at_ms.is_none() {

@@ -27,7 +27,7 @@ impl Observer {
         match (self.controller, found) {
             (Some(before), None) => {
                 self.no_controller_since_ms = Some(at_ms);
-                let cause = self.events.ongoing_fault_of(before).map(|event| event.event);
+                let cause = self.events.ongoing_outage_of(before).map(|event| event.event);
                 self.controller_lost = Some(self.record_host_event(HostEventDescription {
                     kind: TimelineEventKind::ControllerLost,
                     text: format!("no controller: {before} was it"),

@@ -236,9 +236,14 @@ impl Observer {
     }
 
     /// How many voters a broker can reach, itself included if it votes.
-    fn reachable_voter_count(&self, one: BrokerId, voters: &[BrokerId]) -> usize {
+    fn reachable_voter_count(
+        &self,
+        one: BrokerId,
+        voters: &[BrokerId],
+        is_cut: impl Fn(BrokerId, BrokerId) -> bool,
+    ) -> usize {
         let is_reachable = |other: &&BrokerId| {
-            **other == one || (self.brokers.get(other).is_some_and(is_participating) && !self.is_link_cut(one, **other))
+            **other == one || (self.brokers.get(other).is_some_and(is_participating) && !is_cut(one, **other))
         };
         voters.iter().filter(is_reachable).count()
     }
@@ -250,7 +255,11 @@ impl Observer {
         match &broker.state {
             BrokerState::Suspended => QuorumReachability::Suspended,
             _ if !is_participating(broker) => QuorumReachability::Down,
-            _ if self.reachable_voter_count(broker.id, needed) > needed.len() / 2 => QuorumReachability::Majority,
+            _ if self.reachable_voter_count(broker.id, needed, |one, other| self.is_link_cut(one, other))
+                > needed.len() / 2 =>
+            {
+                QuorumReachability::Majority
+            }
             _ => QuorumReachability::Minority,
         }
     }
@@ -505,7 +514,9 @@ impl Observer {
         let voters = self.voters();
         let needed = voters.len() / 2 + 1;
         let controller = self.controller.and_then(|leader| self.brokers.get(&leader));
-        let cut_off = controller.filter(|broker| self.reachable_voter_count(broker.id, &voters) < needed);
+        let reachable_from =
+            |id| self.reachable_voter_count(id, &voters, |one, other| self.io.is_link_silent(one, other));
+        let cut_off = controller.filter(|broker| reachable_from(broker.id) < needed);
         if voters.is_empty() || (controller.is_some() && cut_off.is_none()) {
             return None;
         }
@@ -514,7 +525,7 @@ impl Observer {
             .filter_map(|voter| self.brokers.get(voter))
             .filter(|broker| is_participating(broker))
             .collect();
-        let reachable = up.iter().map(|broker| self.reachable_voter_count(broker.id, &voters)).max().unwrap_or(0);
+        let reachable = up.iter().map(|broker| reachable_from(broker.id)).max().unwrap_or(0);
         let candidates = self.candidates(&voters);
         let epoch = self.quorum_epoch(&voters);
         let timer = |broker: &ObservedBroker| broker.quorum.as_ref()?.timer.map(|timer| timer.at.as_millis());

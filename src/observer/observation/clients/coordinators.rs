@@ -6,7 +6,7 @@
 
 use super::super::Observer;
 use super::super::partition::{BrokerAvailability, LivenessByBroker, liveness_of};
-use crate::view::{GroupsView, GroupsViewRequest, OpenTransaction, TransactionRow};
+use crate::view::{GroupsView, GroupsViewRequest, OpenTransaction, PartitionName, TransactionRow};
 use kafkarium_command::CompletionCandidate;
 use kafkarium_engine::observe::BrokerSnapshot;
 use kafkarium_engine::share::snapshot::SharePartitionSnapshot;
@@ -40,6 +40,9 @@ pub(crate) struct ObservedTransactionalId {
     /// The transaction timeout, in milliseconds.
     timeout_ms: u64,
     pub(crate) partitions: usize,
+    /// These partitions by name, while the transaction is open.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    open_in: Vec<(Arc<str>, i32)>,
 }
 
 impl ObservedTransactionalId {
@@ -91,6 +94,7 @@ impl CoordinatorSnapshots {
             started_at_ms: transaction.state.started_at_ms,
             timeout_ms: u64::try_from(transaction.state.timeout_ms).unwrap_or(0),
             partitions: transaction.state.partitions.len(),
+            open_in: transaction.state.partitions.iter().filter(|_| transaction.is_open()).cloned().collect(),
         });
         replace_if_changed(&mut self.transactions, snapshot.broker, transactions.collect());
     }
@@ -177,6 +181,14 @@ impl Observer {
         Some(known.row(broker, self.time.wall_ms))
     }
 
+    /// The transaction that has been open in a partition for longest, and for how long, in milliseconds.
+    pub(crate) fn oldest_transaction_in(&self, name: &PartitionName) -> Option<(Arc<str>, u64)> {
+        let partition = (Arc::clone(&name.topic), name.partition);
+        let open = self.coordinated.transactions(&self.liveness).filter(|one| one.open_in.contains(&partition));
+        let oldest = open.min_by_key(|one| one.started_at_ms)?;
+        Some((Arc::clone(&oldest.id), u64::try_from(self.time.wall_ms.saturating_sub(oldest.started_at_ms)).ok()?))
+    }
+
     /// The groups and transactional ids.
     pub(crate) fn groups_view(&self, request: &GroupsViewRequest) -> GroupsView {
         let known = &self.coordinated.transactions;
@@ -253,6 +265,7 @@ mod tests {
             started_at_ms: started_at_ms.unwrap_or(-1),
             timeout_ms: 60_000,
             partitions: 2,
+            open_in: Vec::new(),
         }
     }
 

@@ -34,7 +34,7 @@ impl Observer {
 
     /// The applications and their topics, with this many samples in each history.
     pub fn pipeline_graph(&self, samples: usize) -> PipelineGraph {
-        let groups = self.groups.pipeline_group_inputs(&self.group_data_source());
+        let groups = self.groups.pipeline_group_inputs(self.time.at_ms, &self.group_data_source());
         let topic = |name: &str| self.partitions.pipeline_topic(name, samples);
         build_pipelines(&PipelineGraphInput {
             moment: self.time,

@@ -46,16 +46,32 @@ fn share_partitions(
     all
 }
 
-/// The lag of a share group in records; `None` if no leader reports it.
-pub(crate) fn share_group_lag(
+/// The lag of a share group in one partition.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct SharePartitionLag {
+    pub(crate) name: PartitionName,
+    /// The share-partition start offset.
+    pub(crate) start: i64,
+    /// The high watermark.
+    pub(crate) end: i64,
+    /// The records that are neither acknowledged nor archived (KIP-1226).
+    pub(crate) lag: u64,
+}
+
+/// The lag of a share group in each partition whose leader reports it.
+pub(crate) fn share_partition_lags(
     coordinated: &CoordinatorSnapshots,
     partitions: &ObservedPartitions,
     liveness: &LivenessByBroker,
     group: &str,
-) -> Option<u64> {
-    let unfinished_records =
-        |(one, of): (&SharePartitionSnapshot, &ObservedPartition)| unfinished_record_count(one, of.high_watermark);
-    leader_reports(coordinated, partitions, liveness, group).map(unfinished_records).reduce(|sum, more| sum + more)
+) -> Vec<SharePartitionLag> {
+    let to_lag = |(one, of): (&SharePartitionSnapshot, &ObservedPartition)| SharePartitionLag {
+        name: of.name.clone(),
+        start: one.start,
+        end: share_end_offset(one, of.high_watermark),
+        lag: unfinished_record_count(one, of.high_watermark),
+    };
+    leader_reports(coordinated, partitions, liveness, group).map(to_lag).collect()
 }
 
 /// The reports of the current leaders about a share group.

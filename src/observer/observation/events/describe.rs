@@ -282,6 +282,9 @@ impl Observer {
                 EventDescription::new(TimelineKind::TopicChanged, format!("topic {topic} deleted"))
             }
             EventKind::StorageFailed { reason } => {
+                if let Some(broker) = self.brokers.get_mut(&reporter) {
+                    broker.disk_error = Some(reason.clone());
+                }
                 EventDescription::new(TimelineKind::DiskFault, format!("broker {reporter}'s disk failed: {reason}"))
                     .with_broker(reporter)
             }
@@ -304,7 +307,7 @@ impl Observer {
             EventKind::BrokerFenced { broker } => {
                 let known = self.brokers.get(broker)?;
                 match liveness_of(&self.liveness, *broker) {
-                    BrokerAvailability::Up { .. } => self.events.ongoing_fault_of(*broker).map(|entry| entry.event),
+                    BrokerAvailability::Up { .. } => None,
                     _ => known.state_event,
                 }
             }

@@ -44,8 +44,6 @@ pub(crate) struct ClusterEvent {
     /// The text of the first one.
     text: String,
     pub(crate) broker: Option<BrokerId>,
-    /// The brokers at the ends of the links it is about.
-    pub(crate) ends: Vec<BrokerId>,
     pub(crate) partition: Option<PartitionName>,
     /// How many similar entries it combines.
     pub(crate) count: u32,
@@ -234,7 +232,6 @@ impl EventRing {
             kind: new.kind,
             text: new.text.clone(),
             broker: new.broker,
-            ends: Vec::new(),
             partition: new.partition.as_ref().map(|(_, name)| name.clone()),
             count: 1,
         });
@@ -269,13 +266,6 @@ impl EventRing {
                 && (!new.is_ongoing || entry.open > 0)
         };
         self.ring.iter().rev().take(16).find(is_one).map(|entry| entry.id)
-    }
-
-    /// Sets the brokers between which an entry's links are: it is a problem of each.
-    pub(crate) fn set_network_link_ends(&mut self, id: u64, ends: Vec<BrokerId>) {
-        if let Some(entry) = self.ring.by_number_mut(id) {
-            entry.ends = ends;
-        }
     }
 
     /// Ends the ongoing entry of a partition.
@@ -343,12 +333,13 @@ impl EventRing {
         self.get(*self.ongoing_for.get(&(kind, partition))?)
     }
 
-    /// The newest ongoing problem of a broker.
-    pub(crate) fn ongoing_fault_of(&self, broker: BrokerId) -> Option<&ClusterEvent> {
-        let events = self.ongoing.iter().rev().filter_map(|id| self.get(*id));
-        events.into_iter().find(|entry| {
-            (entry.broker == Some(broker) || entry.ends.contains(&broker))
-                && !matches!(entry.kind, TimelineEventKind::HighWatermarkStalled | TimelineEventKind::LeaderLost)
+    /// The event that a broker's process has ended, is suspended or starts, while that lasts.
+    pub(crate) fn ongoing_outage_of(&self, broker: BrokerId) -> Option<&ClusterEvent> {
+        use TimelineEventKind::{BrokerDied, BrokerStarting, BrokerStopped, Suspended};
+        let mut events = self.ongoing.iter().rev().filter_map(|id| self.get(*id));
+        events.find(|entry| {
+            entry.broker == Some(broker)
+                && matches!(entry.kind, BrokerDied | BrokerStopped | BrokerStarting | Suspended)
         })
     }
 
@@ -360,12 +351,6 @@ impl EventRing {
     /// The entries of a kind since a time, oldest first.
     pub(crate) fn of_kind_since(&self, kind: TimelineEventKind, at_ms: u64) -> impl Iterator<Item = &ClusterEvent> {
         self.ring.iter().filter(move |entry| entry.kind == kind && entry.at_ms >= at_ms)
-    }
-
-    /// The newest cut of a link that still lasts.
-    pub(crate) fn newest_link_cut(&self) -> Option<&ClusterEvent> {
-        let events = self.ongoing.iter().rev().filter_map(|id| self.get(*id));
-        events.into_iter().find(|entry| entry.kind == TimelineEventKind::LinkCut)
     }
 
     /// The number of the newest entry; 0 before the first.

@@ -9,9 +9,6 @@ use kafkarium_protocol::ids::BrokerId;
 /// How many faults are explained one by one.
 const FAULTS_MAX: usize = 6;
 
-/// The maximum time between two checks for faults, in milliseconds.
-const DETECTION_DELAY_MS: u64 = 1_000;
-
 /// The effect of a fault.
 fn describe_fault_effect(fault: &ActiveFault) -> &'static str {
     let is_disk = fault.text.starts_with("disk");
@@ -74,22 +71,10 @@ impl Observer {
         Some(explanation)
     }
 
-    /// Adds the faults of a broker's disk, clock and links, before their effects.
-    pub(crate) fn add_fault_steps(&self, explanation: &mut CausalExplanation, broker: BrokerId) {
-        let is_included = |fault: &ActiveFault| !matches!(fault.kind, FaultKind::Down | FaultKind::Suspended);
-        let acting = self.faults.iter().filter(|fault| fault.chips.iter().any(|(id, _)| *id == broker));
-        for step in acting.filter(|fault| is_included(&fault.active)).map(|fault| fault_step(&fault.active)) {
-            // The chain may have the fault already, as the event of its injection.
-            explanation
-                .steps
-                .retain(|known| known.kind != step.kind || known.at_ms.abs_diff(step.at_ms) > DETECTION_DELAY_MS);
-            // It was seen a moment later than its effect.
-            let is_before =
-                |known: &CausalExplanationStep| known.at_ms + DETECTION_DELAY_MS < step.at_ms && !known.expected;
-            let index = explanation.steps.partition_point(is_before);
-            let at_ms = explanation.steps.get(index).map_or(step.at_ms, |next| next.at_ms.min(step.at_ms));
-            explanation.steps.insert(index, CausalExplanationStep { at_ms, ..step });
-        }
+    /// The active faults of a broker that has no symptom.
+    pub(super) fn tolerated_fault_steps(&self, broker: BrokerId) -> impl Iterator<Item = CausalExplanationStep> {
+        let acting = self.faults.iter().filter(move |fault| fault.chips.iter().any(|(id, _)| *id == broker));
+        acting.rev().map(|fault| fault_step(&fault.active))
     }
 
     /// Why time is paused.

@@ -6,7 +6,8 @@ use super::super::Observer;
 use super::super::numbers::format_thousands;
 use super::pipelines::PAUSE_MS;
 use crate::view::{
-    CausalExplanation, CausalExplanationStep, GroupDetail, GroupMember, GroupState, StuckGroup, TimelineEventKind,
+    CausalExplanation, CausalExplanationStep, Diagnosis, GroupDetail, GroupMember, GroupState, StuckGroup,
+    TimelineEventKind,
 };
 use kafkarium_engine::time::format_duration;
 
@@ -18,6 +19,13 @@ const FOLLOWER_STEPS_MAX: usize = 3;
 impl Observer {
     pub(crate) fn explain_group(&self, name: &str) -> Option<CausalExplanation> {
         let detail = self.groups.detail(name, &self.group_data_source())?;
+        let lag_steps = self.lag_steps(name);
+        if !lag_steps.is_empty() {
+            let mut explanation = self.build_explanation(format!("Why does {name} lag?"), None, None);
+            explanation.steps = lag_steps;
+            explanation.steps.extend(self.slow_poll_step(&detail));
+            return Some(explanation);
+        }
         if let Some(stuck) = detail.stuck_summary(self.time.at_ms) {
             let mut explanation = self.explain_stuck_group(&detail, &stuck);
             explanation.steps.extend(self.slow_poll_step(&detail));
@@ -110,11 +118,8 @@ impl Observer {
         let leader = self.partitions.by_name(&partition.topic, partition.partition);
         let leader = leader.and_then(|known| known.reachable_leader(&self.liveness));
         // A leader that clients or followers cannot reach returns no records, and no error.
-        let fault = leader.and_then(|leader| self.events.ongoing_fault_of(leader));
-        if let Some(event) = fault {
-            let step = self.event_step(event);
-            add_step(step.at_ms, step.kind, step.text);
-        }
+        let is_of_leader = |one: &Diagnosis| leader.is_some_and(|leader| one.involves(leader));
+        let has_cause = self.cluster_diagnoses().iter().any(is_of_leader);
         if let Some(known) = known {
             let offset = known.committed.map_or_else(|| "–".to_owned(), format_thousands);
             let behind = known.lag().map_or(0, |lag| i64::try_from(lag).unwrap_or(i64::MAX));
@@ -128,7 +133,7 @@ impl Observer {
             let silent_ms = now_ms.saturating_sub(heartbeat_ms);
             let session = format_duration(member.session_timeout_ms);
             // Clients send at least three heartbeats per session timeout.
-            if silent_ms > member.session_timeout_ms / 2 {
+            if member.last_request_ms.is_some() && silent_ms > member.session_timeout_ms / 2 {
                 let text = format!(
                     "Its member {client} sent its last heartbeat: it is stuck, or cannot reach its coordinator."
                 );
@@ -144,14 +149,15 @@ impl Observer {
                     expected: true,
                 });
             } else {
-                let text = if fault.is_some() {
+                let text = if has_cause {
                     format!("Its member {client} is alive and gets no records.")
                 } else {
-                    format!("Its member {client} is alive: processing is stuck, or slower than records arrive.")
+                    format!("Its member {client} is alive: it is stuck, slow, or waits for a transaction.")
                 };
                 add_step(heartbeat_ms, TimelineEventKind::GroupStable, text);
             }
         }
+        self.prepend_diagnoses(&mut explanation, is_of_leader);
         explanation
     }
 

@@ -1,10 +1,11 @@
 //! Explains the state of a partition, a broker or the headline by its chain of causes.
 //!
-//! Invariants: every past step is an event, linked by the ids of causes, never a guess. An expected step is marked as
+//! Invariants: every past step is an event, linked by the ids of causes, or a diagnosis. An expected step is marked as
 //! such, and names the setting that determines it. If the first cause is no longer stored, the explanation has a note.
 //!
 //! Not here: the events.
 
+mod diagnosis;
 mod faults;
 mod groups;
 mod pipelines;
@@ -17,7 +18,8 @@ use super::event_ring::ClusterEvent;
 use super::numbers::format_thousands;
 use super::partition::{BrokerAvailability, ObservedPartition, liveness_of};
 use crate::view::{
-    BrokerState, CausalExplanation, CausalExplanationStep, ExplanationSubject, PartitionSeverity, TimelineEventKind,
+    BrokerState, CausalExplanation, CausalExplanationStep, DiagnosisCause, ExplanationSubject, PartitionSeverity,
+    TimelineEventKind,
 };
 use kafkarium_command::timeouts::{format_with_kafka_default, kafka_default_config};
 use kafkarium_engine::observe::CausalEventId;
@@ -119,6 +121,15 @@ impl Observer {
     }
 
     fn explain_partition(&self, partition: &ObservedPartition) -> CausalExplanation {
+        let mut explanation = self.explain_partition_events(partition);
+        if partition.counted.severity != PartitionSeverity::Healthy {
+            let replicas = &partition.state.replicas;
+            self.prepend_diagnoses(&mut explanation, |one| replicas.iter().any(|broker| one.involves(*broker)));
+        }
+        explanation
+    }
+
+    fn explain_partition_events(&self, partition: &ObservedPartition) -> CausalExplanation {
         let name = &partition.name;
         let severity = partition.counted.severity;
         match severity {
@@ -183,19 +194,19 @@ impl Observer {
 
     fn explain_broker(&self, id: BrokerId) -> Option<CausalExplanation> {
         let broker = self.brokers.get(&id)?;
+        let is_suspect =
+            self.cluster_diagnoses().iter().any(|one| one.cause != DiagnosisCause::CatchingUp && one.involves(id));
         let (question, from) = match &broker.state {
             BrokerState::Fenced => (format!("Why is broker {id} fenced?"), broker.fencing),
             BrokerState::Starting => (format!("Why is broker {id} not up yet?"), broker.state_event),
             BrokerState::Suspended => (format!("Why is broker {id} silent?"), broker.state_event),
-            BrokerState::Running if self.events.ongoing_fault_of(id).is_none() && broker.outage.is_some() => {
+            BrokerState::Running if !is_suspect && broker.chips.is_empty() && broker.outage.is_some() => {
                 return self.explain_past_outage(broker);
             }
             BrokerState::Running | BrokerState::Stopping => (format!("What is wrong with broker {id}?"), None),
             _ => (format!("Why is broker {id} down?"), broker.fencing.or(broker.state_event)),
         };
-        let from = from.or_else(|| self.events.ongoing_fault_of(id).map(|entry| entry.event));
         let mut explanation = self.build_explanation(question, from, None);
-        self.add_fault_steps(&mut explanation, id);
         if let Some(entry) =
             broker.state_event.filter(|_| broker.state.is_dead() || broker.state == BrokerState::Suspended)
         {
@@ -204,6 +215,9 @@ impl Observer {
         }
         explanation.steps.extend(self.expected_fence_step(id));
         explanation.steps.extend(self.no_majority_step().filter(|_| broker.state.is_dead()));
+        if !self.prepend_diagnoses(&mut explanation, |one| one.involves(id)) && explanation.steps.is_empty() {
+            explanation.steps.extend(self.tolerated_fault_steps(id));
+        }
         if explanation.steps.is_empty() && !explanation.truncated {
             explanation.steps.push(CausalExplanationStep {
                 at_ms: broker.since_ms,
@@ -246,6 +260,7 @@ impl Observer {
                 Some(self.explain_partition(self.partitions.by_name(&worst.name.topic, worst.name.partition)?))
             }
             None => match health.stuck {
+                _ if health.disk.is_none() && !health.diagnoses.is_empty() => self.explain_diagnoses(),
                 Some(stuck) => self.explain_group(&stuck.name),
                 None if health.disk.is_some() => self.explain_disk_loss(),
                 None => {
@@ -355,7 +370,7 @@ impl Observer {
 
     /// Adds the cause of a broker's silence as the first step: the leader that shrinks the ISR does not know it.
     fn add_root_cause_step(&self, explanation: &mut CausalExplanation, missing: Option<BrokerId>) {
-        let Some(entry) = missing.and_then(|broker| self.events.ongoing_fault_of(broker)) else { return };
+        let Some(entry) = missing.and_then(|broker| self.events.ongoing_outage_of(broker)) else { return };
         let step = self.event_step(entry);
         let is_before = explanation.steps.first().is_none_or(|first| step.at_ms <= first.at_ms);
         if is_before && !explanation.truncated && !explanation.steps.contains(&step) {
@@ -396,7 +411,7 @@ impl Observer {
     }
 
     fn is_cut_from(&self, from: Option<BrokerId>, broker: BrokerId) -> bool {
-        from.is_some_and(|from| self.is_cut_between(from, broker))
+        from.is_some_and(|from| self.io.is_link_silent(from, broker))
     }
 
     fn expected_fence_step(&self, broker: BrokerId) -> Option<CausalExplanationStep> {
@@ -430,6 +445,10 @@ impl Observer {
 
     fn expected_shrink_step(&self, partition: &ObservedPartition) -> Option<CausalExplanationStep> {
         let slowest = partition.blocking_broker(PartitionSeverity::Stalled, &self.liveness)?;
+        if partition.state.leader == Some(slowest) {
+            // A leader stays in the ISR, however slow it is.
+            return None;
+        }
         if !partition.state.isr.contains(&slowest) {
             let text = format!(
                 "It moves when {slowest} is back in sync: {} of min.insync.replicas = {} are.",

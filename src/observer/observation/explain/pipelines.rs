@@ -6,12 +6,9 @@
 use super::super::Observer;
 use super::super::numbers::format_thousands;
 use crate::view::{
-    CausalExplanation, CausalExplanationStep, FaultKind, GroupState, PipelineApplication, PipelineBottleneck,
-    PipelineEdge, TimelineEventKind,
+    CausalExplanation, CausalExplanationStep, GroupState, PipelineApplication, PipelineBottleneck, TimelineEventKind,
 };
 use kafkarium_engine::time::format_duration;
-use kafkarium_protocol::ids::BrokerId;
-use std::collections::BTreeSet;
 
 /// A consumer that takes longer between two polls is busy with its records, in milliseconds.
 pub(super) const PAUSE_MS: u64 = 1_000;
@@ -31,6 +28,11 @@ impl Observer {
             None => format!("Does {name} keep up?"),
         };
         let mut explanation = self.build_explanation(question, None, None);
+        explanation.steps.extend(one.groups.iter().flat_map(|group| self.lag_steps(group)));
+        if !explanation.steps.is_empty() {
+            explanation.question = format!("Why does {name} lag?");
+            return Some(explanation);
+        }
         let now_ms = self.time.at_ms;
         let mut add_step =
             |kind, text| explanation.steps.push(CausalExplanationStep { at_ms: now_ms, kind, text, expected: false });
@@ -56,9 +58,7 @@ impl Observer {
                 format!("It keeps up: {} records wait for it.", format_number(waits)),
             );
         }
-        for broker in self.slow_disk_brokers(one) {
-            self.add_fault_steps(&mut explanation, broker);
-        }
+        self.prepend_diagnoses(&mut explanation, |_| !one.writes.is_empty());
         Some(explanation)
     }
 
@@ -116,23 +116,6 @@ impl Observer {
         let text = format!("{subject} {partitions} partitions: as many as {partitions} could share the work.");
         add_step(TimelineEventKind::Mark, text);
         false
-    }
-
-    /// Brokers with a slow disk that replicate what it writes: `acks=all` waits for them.
-    fn slow_disk_brokers(&self, one: &PipelineApplication) -> BTreeSet<BrokerId> {
-        let is_slow = |broker: &BrokerId| {
-            let disks = self
-                .faults
-                .iter()
-                .filter(|fault| fault.active.kind == FaultKind::Slow && fault.active.text.starts_with("disk"));
-            disks.flat_map(|fault| &fault.chips).any(|(id, _)| id == broker)
-        };
-        let isr_of = |edge: &PipelineEdge| -> Vec<BrokerId> {
-            let partitions =
-                self.image.topic_by_name(&edge.topic).into_iter().flat_map(|topic| topic.partitions.values());
-            partitions.flat_map(|state| state.isr.iter().copied()).collect()
-        };
-        one.writes.iter().flat_map(isr_of).filter(is_slow).collect()
     }
 }
 

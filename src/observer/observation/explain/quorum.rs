@@ -14,16 +14,14 @@ impl Observer {
         let Some(election) = self.election_status() else { return self.explain_controller() };
         let lost = self.controller_lost;
         let (question, from) = match (&election.cut_off, &election.split) {
-            (Some((leader, _)), _) => {
-                let fault = self.events.ongoing_fault_of(*leader).or_else(|| self.events.newest_link_cut());
-                (format!("Why can controller {leader} decide nothing?"), fault.map(|event| event.event))
-            }
+            (Some((leader, _)), _) => (format!("Why can controller {leader} decide nothing?"), None),
             (None, _) if election.reachable < election.needed => ("Why can no controller be elected?".to_owned(), lost),
             (None, Some(_)) => (format!("Why did no candidate win epoch {}?", election.epoch), lost),
             (None, None) => ("Why is there no controller?".to_owned(), lost),
         };
         let mut explanation = self.build_explanation(question, from, None);
         explanation.steps.extend(self.election_steps(&election));
+        self.prepend_diagnoses(&mut explanation, |_| true);
         explanation
     }
 

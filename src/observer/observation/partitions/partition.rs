@@ -77,6 +77,7 @@ pub(crate) struct ObservedReplicaUpdate {
 /// The data that only the leader reports.
 #[derive(Debug, Clone, Copy)]
 struct LeaderOffsetRates {
+    open_transaction_offset: Option<i64>,
     stalled_since_ms: Option<u64>,
     watermark_per_s: u64,
     end_per_s: u64,
@@ -131,6 +132,9 @@ pub(crate) struct ObservedPartition {
     /// The newest leader epoch and its first offset: what an older leader wrote beyond will be truncated.
     pub(crate) epoch_start: Option<(i32, i64)>,
     pub(crate) high_watermark: Option<i64>,
+    /// The last stable offset, while an open transaction keeps it below the high watermark.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) open_transaction_offset: Option<i64>,
     pub(crate) stalled_since_ms: Option<u64>,
     pub(crate) severity_since_ms: u64,
     watermark_per_s: u64,
@@ -152,6 +156,7 @@ impl ObservedPartition {
             last_event_isr: state.isr.clone(),
             epoch_start: None,
             high_watermark: None,
+            open_transaction_offset: None,
             stalled_since_ms: None,
             severity_since_ms: at_ms,
             watermark_per_s: 0,
@@ -249,7 +254,10 @@ impl ObservedPartition {
         rates.watermark.record(at_ms, watermark);
         rates.end.record(at_ms, end);
         let (watermark_per_s, end_per_s) = (rates.watermark.per_second(), rates.end.per_second());
-        let of_leader = Some(LeaderOffsetRates { stalled_since_ms, watermark_per_s, end_per_s });
+        let open_transaction_offset =
+            Some(replica.last_stable_offset).filter(|offset| *offset < replica.high_watermark);
+        let of_leader =
+            Some(LeaderOffsetRates { open_transaction_offset, stalled_since_ms, watermark_per_s, end_per_s });
         (!is_unchanged).then_some(ObservedReplicaUpdate { report, of_leader })
     }
 
@@ -262,6 +270,7 @@ impl ObservedPartition {
         }
         if let Some(leader_report) = update.of_leader {
             self.high_watermark = Some(report.high_watermark);
+            self.open_transaction_offset = leader_report.open_transaction_offset;
             self.stalled_since_ms = leader_report.stalled_since_ms;
             (self.watermark_per_s, self.end_per_s) = (leader_report.watermark_per_s, leader_report.end_per_s);
         }
@@ -313,11 +322,15 @@ impl ObservedPartition {
         }
     }
 
-    /// The member of the ISR that holds the high watermark back: the follower that has persisted the least.
-    pub(crate) fn slowest_in_sync(&self) -> Option<BrokerId> {
-        let others = self.state.isr.iter().filter(|broker| Some(**broker) != self.state.leader);
-        let end = |broker: &BrokerId| self.replica_report(*broker).map_or(-1, |report| report.persisted_end);
-        others.copied().min_by_key(end)
+    /// The members of the ISR that have not persisted the record at the high watermark, the leader first.
+    pub(crate) fn isr_members_behind(&self) -> Vec<BrokerId> {
+        let is_behind = |broker: &BrokerId| {
+            let report = self.replica_report(*broker);
+            report.is_some_and(|report| Some(report.persisted_end) <= self.high_watermark)
+        };
+        let mut behind: Vec<BrokerId> = self.state.isr.iter().copied().filter(is_behind).collect();
+        behind.sort_by_key(|broker| Some(*broker) != self.state.leader);
+        behind
     }
 
     /// The broker that blocks the partition.
@@ -327,7 +340,10 @@ impl ObservedPartition {
             PartitionSeverity::Stalled if self.state.isr.len() < self.min_isr as usize => {
                 self.state.replicas.iter().copied().find(|broker| !self.state.isr.contains(broker))
             }
-            PartitionSeverity::Stalled => self.slowest_in_sync(),
+            PartitionSeverity::Stalled => {
+                let down = self.state.isr.iter().copied().find(|broker| !is_up(liveness, *broker));
+                down.or_else(|| self.isr_members_behind().first().copied())
+            }
             PartitionSeverity::MissingCopy => {
                 self.state.replicas.iter().copied().find(|broker| !self.state.isr.contains(broker))
             }
@@ -474,6 +490,9 @@ impl ObservedPartition {
             },
             (PartitionSeverity::Stalled, _) if self.state.isr.len() < self.min_isr as usize => {
                 format!("{} of {} in sync", self.state.isr.len(), self.min_isr)
+            }
+            (PartitionSeverity::Stalled, Some(broker)) if self.state.leader == Some(broker) => {
+                format!("waits for disk {broker}")
             }
             (PartitionSeverity::Stalled, Some(broker)) => format!("waits for {broker}"),
             _ if !self.state.adding.is_empty() => format!("moves to {}", join_ids(&self.state.adding)),

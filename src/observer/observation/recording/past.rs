@@ -59,6 +59,7 @@ impl Observer {
             quorum: self.quorum.clone(),
             xray: self.xray.clone(),
             disk_losses: self.disk_losses.clone(),
+            io: self.io.clone_for_recording(),
             revision: self.revision,
             progress: self.progress,
             shown: self.shown,

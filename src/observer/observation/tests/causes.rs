@@ -154,13 +154,6 @@ fn a_past_explanation_ends_where_it_did_then() {
 #[test]
 fn a_stalled_high_watermark_names_the_slow_replica_until_it_moves() {
     let mut host = FakeHost::new(3);
-    let slow = host.observer.record_host_event(HostEventDescription {
-        kind: TimelineEventKind::DiskSlow,
-        text: "broker 3 disk +200 ms".into(),
-        broker: Some(broker_id(3)),
-        cause: None,
-        is_ongoing: true,
-    });
     host.ends.extend([((broker_id(1), orders(0)), 40), ((broker_id(2), orders(0)), 40)]);
     host.stalled.insert(orders(0), host.now_ms);
     host.advance(100);
@@ -172,13 +165,13 @@ fn a_stalled_high_watermark_names_the_slow_replica_until_it_moves() {
     assert_eq!((view.totals.stalled, view.rows.rows[0].reason.as_str()), (1, "waits for 3"));
     assert_eq!(view.health.worst[0].waits_for, Some(broker_id(3)));
     let explanation = host.explain(ExplanationSubject::Partition(PartitionName::new("orders", 0)));
-    assert_eq!(explanation[1], "Broker 3 disk +200 ms.");
+    assert_eq!(explanation[1], "orders-0's high watermark waits for 3.");
+    assert!(explanation[2].ends_with("One of these is at fault: broker 3, link 1 ⇄ 3."), "{explanation:?}");
     assert!(
         explanation[3].contains("leaves the ISR (replica.lag.time.max.ms: 1 s here, 30 s in Kafka)"),
         "{explanation:?}"
     );
     host.stalled.clear();
-    host.observer.end_event(slow);
     host.advance(100);
     host.report_snapshots();
     let view = host.view();
@@ -196,11 +189,12 @@ fn a_full_disk_is_named_before_the_crash_and_a_start_is_predicted_to_fail() {
     let full_ms = host.now_ms;
     host.observer.set_faults(active_faults::to_displayed_faults(vec![full], |_| full_ms));
     host.advance(100);
+    host.event(broker_id(2), None, observe::EventKind::StorageFailed { reason: "no space left".into() });
     host.observer.set_broker_state(broker_id(2), BrokerState::Crashed { message: "no space left".into() }, None);
     host.down.push(broker_id(2));
     host.report_snapshots();
     let steps = host.explain(ExplanationSubject::Broker(broker_id(2)));
-    assert_eq!(steps[1], "Disk of 2 full: a write fails, and a broker that cannot write ends.", "{steps:?}");
+    assert_eq!(steps[1], "Broker 2 has ended: its disk failed. The error: no space left.", "{steps:?}");
     assert!(steps[2].to_lowercase().contains("crashed"), "{steps:?}");
     assert!(host.view().brokers[1].cannot_start());
     for line in ["start 2", "restart 2"] {

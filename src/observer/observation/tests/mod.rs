@@ -17,6 +17,7 @@ use kafkarium_engine::group::classic::ClassicGroupState;
 use kafkarium_engine::group::record::CommittedOffset;
 use kafkarium_engine::group::snapshot::{GroupMemberSnapshot, GroupSnapshot};
 use kafkarium_engine::io::StoreLogSummary;
+use kafkarium_engine::io_metrics::BrokerIoMetrics;
 use kafkarium_engine::observe::{
     self, BrokerEvent, BrokerSnapshot, PartitionElectionReason, QuorumNodeStatus, QuorumRole as Role, ReplicaRole,
     ReplicaSnapshot, TruncationReason,
@@ -200,6 +201,7 @@ impl FakeHost {
             shares: Vec::new(),
             requested_groups: None,
             parked_requests: 0,
+            io: BrokerIoMetrics::default(),
             next_wake: None,
         }
     }

@@ -190,7 +190,7 @@ pub(super) fn format_time_lag(one: &GroupPartitionView) -> String {
         Some(0) if one.lag() == Some(0) => "0 s".to_owned(),
         // It is measured every two seconds.
         Some(..=2_000) => "< 2 s".to_owned(),
-        Some(BEHIND_MAX_MS..) => format!("> {}", format_duration(BEHIND_MAX_MS)),
+        Some(BEHIND_MAX_MS) => format!("≥ {}", format_duration(BEHIND_MAX_MS)),
         Some(behind_ms) => format_duration(behind_ms),
     }
 }

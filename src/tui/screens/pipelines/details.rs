@@ -101,10 +101,8 @@ type NodeDetailLines = Vec<(&'static str, String, ColorRole)>;
 fn application_lines(pipelines: &PipelineGraph, one: &PipelineApplication) -> NodeDetailLines {
     let mut lines = Vec::new();
     if let Some(bottleneck) = pipelines.bottleneck.as_ref().filter(|bottleneck| bottleneck.application == one.name) {
-        let delay = bottleneck
-            .delay_ms()
-            .map_or_else(String::new, |delay_ms| format!(": {} of work", format_duration(delay_ms)));
-        let text = format!("{} records in {}{delay}", format_count(bottleneck.waits), bottleneck.topic);
+        let (records, age) = (format_count(bottleneck.waits), format_duration(bottleneck.behind_ms));
+        let text = format!("{records} records in {}, the oldest for {age}", bottleneck.topic);
         lines.push(("waiting", text, ColorRole::Lag));
     }
     if one.throttle_ms > 0 {

@@ -14,17 +14,17 @@ pub(super) fn for_pipelines(view: &ClusterView) -> Option<StatusHeadline> {
     let pipelines = view.pipelines.as_deref()?;
     match &pipelines.bottleneck {
         Some(bottleneck) => Some(bottleneck_headline(bottleneck)),
+        // The trend of an attached cluster's groups is known only after several responses.
+        None if pipelines.applications.iter().flat_map(|one| &one.reads).any(|edge| edge.records_per_s.is_none()) => {
+            None
+        }
         None => throttled_headline(pipelines).or_else(|| healthy_headline(pipelines)),
     }
 }
 
 fn bottleneck_headline(bottleneck: &PipelineBottleneck) -> StatusHeadline {
-    let PipelineBottleneck { application, topic, waits: behind, takes_per_s, offered_per_s } = bottleneck;
+    let PipelineBottleneck { application, topic, waits: behind, behind_ms, takes_per_s, offered_per_s } = bottleneck;
     let (takes, offered, behind) = (format_count(*takes_per_s), format_count(*offered_per_s), format_count(*behind));
-    let delay = match bottleneck.delay_ms() {
-        Some(delay_ms) => format!("a record waits {}", format_duration(delay_ms)),
-        None => "it takes none".to_owned(),
-    };
     new_headline(
         "SLOW",
         HeadlineSeverity::Notice,
@@ -39,7 +39,7 @@ fn bottleneck_headline(bottleneck: &PipelineBottleneck) -> StatusHeadline {
                 strong_span(format!("{application} is the bottleneck. ")),
                 plain_span(format!("It takes {takes} records/s of {offered} from {topic}; ")),
                 waiting_span(format!("{behind} wait")),
-                plain_span(format!(", and {delay}.")),
+                plain_span(format!(", the oldest for {}.", format_duration(*behind_ms))),
             ],
         ],
     )

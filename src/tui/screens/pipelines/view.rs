@@ -18,6 +18,7 @@ use crate::model::Model;
 use crate::pen::{Pen, StyledText, styled, truncate_middle, width};
 use crate::theme::ColorRole;
 use crate::widgets::{mark, sparkline};
+use kafkarium_observer::view::ClusterDataKind;
 use kafkarium_observer::view::{ClusterView, PipelineGraph};
 use ratatui::layout::Rect;
 
@@ -172,7 +173,13 @@ fn is_application_node(pipelines: &PipelineGraph, application: usize, node: &Pip
 
 fn draw_empty_state(pen: &mut Pen<'_>, view: &ClusterView, body: Rect) {
     let theme = pen.theme;
+    let mut missing = view.host.attached.iter().flat_map(|attached| &attached.missing);
+    let is_refused = missing.any(|missing| missing.kind == ClusterDataKind::Groups);
     let lines = match (view.host.attached.is_some(), view.host.can.demo) {
+        (true, _) if view.host.attached.as_ref().is_some_and(|attached| attached.is_loading) => {
+            ["Requesting the groups…", ""]
+        }
+        (true, _) if is_refused => ["The cluster does not show its groups to this user.", ""],
         (true, _) => ["No group reads anything here now.", "Kafka reports no producers to other clients."],
         (false, true) => {
             ["No client has written or read in the last minute.", ":demo starts a load and a group that reads it."]

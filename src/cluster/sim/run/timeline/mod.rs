@@ -23,7 +23,7 @@ use kafkarium_engine::time::Instant;
 use kafkarium_observer::cluster_api::{ClusterReport, ClusterReportScope};
 use kafkarium_observer::command_history::{ClusterCommandHistory, CommandHistoryEntry};
 use kafkarium_observer::messages::MessageCaptureRing;
-use kafkarium_observer::observation::Observer;
+use kafkarium_observer::observation::{ClusterDiagnosisReport, Observer};
 use kafkarium_observer::view::{BrokerState, NetworkMessageRow, NetworkMessagesRequest, ViewRequest, ViewTimeMode};
 use kafkarium_protocol::ids::BrokerId;
 use std::any::Any;
@@ -170,6 +170,13 @@ impl SimTimeline {
         let mut feed = self.observer.clone().expect("the timeline has an observer");
         feed.refresh(&self.run.world, clock);
         feed.observer.report(scope)
+    }
+
+    /// The causes of the present problems; `None` without an observer. This does not affect views.
+    pub fn diagnosis_report(&self) -> Option<ClusterDiagnosisReport> {
+        let mut feed = self.observer.clone()?;
+        feed.refresh(&self.run.world, ViewTimeMode::default());
+        Some(feed.observer.diagnosis_report())
     }
 
     /// The observer with its last view.
@@ -378,7 +385,8 @@ impl SimTimeline {
     /// Executes a command now. In the past it starts a new branch and discards what came after. A query changes
     /// nothing, and is not part of the history.
     pub fn execute(&mut self, command: Command) -> Reply {
-        let is_read_only = matches!(command, Command::Status | Command::Pipelines { .. } | Command::Expect { .. });
+        let is_read_only =
+            matches!(command, Command::Status { .. } | Command::Pipelines { .. } | Command::Expect { .. });
         if is_read_only || command == Command::Broker(BrokerCommand::List) {
             return execute::execute(self, &command);
         }
@@ -492,7 +500,7 @@ impl SimTimeline {
     }
 
     /// The run, for a command to change it.
-    pub(in crate::sim) fn run_mut(&mut self) -> &mut SimRun {
+    pub(crate) fn run_mut(&mut self) -> &mut SimRun {
         &mut self.run
     }
 

@@ -5,11 +5,16 @@
 //!
 //! Not here: log end offsets, which belong to the partitions and are passed in.
 
+mod lag;
+
+pub(crate) use lag::PartitionLagTrend;
+
+use super::shares::SharePartitionLag;
 use crate::meter::TimeSeriesRing;
 use crate::pipelines::PipelineGroupInput;
 use crate::view::{
-    BEHIND_MAX_MS, GroupDetail, GroupMember, GroupPartitionView, GroupRebalance, GroupRow, GroupState, GroupsView,
-    GroupsViewRequest, NON_CONSUMER_GROUP_TYPES, PartitionName, RebalanceOutcome, STUCK_AFTER_MS, StuckGroup,
+    GroupDetail, GroupMember, GroupPartitionView, GroupRebalance, GroupRow, GroupState, GroupsView, GroupsViewRequest,
+    NON_CONSUMER_GROUP_TYPES, PartitionName, RebalanceOutcome, StuckGroup,
 };
 use kafkarium_command::PartitionArg;
 use kafkarium_command::predicate::{GroupPredicateValues, PredicateGroupState};
@@ -17,7 +22,7 @@ use kafkarium_engine::group::classic::ClassicGroupState as Classic;
 use kafkarium_engine::group::consumer::image::ConsumerGroupState;
 use kafkarium_engine::group::offsets::lag;
 use kafkarium_engine::group::record::CommittedOffset;
-use kafkarium_engine::group::snapshot::{GroupMemberSnapshot, GroupSnapshot, SHARE_GROUP_TYPE, STREAMS_GROUP_TYPE};
+use kafkarium_engine::group::snapshot::{GroupMemberSnapshot, GroupSnapshot, STREAMS_GROUP_TYPE};
 use kafkarium_engine::observe::CausalEventId;
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::BrokerId;
@@ -29,11 +34,6 @@ use std::sync::Arc;
 /// The interval between lag samples, and their number: a minute in total.
 const SAMPLE_MS: u64 = 1_000;
 const SAMPLES: usize = 60;
-/// The same for each partition.
-const PARTITION_SAMPLE_MS: u64 = 2_000;
-const PARTITION_SAMPLES: usize = 30;
-/// How many of these samples the commit rate is measured over: most groups commit every five seconds.
-const COMMITS_SAMPLES: usize = 8;
 /// How many events are kept for groups that are not known yet.
 const EARLY_EVENTS_MAX: usize = 256;
 /// How many rebalances are kept for each group.
@@ -74,6 +74,9 @@ struct ObservedGroup {
     histories: BTreeMap<TopicAndPartition, TimeSeriesRing<(u64, i64)>>,
     /// Whether a member made no progress, at the last check.
     is_stuck: bool,
+    /// Whether its lag grew, at that check.
+    #[serde(default)]
+    is_lag_growing: bool,
     /// The time of that check, in samples of its partitions.
     #[serde(rename = "looked_at")]
     checked_at: u64,
@@ -101,9 +104,9 @@ pub(crate) trait GroupObservationSource {
     fn offsets_reported_ms(&self, _group: &str) -> Option<u64> {
         None
     }
-    /// The lag of a share group in records; `None` if no leader reports it.
-    fn share_group_lag(&self, _group: &str) -> Option<u64> {
-        None
+    /// The lag of a share group in each partition whose leader reports it.
+    fn share_partition_lags(&self, _group: &str) -> Vec<SharePartitionLag> {
+        Vec::new()
     }
 }
 
@@ -305,16 +308,43 @@ impl ObservedGroups {
     }
 
     /// The data about groups that pipelines need.
-    pub(crate) fn pipeline_group_inputs(&self, context: &dyn GroupObservationSource) -> Vec<PipelineGroupInput> {
+    pub(crate) fn pipeline_group_inputs(
+        &self,
+        now_ms: u64,
+        context: &dyn GroupObservationSource,
+    ) -> Vec<PipelineGroupInput> {
         let high_watermark = |topic: &str, partition| context.high_watermark(topic, partition);
         let input = |known: &Arc<ObservedGroup>| {
             let mut input = PipelineGroupInput::from_snapshot(&known.snapshot, high_watermark);
+            if known.is_share() {
+                input.add_share_lags(
+                    context.share_partition_lags(&input.name).iter().map(|one| (&one.name.topic, one.lag)),
+                );
+            }
             for (topic, waiting) in &mut input.waiting {
-                waiting.commits_per_s = known.committed_records_per_s(topic);
+                if known.has_stale_offsets(now_ms) {
+                    // Against a newer high watermark, an old offset gives a lag that may be long gone.
+                    waiting.records = None;
+                    continue;
+                }
+                let trends: Vec<PartitionLagTrend> = known.topic_lag_trends(topic).collect();
+                let commits_per_s = trends.iter().map(|trend| trend.committed_per_s).reduce(|sum, rate| sum + rate);
+                waiting.commits_per_s = commits_per_s.filter(|_| known.knows_commit_rate());
+                waiting.behind_ms = trends.iter().filter_map(|trend| trend.behind_ms).max();
             }
             input
         };
         self.known.values().map(input).collect()
+    }
+
+    /// The members of all groups.
+    pub(crate) fn members(&self) -> impl Iterator<Item = &GroupMemberSnapshot> {
+        self.known.values().flat_map(|known| &known.snapshot.members)
+    }
+
+    /// Whether a group has a lag, as far as it is known.
+    pub(crate) fn has_lag(&self) -> bool {
+        self.known.values().any(|known| known.lag > Some(0))
     }
 
     /// How many groups are known.
@@ -378,6 +408,7 @@ impl ObservedGroup {
             owners: Arc::new(partition_owners(snapshot)),
             histories: BTreeMap::new(),
             is_stuck: false,
+            is_lag_growing: false,
             checked_at: 0,
             measured_ms: None,
         }
@@ -401,7 +432,8 @@ impl ObservedGroup {
                 (Some(_), None) => false,
             }
         };
-        let is_checked = !self.is_stuck || context.offsets_reported_ms(&snapshot.group).is_none();
+        let is_checked =
+            !(self.is_stuck || self.is_lag_growing) || context.offsets_reported_ms(&snapshot.group).is_none();
         is_same()
             && is_checked
             && self.lag_history.is_redundant_sample(at_ms, self.lag.unwrap_or(0))
@@ -466,7 +498,9 @@ impl ObservedGroup {
         match context.offsets_reported_ms(&snapshot.group) {
             // Against a newer high watermark, an old committed offset would look like a lack of progress.
             Some(reported_ms) if self.measured_ms == Some(reported_ms) && self.lag.is_some() => {
-                self.is_stuck &= at_ms.saturating_sub(reported_ms) <= OFFSETS_STALE_MS;
+                if self.has_stale_offsets(at_ms) {
+                    (self.is_stuck, self.is_lag_growing) = (false, false);
+                }
             }
             reported_ms => {
                 let before_ms = std::mem::replace(&mut self.measured_ms, reported_ms);
@@ -494,92 +528,6 @@ impl ObservedGroup {
         if *self.owners != owners {
             self.owners = Arc::new(owners);
         }
-    }
-
-    fn sample_lag(&mut self, at_ms: u64, context: &dyn GroupObservationSource) {
-        let partitions = self.snapshot.offsets.iter().flat_map(|(topic, all)| all.iter().map(move |one| (topic, one)));
-        let is_share = self.snapshot.protocol_type.as_deref() == Some(SHARE_GROUP_TYPE);
-        self.lag = if is_share { context.share_group_lag(&self.snapshot.group) } else { None };
-        for (topic, (partition, committed)) in partitions {
-            let Some(end) = context.high_watermark(topic, *partition) else { continue };
-            let lag = lag(committed.offset, end);
-            self.lag = Some(self.lag.unwrap_or(0) + lag);
-            let history = self.histories.entry((Arc::clone(topic), *partition));
-            let empty = || TimeSeriesRing::new(PARTITION_SAMPLE_MS, PARTITION_SAMPLES);
-            history.or_insert_with(empty).push(at_ms, (lag, end));
-        }
-        self.lag_history.push(at_ms, self.lag.unwrap_or(0));
-        // A lack of progress takes seconds to see, so the histories are not checked each time.
-        let sample = at_ms / PARTITION_SAMPLE_MS;
-        if sample != std::mem::replace(&mut self.checked_at, sample) {
-            self.is_stuck = self.has_stalled_member(at_ms);
-        }
-    }
-
-    /// Whether a member reads a partition and commits nothing although records wait.
-    fn has_stalled_member(&self, at_ms: u64) -> bool {
-        if self.state != GroupState::Stable
-            || at_ms.saturating_sub(self.since_ms) < STUCK_AFTER_MS
-            || self.lag == Some(0)
-        {
-            return false;
-        }
-        self.snapshot.offsets.iter().any(|(topic, all)| {
-            all.iter().any(|(partition, committed)| {
-                let name = PartitionName { topic: Arc::clone(topic), partition: *partition };
-                self.owners.contains_key(&(Arc::clone(topic), *partition))
-                    && self.stalled_ms(&name, committed.offset) >= STUCK_AFTER_MS
-            })
-        })
-    }
-
-    /// How long ago an offset was the end of a partition, in milliseconds.
-    fn time_lag_ms(&self, name: &PartitionName, committed: i64, end: i64) -> Option<u64> {
-        if committed >= end {
-            return Some(0);
-        }
-        let history = self.histories.get(&(Arc::clone(&name.topic), name.partition))?.newest_samples(PARTITION_SAMPLES);
-        let slots = history.iter().rev().position(|(_, end)| *end <= committed);
-        match slots {
-            Some(slots) => Some(slots as u64 * PARTITION_SAMPLE_MS),
-            None if history.len() == PARTITION_SAMPLES => Some(BEHIND_MAX_MS),
-            // The history is too short to know.
-            None => None,
-        }
-    }
-
-    /// How long nothing was committed while the partition grew; 0 if the group usually waits that long: some commit only twice a minute.
-    fn stalled_ms(&self, name: &PartitionName, committed: i64) -> u64 {
-        let Some(history) = self.histories.get(&(Arc::clone(&name.topic), name.partition)) else { return 0 };
-        let history = history.newest_samples(PARTITION_SAMPLES);
-        let stalled_at = |(lag, end): &(u64, i64)| i64::try_from(*lag).ok().filter(|lag| *lag > 0).map(|lag| end - lag);
-        let slots = history.iter().rev().take_while(|sample| stalled_at(sample) == Some(committed)).count();
-        let (before, now) = history.split_at(history.len() - slots);
-        let has_grown = slots > 1 && now[0].1 < now[slots - 1].1;
-        let runs = before.chunk_by(|one, next| stalled_at(one).is_some() && stalled_at(one) == stalled_at(next));
-        let is_usual = runs.map(<[_]>::len).max().is_some_and(|longest| slots * 2 <= longest * 3);
-        if has_grown && !is_usual { (slots as u64 - 1) * PARTITION_SAMPLE_MS } else { 0 }
-    }
-
-    /// The rate of its commits in a topic, in records a second, over several commits.
-    fn committed_records_per_s(&self, topic: &Arc<str>) -> Option<u64> {
-        let of_topic = self.histories.range((Arc::clone(topic), 0)..).take_while(|((name, _), _)| name == topic);
-        let rates = of_topic.filter_map(|(_, history)| {
-            let recent = history.newest_samples(COMMITS_SAMPLES);
-            let (first, last) = (recent.first()?, recent.last()?);
-            let committed = |(lag, end): &(u64, i64)| end - i64::try_from(*lag).unwrap_or(0);
-            let passed_ms = (recent.len() as u64 - 1) * PARTITION_SAMPLE_MS;
-            let records = u64::try_from(committed(last) - committed(first)).unwrap_or(0);
-            (recent.len() == COMMITS_SAMPLES).then(|| records * 1_000 / passed_ms)
-        });
-        rates.reduce(|one, other| one + other)
-    }
-
-    fn partition_lag_history(&self, name: &PartitionName, samples: usize) -> Vec<u64> {
-        let Some(history) = self.histories.get(&(Arc::clone(&name.topic), name.partition)) else { return Vec::new() };
-        let most = |samples: &[(u64, i64)]| samples.iter().copied().max_by_key(|(lag, _)| *lag).unwrap_or((0, 0));
-        let window_ms = PARTITION_SAMPLE_MS * PARTITION_SAMPLES as u64;
-        history.downsample_latest(window_ms, samples.max(1), most).into_iter().map(|(lag, _)| lag).collect()
     }
 
     fn record_rebalance(&mut self, rebalance: GroupRebalance) {

@@ -1,6 +1,8 @@
 //! Tests of groups: the reports of coordinators, and the resulting views.
 
+use super::lag::PARTITION_SAMPLE_MS;
 use super::*;
+use crate::view::STUCK_AFTER_MS;
 use kafkarium_engine::group::classic::RebalanceStart;
 use kafkarium_engine::group::record::CommittedOffset;
 use std::cell::Cell;

@@ -21,6 +21,7 @@ use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::io::LogReader;
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::cluster_api::ClusterReportScope;
+use kafkarium_observer::observation::ClusterDiagnosisReport;
 use kafkarium_observer::view::{BrokerState, PipelineGraph, TailUpdate, TopicTailRequest};
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
 use kafkarium_protocol::peer::PeerMessage;
@@ -80,6 +81,10 @@ impl ClusterHost for SimTimeline {
 
     fn query_state<T>(&mut self, _: &ClusterReportScope, query: impl FnOnce(&dyn PredicateValueSource) -> T) -> T {
         query(self.world())
+    }
+
+    fn diagnose(&mut self) -> Option<ClusterDiagnosisReport> {
+        self.diagnosis_report()
     }
 
     fn pipelines(&mut self) -> PipelineGraph {

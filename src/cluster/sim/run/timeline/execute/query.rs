@@ -77,13 +77,16 @@ pub(super) fn build_pipeline_graph(world: &World) -> PipelineGraph {
         let snapshots = broker.group_coordinators().snapshot(image, &broker.config().cluster);
         let coordinated = snapshots.iter().filter(|group| group::coordinator_of(image, &group.group) == Some(id));
         groups.extend(coordinated.map(|group| {
-            PipelineGroupInput::from_snapshot(group, |topic, partition| {
+            let mut input = PipelineGroupInput::from_snapshot(group, |topic, partition| {
                 world.partition_metric(
                     PartitionMetric::HighWatermark,
                     &PartitionArg { topic: topic.to_owned(), partition },
                     None,
                 )
-            })
+            });
+            let shared = share_partition_views(world, &group.group);
+            input.add_share_lags(shared.iter().map(|one| (&one.name.topic, one.available + one.acquired)));
+            input
         }));
     }
     groups.sort_by(|one, other| one.name.cmp(&other.name));

@@ -1,0 +1,130 @@
+//! A simulated cluster with two consoles: its own, and one that is attached to it and sees only responses to client requests.
+
+use super::super::feed::PollEventEmitter;
+use super::super::handle::build_observer_config;
+use super::super::poller::{AttachedClusterPollScope, ClusterPoller};
+use crate::sim::run::SimRun;
+use crate::sim::run::timeline::SimTimeline;
+use crate::sim::world::wall_time;
+use kafkarium_client::{Client, ClientRequestResult, RequestError, RequestTarget};
+use kafkarium_command::link_faults::CLIENTS;
+use kafkarium_command::parse_line;
+use kafkarium_observer::observation::Observer;
+use kafkarium_observer::view::{
+    AttachedClusterStatus, ClusterView, Diagnosis, GroupsViewRequest, ViewRequest, ViewTimeMode,
+};
+use kafkarium_protocol::ids::BrokerId;
+use kafkarium_tui::headline::cluster_headline;
+
+/// How often the attached console sends and receives, in virtual milliseconds.
+const POLL_MS: u64 = 50;
+
+/// What a console shows at one moment.
+#[derive(Debug)]
+pub(super) struct ConsoleAnswer {
+    pub(super) chip: String,
+    pub(super) headline: String,
+    /// The text of `w`.
+    pub(super) explanation: String,
+    pub(super) diagnoses: Vec<Diagnosis>,
+}
+
+/// A request of the attached console: its id there and in the simulation, and when it times out.
+struct PendingPoll {
+    id: u64,
+    sent: Option<u64>,
+    deadline_ms: u64,
+}
+
+pub(super) struct ObservedSimulation {
+    pub(super) timeline: SimTimeline,
+    /// Whether the consoles show the Groups screen.
+    shows_groups: bool,
+    poller: ClusterPoller,
+    feed: PollEventEmitter,
+    attached: Observer,
+    pending: Vec<PendingPoll>,
+}
+
+impl ObservedSimulation {
+    pub(super) fn new(seed: u64, shows_groups: bool) -> ObservedSimulation {
+        ObservedSimulation {
+            timeline: SimTimeline::with_observer(SimRun::interactive(seed, 3)),
+            shows_groups,
+            poller: ClusterPoller::new(100),
+            feed: PollEventEmitter::default(),
+            attached: Observer::for_attached(build_observer_config("simulated", String::new())),
+            pending: Vec::new(),
+        }
+    }
+
+    /// Executes commands, one per line.
+    pub(super) fn execute(&mut self, lines: &str) {
+        for line in lines.lines().map(str::trim).filter(|line| !line.is_empty()) {
+            let reply = self.timeline.execute(parse_line(line).unwrap_or_else(|error| panic!("{line}: {error}")));
+            assert!(reply.is_success(), "{line}: {reply:?}");
+        }
+    }
+
+    pub(super) fn run_for(&mut self, milliseconds: u64) {
+        for _ in 0..milliseconds / POLL_MS {
+            self.timeline.run_to(self.timeline.now().plus_millis(POLL_MS));
+            self.poll();
+        }
+    }
+
+    fn poll(&mut self) {
+        let now = self.timeline.now();
+        let (now_ms, world) = (now.as_millis(), &mut self.timeline.run_mut().world);
+        self.pending.retain(|poll| {
+            let result = match poll.sent.and_then(|sent| world.take_admin_response(sent)) {
+                Some(Some(response)) => ClientRequestResult::Response(Box::new(response)),
+                Some(None) => ClientRequestResult::Failed(RequestError::connection_failed("connection refused")),
+                None if now_ms < poll.deadline_ms => return true,
+                None => ClientRequestResult::Failed(RequestError::connection_failed("no response")),
+            };
+            self.poller.on_result(now_ms, poll.id, result);
+            false
+        });
+        self.feed.report_changes(&mut self.poller, &mut self.attached, now_ms, wall_time(now).0);
+        let groups = self.shows_groups.then(|| self.attached.group_names(usize::MAX));
+        let (partitions, transactions) = (self.attached.partitions_to_poll(), self.shows_groups);
+        self.poller.set_scope(AttachedClusterPollScope { partitions, groups, transactions, ..Default::default() });
+        for request in self.poller.poll(now_ms).requests {
+            let broker = match request.to {
+                RequestTarget::Broker(broker) | RequestTarget::Coordinator(broker) => broker,
+                RequestTarget::Any => BrokerId(1 + i32::try_from(request.id % 3).expect("below 3")),
+            };
+            let is_cut =
+                [(CLIENTS, broker), (broker, CLIENTS)].iter().any(|link| world.links.faults(*link).is_blocked());
+            let sent = (!is_cut).then(|| world.send_admin_request(broker, request.request));
+            self.pending.push(PendingPoll { id: request.id, sent, deadline_ms: now_ms + request.timeout_ms });
+        }
+    }
+
+    /// The answers of the cluster's own console and of the attached one.
+    pub(super) fn answers(&mut self) -> [ConsoleAnswer; 2] {
+        let groups = self.shows_groups.then(|| GroupsViewRequest { row_count: 8, ..GroupsViewRequest::default() });
+        let request = ViewRequest { groups, row_count: 8, ..ViewRequest::default() };
+        let own = self.timeline.refresh_observer(ViewTimeMode::default(), &request);
+        let attached = |request: &ViewRequest| {
+            let mut view = self.attached.view(request);
+            view.host.attached = Some(AttachedClusterStatus::default());
+            view
+        };
+        [read_answer(&request, |request| own.view(request)), read_answer(&request, attached)]
+    }
+}
+
+fn read_answer(request: &ViewRequest, mut view: impl FnMut(&ViewRequest) -> ClusterView) -> ConsoleAnswer {
+    let headline = cluster_headline(&view(request));
+    let explained = view(&ViewRequest { explain: Some(headline.subject.clone()), ..request.clone() });
+    let steps = explained.explanation.into_iter().flat_map(|explanation| explanation.steps);
+    let lagging = explained.health.lagging.map(|lagging| lagging.diagnosis);
+    ConsoleAnswer {
+        headline: headline.to_text(),
+        chip: headline.chip,
+        explanation: steps.map(|step| step.text).collect::<Vec<_>>().join(" "),
+        diagnoses: explained.health.diagnoses.into_iter().chain(lagging).collect(),
+    }
+}

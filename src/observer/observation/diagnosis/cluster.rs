@@ -1,0 +1,182 @@
+//! Diagnoses brokers, disks and links: from the states of processes and from measurements, or else from offsets and ISRs alone.
+
+use super::super::Observer;
+use super::super::broker::ObservedBroker;
+use super::super::partition::{BrokerAvailability, ObservedPartition, liveness_of};
+use super::certain_diagnosis;
+use super::io_anomalies::{IoAnomaly, IoAnomalyKind, MeasuredDevice};
+use crate::view::{BrokerState, Diagnosis, DiagnosisCause, FaultSuspect, PartitionSeverity};
+use kafkarium_command::values::join_ids;
+use kafkarium_engine::time::format_duration;
+use kafkarium_protocol::ids::BrokerId;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// How long a diagnosis outlasts its symptom, in milliseconds: with a slow disk or link, stalls come and go.
+const SYMPTOM_RETENTION_MS: u64 = 3_000;
+
+impl Observer {
+    /// The causes of the cluster's problems, the most severe first.
+    pub(in crate::observation) fn cluster_diagnoses(&self) -> Vec<Diagnosis> {
+        let mut found: Vec<Diagnosis> = self.brokers.values().filter_map(|one| self.diagnose_process(one)).collect();
+        found.extend(self.diagnose_measured_devices());
+        found.extend(self.disk_loss().map(|loss| {
+            let (broker, name) = (loss.broker, loss.name);
+            let symptom = format!("{name} lacks records on broker {broker}.");
+            let summary = format!("Broker {broker}'s disk has lost records.");
+            let suspects = vec![FaultSuspect::Disk { broker }];
+            certain_diagnosis(DiagnosisCause::DiskDamaged, suspects, symptom, summary, self.time.at_ms)
+        }));
+        found.extend(self.brokers.values().filter_map(|one| self.diagnose_catch_up(one)));
+        found.extend(self.diagnose_from_replicas(&found));
+        found.sort_by_key(|diagnosis| diagnosis.cause);
+        found
+    }
+
+    fn diagnose_process(&self, known: &ObservedBroker) -> Option<Diagnosis> {
+        if !known.state.is_dead() && known.state != BrokerState::Suspended {
+            return None;
+        }
+        let (broker, since_ms) = (known.id, known.since_ms);
+        let symptom = self.symptom_of(&[broker]).unwrap_or_else(|| format!("Broker {broker} serves no client."));
+        if let Some(error) = &known.disk_error {
+            let summary = format!("Broker {broker} has ended: its disk failed.");
+            let suspects = vec![FaultSuspect::Disk { broker }];
+            let diagnosis = certain_diagnosis(DiagnosisCause::DiskFailed, suspects, symptom, summary, since_ms);
+            return Some(Diagnosis { details: vec![format!("The error: {error}.")], ..diagnosis });
+        }
+        let summary = match &known.state {
+            BrokerState::Silent { reason } => format!("Broker {broker} does not answer: {reason}."),
+            BrokerState::Suspended => format!("Broker {broker} is suspended."),
+            state => format!("Broker {broker} is down: {}.", state.description()),
+        };
+        let suspects = vec![FaultSuspect::Broker { broker }];
+        let mut diagnosis = certain_diagnosis(DiagnosisCause::BrokerDown, suspects, symptom, summary, since_ms);
+        if self.is_attached && self.image.brokers.get(&broker).is_some_and(|registered| !registered.fenced) {
+            // Only the controller's verdict tells a dead broker from one that this console cannot reach.
+            diagnosis.is_certain = false;
+            diagnosis.suspects.push(FaultSuspect::ClientLink { broker });
+            if self.time.at_ms > since_ms + self.setup.cluster.broker_session_timeout_ms {
+                diagnosis.cause = DiagnosisCause::BrokerUnreachable;
+                diagnosis.symptom = format!("Broker {broker} does not answer this client.");
+                diagnosis.summary = "The cluster counts it as alive.".to_owned();
+            }
+        }
+        Some(diagnosis)
+    }
+
+    fn diagnose_catch_up(&self, known: &ObservedBroker) -> Option<Diagnosis> {
+        let broker = known.id;
+        let is_returning = known.is_back || known.state == BrokerState::Starting && known.outage.is_some();
+        let symptom = is_returning.then(|| self.symptom_of(&[broker]))??;
+        let summary = format!("Broker {broker} is back, and fetches what it missed.");
+        let suspects = vec![FaultSuspect::Broker { broker }];
+        Some(certain_diagnosis(DiagnosisCause::CatchingUp, suspects, symptom, summary, known.since_ms))
+    }
+
+    /// The anomalies with a recent symptom. All links with the same kind of anomaly are one diagnosis.
+    pub(super) fn diagnose_measured_devices(&self) -> Vec<Diagnosis> {
+        let mut found = Vec::new();
+        let mut links: BTreeMap<DiagnosisCause, Vec<(BrokerId, BrokerId, &IoAnomaly)>> = BTreeMap::new();
+        for (device, anomaly) in &self.io.anomalies {
+            let is_recent = |(at_ms, _): &&(u64, String)| self.time.at_ms < at_ms + SYMPTOM_RETENTION_MS;
+            let Some((_, symptom)) = anomaly.symptom.as_ref().filter(is_recent) else { continue };
+            let mut add = |cause, suspect, summary| {
+                found.push(certain_diagnosis(cause, vec![suspect], symptom.clone(), summary, anomaly.since_ms));
+            };
+            match (*device, anomaly.kind) {
+                (MeasuredDevice::Disk(broker), IoAnomalyKind::Slow(took_ms)) => {
+                    let summary = format!("Broker {broker}'s disk takes {} for a write.", format_duration(took_ms));
+                    add(DiagnosisCause::SlowDisk, FaultSuspect::Disk { broker }, summary);
+                }
+                (MeasuredDevice::Disk(_), _) => {}
+                (MeasuredDevice::ClientLink(broker), _) => {
+                    let summary = format!("Clients do not reach broker {broker}.");
+                    add(DiagnosisCause::ClientLinkDown, FaultSuspect::ClientLink { broker }, summary);
+                }
+                (MeasuredDevice::Link(from, to), kind) => {
+                    let cause = match kind {
+                        IoAnomalyKind::Silent => DiagnosisCause::LinkDown,
+                        IoAnomalyKind::Loss(_) => DiagnosisCause::LinkLosesMessages,
+                        IoAnomalyKind::Slow(_) => DiagnosisCause::SlowLink,
+                    };
+                    links.entry(cause).or_default().push((from, to, anomaly));
+                }
+            }
+        }
+        found.extend(links.iter().map(|(cause, links)| diagnose_links(*cause, links)));
+        found
+    }
+
+    /// The worst partition that no diagnosis explains, with everything that its offsets and its ISR leave possible.
+    fn diagnose_from_replicas(&self, found: &[Diagnosis]) -> Option<Diagnosis> {
+        let is_explained = |partition: &ObservedPartition| {
+            let blocking = partition.blocking_broker(partition.counted.severity, &self.liveness);
+            let is_down = |id: &BrokerId| !matches!(liveness_of(&self.liveness, *id), BrokerAvailability::Up { .. });
+            partition.state.leader.iter().chain(&blocking).any(is_down)
+                || found.iter().any(|one| blocking.map_or(true, |broker| one.involves(broker)))
+        };
+        let partition = self.unhealthy_partitions().find(|partition| !is_explained(partition))?;
+        let (state, symptom) = (&partition.state, self.partition_symptom(partition));
+        let out_of_sync: Vec<BrokerId> = state.replicas.iter().copied().filter(|id| !state.isr.contains(id)).collect();
+        let behind = match partition.counted.severity {
+            PartitionSeverity::Stalled if out_of_sync.is_empty() => partition.isr_members_behind(),
+            PartitionSeverity::Stalled => [out_of_sync, partition.isr_members_behind()].concat(),
+            _ => out_of_sync,
+        };
+        // If every replica has the records, one of them cannot persist them or report that. If no follower has them, the leader
+        // may be the one that is cut off.
+        let is_undecided = behind.is_empty() || behind.len() + 1 >= state.replicas.len();
+        let brokers = if is_undecided { &state.replicas } else { &behind };
+        let mut suspects: BTreeSet<FaultSuspect> =
+            brokers.iter().map(|broker| FaultSuspect::Broker { broker: *broker }).collect();
+        for broker in brokers {
+            // A replica needs its leader, and the controller to stay unfenced.
+            let peers = self.leaders_without(*broker).into_iter().chain(state.leader).chain(self.controller);
+            suspects.extend(peers.filter(|peer| peer != broker).map(|peer| FaultSuspect::link(*broker, peer)));
+        }
+        let summary = match self.is_attached {
+            true => "Kafka does not report disks and links to clients.",
+            false => "No disk or link is measurably slow.",
+        };
+        let (cause, since_ms) = (DiagnosisCause::Unknown, partition.severity_since_ms);
+        let diagnosis = certain_diagnosis(cause, suspects.into_iter().collect(), symptom, summary.to_owned(), since_ms);
+        Some(Diagnosis { is_certain: false, ..diagnosis })
+    }
+
+    /// The leaders of the partitions in which a broker's replica is out of sync.
+    fn leaders_without(&self, broker: BrokerId) -> BTreeSet<BrokerId> {
+        let states = self.unhealthy_partitions().map(|partition| &partition.state);
+        let missing = states.filter(|state| state.replicas.contains(&broker) && !state.isr.contains(&broker));
+        missing.filter_map(|state| state.leader).collect()
+    }
+}
+
+/// One diagnosis for directions of links with the same kind of anomaly.
+fn diagnose_links(cause: DiagnosisCause, links: &[(BrokerId, BrokerId, &IoAnomaly)]) -> Diagnosis {
+    let pairs: BTreeSet<[BrokerId; 2]> = links.iter().map(|(from, to, _)| [*from.min(to), *from.max(to)]).collect();
+    let (from, to, first) = links[0];
+    let shared_end = [from, to].into_iter().find(|end| pairs.iter().all(|pair| pair.contains(end)));
+    let subject = match (links.len(), pairs.len(), shared_end) {
+        (1, ..) => format!("Link {from} → {to}"),
+        (_, 1, _) => format!("Link {} ⇄ {}", from.min(to), from.max(to)),
+        (.., Some(end)) => {
+            let others: Vec<BrokerId> = pairs.iter().flatten().copied().filter(|other| *other != end).collect();
+            format!("Link {end} ⇄ {}", join_ids(&others))
+        }
+        (_, count, None) => format!("Each of {count} links"),
+    };
+    let effect = |kind| match kind {
+        IoAnomalyKind::Silent => "delivers nothing".to_owned(),
+        IoAnomalyKind::Loss(_) => "loses messages".to_owned(),
+        IoAnomalyKind::Slow(took_ms) => format!("takes {} for a message", format_duration(took_ms)),
+    };
+    let detail = |(from, to, anomaly): &(BrokerId, BrokerId, &IoAnomaly)| match anomaly.kind {
+        IoAnomalyKind::Loss(count) => Some(format!("{count} messages from {from} have not reached {to}.")),
+        kind => (shared_end.is_none()).then(|| format!("Link {from} → {to} {}.", effect(kind))),
+    };
+    let symptom = first.symptom.as_ref().map(|(_, symptom)| symptom.clone()).unwrap_or_default();
+    let suspects = pairs.iter().map(|brokers| FaultSuspect::Link { brokers: *brokers }).collect();
+    let since_ms = links.iter().map(|(.., anomaly)| anomaly.since_ms).min().unwrap_or(first.since_ms);
+    let diagnosis = certain_diagnosis(cause, suspects, symptom, format!("{subject} {}.", effect(first.kind)), since_ms);
+    Diagnosis { details: links.iter().filter_map(detail).collect(), ..diagnosis }
+}

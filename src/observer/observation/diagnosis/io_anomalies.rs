@@ -1,0 +1,205 @@
+//! Finds slow disks and faulty links in the measurements of brokers.
+//!
+//! Invariants: a link is judged only while the processes at both ends run, and only by messages that were sent since then. So
+//! a dead or suspended broker never looks like a faulty link. A recording has the anomalies, not the measurements.
+//!
+//! Not here: whether an anomaly has a symptom (`cluster`).
+
+use kafkarium_command::link_faults::Link;
+use kafkarium_engine::io_metrics::{BrokerIoMetrics, ReceivedMessageMetrics};
+use kafkarium_engine::observe::BrokerSnapshot;
+use kafkarium_protocol::ids::BrokerId;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// A write or a message is slow from this duration on, in milliseconds.
+const SLOW_MS: u64 = 100;
+/// A link is silent if a message has not arrived after this time, in milliseconds. It is shorter than a stall of a high watermark.
+const SILENT_MS: u64 = 200;
+/// How long a measurement describes the present, in milliseconds.
+const CURRENT_MS: u64 = 3_000;
+/// A link loses messages if this many are missing within [`CURRENT_MS`] of each other: a reset loses one.
+const LOST_MIN: u64 = 2;
+
+/// A disk, or one direction of a link.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum MeasuredDevice {
+    Disk(BrokerId),
+    /// Sender and receiver.
+    Link(BrokerId, BrokerId),
+    /// The network from clients to a broker.
+    ClientLink(BrokerId),
+}
+
+impl MeasuredDevice {
+    pub(crate) fn involves(self, id: BrokerId) -> bool {
+        match self {
+            MeasuredDevice::Disk(broker) | MeasuredDevice::ClientLink(broker) => broker == id,
+            MeasuredDevice::Link(from, to) => from == id || to == id,
+        }
+    }
+}
+
+/// What is not normal about a disk or a link.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum IoAnomalyKind {
+    /// Nothing arrives.
+    Silent,
+    /// This many messages were lost lately.
+    Loss(u64),
+    /// A write or a message takes this many milliseconds.
+    Slow(u64),
+}
+
+/// A measurement of a disk or link that is not normal.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct IoAnomaly {
+    pub(crate) kind: IoAnomalyKind,
+    pub(crate) since_ms: u64,
+    /// When it last had a symptom, and the symptom in a sentence.
+    pub(crate) symptom: Option<(u64, String)>,
+}
+
+/// The last measurements of a running broker.
+#[derive(Debug, Clone)]
+struct BrokerIoReport {
+    /// The time of its first report since its process started or resumed.
+    running_since_ms: u64,
+    metrics: BrokerIoMetrics,
+    /// Its count of produced records, and when that last rose.
+    records_in: (u64, Option<u64>),
+}
+
+/// The progress of one direction of a link.
+#[derive(Debug, Clone, Copy, Default)]
+struct LinkDeliveryProgress {
+    /// The send time of a message that has not arrived, nor has a later one.
+    undelivered_since_ms: Option<u64>,
+    /// The receiver's count of missing messages before the present series of losses, and now.
+    missing: Option<(u64, u64)>,
+    last_loss_ms: u64,
+}
+
+/// Compares the measurements of brokers, and keeps the anomalies that last.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(crate) struct IoAnomalyDetector {
+    pub(super) anomalies: BTreeMap<MeasuredDevice, IoAnomaly>,
+    #[serde(skip)]
+    reports: BTreeMap<BrokerId, BrokerIoReport>,
+    #[serde(skip)]
+    links: BTreeMap<Link, LinkDeliveryProgress>,
+}
+
+impl IoAnomalyDetector {
+    /// A copy without the measurements, which only later reports need.
+    pub(crate) fn clone_for_recording(&self) -> IoAnomalyDetector {
+        IoAnomalyDetector { anomalies: self.anomalies.clone(), ..IoAnomalyDetector::default() }
+    }
+
+    /// Drops everything about a broker whose process has changed its state.
+    pub(crate) fn forget_broker(&mut self, id: BrokerId) {
+        self.reports.remove(&id);
+        self.links.retain(|(from, to), _| *from != id && *to != id);
+        self.anomalies.retain(|device, _| !device.involves(id));
+    }
+
+    /// Judges the disk of a running broker, and the links to it. A sender repeats a request after `request_timeout_ms`.
+    pub(crate) fn apply_snapshot(&mut self, snapshot: &BrokerSnapshot, request_timeout_ms: u64) {
+        let (id, now_ms, metrics) = (snapshot.broker, snapshot.at.as_millis(), &snapshot.io);
+        let before = self.reports.remove(&id);
+        let running_since_ms = before.as_ref().map_or(now_ms, |before| before.running_since_ms);
+        self.set_anomaly(MeasuredDevice::Disk(id), judge_disk(metrics, running_since_ms, now_ms));
+        let mut judged = Vec::with_capacity(self.reports.len());
+        for (from, sender) in &self.reports {
+            let valid_since_ms = running_since_ms.max(sender.running_since_ms);
+            let Some(sent_ms) = sender.metrics.sent.get(&id).map(|stamp| stamp.sent_at_ms) else { continue };
+            // A link that the sender no longer uses may have healed.
+            let is_used = sent_ms >= valid_since_ms && now_ms < sent_ms + request_timeout_ms + CURRENT_MS;
+            let progress = self.links.entry((*from, id)).or_default();
+            let anomaly =
+                progress.update(is_used.then_some(sent_ms), metrics.received.get(from), valid_since_ms, now_ms);
+            judged.push((MeasuredDevice::Link(*from, id), anomaly));
+        }
+        judged.into_iter().for_each(|(device, anomaly)| self.set_anomaly(device, anomaly));
+        let written_ms = match before.map(|before| before.records_in) {
+            Some((count, _)) if count < snapshot.records_in => Some(now_ms),
+            before => before.and_then(|(_, written_ms)| written_ms),
+        };
+        let records_in = (snapshot.records_in, written_ms);
+        self.reports.insert(id, BrokerIoReport { running_since_ms, metrics: metrics.clone(), records_in });
+    }
+
+    /// Sets the anomaly of a device with its start, or ends it.
+    pub(super) fn set_anomaly(&mut self, device: MeasuredDevice, anomaly: Option<(IoAnomalyKind, u64)>) {
+        match anomaly {
+            Some((kind, since_ms)) => {
+                self.anomalies.entry(device).or_insert(IoAnomaly { kind, since_ms, symptom: None }).kind = kind;
+            }
+            None => _ = self.anomalies.remove(&device),
+        }
+    }
+
+    /// Whether messages between two brokers do not arrive, in either direction.
+    pub(crate) fn is_link_silent(&self, one: BrokerId, other: BrokerId) -> bool {
+        let directions = [MeasuredDevice::Link(one, other), MeasuredDevice::Link(other, one)];
+        directions.iter().filter_map(|device| self.anomalies.get(device)).any(|one| one.kind == IoAnomalyKind::Silent)
+    }
+
+    /// The brokers that producers have written to, each with the time of its last data request and of its last write.
+    pub(super) fn client_activity(&self) -> impl Iterator<Item = (BrokerId, u64, u64)> {
+        let activity = |(id, report): (&BrokerId, &BrokerIoReport)| {
+            Some((*id, report.metrics.last_data_request_ms?, report.records_in.1?))
+        };
+        self.reports.iter().filter_map(activity)
+    }
+}
+
+fn judge_disk(metrics: &BrokerIoMetrics, valid_since_ms: u64, now_ms: u64) -> Option<(IoAnomalyKind, u64)> {
+    let pending = metrics.oldest_pending_write_ms.map(|started_ms| (started_ms, now_ms));
+    let last = metrics.last_write_ms.filter(|(_, ended_ms)| now_ms < ended_ms + CURRENT_MS);
+    let writes = pending.into_iter().chain(last).filter(|(started_ms, _)| *started_ms >= valid_since_ms);
+    let (took_ms, started_ms) =
+        writes.map(|(started_ms, ended_ms)| (ended_ms.saturating_sub(started_ms), started_ms)).max()?;
+    (took_ms >= SLOW_MS).then_some((IoAnomalyKind::Slow(took_ms), started_ms))
+}
+
+impl LinkDeliveryProgress {
+    /// Compares the sender's last message with what the receiver has. Returns the anomaly and its start.
+    fn update(
+        &mut self,
+        sent_ms: Option<u64>,
+        received: Option<&ReceivedMessageMetrics>,
+        valid_since_ms: u64,
+        now_ms: u64,
+    ) -> Option<(IoAnomalyKind, u64)> {
+        let is_undelivered = |sent_ms: &u64| received.is_none_or(|received| received.newest.sent_at_ms < *sent_ms);
+        let oldest_ms = sent_ms.and(self.undelivered_since_ms).filter(is_undelivered);
+        self.undelivered_since_ms = oldest_ms.or(sent_ms.filter(is_undelivered));
+        let received = received.filter(|received| received.newest.sent_at_ms >= valid_since_ms);
+        let lost = received.map_or(0, |received| self.count_recent_losses(received.missing, now_ms));
+        let current = received.filter(|received| now_ms < received.arrived_at_ms + CURRENT_MS);
+        let transit_ms = current.map_or(0, |one| one.arrived_at_ms.saturating_sub(one.newest.sent_at_ms));
+        // On a slow link, messages are in flight for as long as the last one took.
+        let overdue_ms = self.undelivered_since_ms.filter(|sent_ms| now_ms >= sent_ms + SILENT_MS + 2 * transit_ms);
+        match (overdue_ms, current) {
+            (Some(sent_ms), _) if lost < LOST_MIN || now_ms >= sent_ms + CURRENT_MS => {
+                Some((IoAnomalyKind::Silent, sent_ms))
+            }
+            _ if lost >= LOST_MIN => Some((IoAnomalyKind::Loss(lost), self.last_loss_ms)),
+            (_, Some(one)) if transit_ms >= SLOW_MS => Some((IoAnomalyKind::Slow(transit_ms), one.newest.sent_at_ms)),
+            _ => None,
+        }
+    }
+
+    /// The messages that were lost since the link last lost none for a while.
+    fn count_recent_losses(&mut self, missing: u64, now_ms: u64) -> u64 {
+        let (mut before, known) = self.missing.unwrap_or((missing, missing));
+        if missing > known {
+            self.last_loss_ms = now_ms;
+        } else if now_ms >= self.last_loss_ms + CURRENT_MS {
+            before = missing;
+        }
+        self.missing = Some((before, missing));
+        missing.saturating_sub(before)
+    }
+}

@@ -1,0 +1,279 @@
+//! Diagnoses why a group falls behind.
+//!
+//! Invariants: the consumer's own work is invisible, so it is the cause only if no other one fits. All numbers come from the
+//! group's lag history, as do those of the Groups and Pipelines screens.
+
+use super::super::Observer;
+use super::super::coordinators::format_member_count;
+use super::super::groups::PartitionLagTrend;
+use super::super::numbers::format_thousands;
+use super::certain_diagnosis;
+use crate::view::{
+    Diagnosis, DiagnosisCause, FaultSuspect, GroupDetail, GroupLagDiagnosis, GroupState, GroupsView, STUCK_AFTER_MS,
+    shorten_member_ids,
+};
+use kafkarium_engine::time::format_duration;
+use kafkarium_protocol::ids::BrokerId;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// How many groups are diagnosed to find the one for the headline.
+const CANDIDATES_MAX: usize = 4;
+/// A group rebalances too often with this many rebalances in [`REBALANCES_WINDOW_MS`].
+const REBALANCES_MIN: usize = 3;
+const REBALANCES_WINDOW_MS: u64 = 30_000;
+/// Most groups commit every five seconds, so a shorter delay, in milliseconds, shows nothing.
+const COMMIT_DELAY_MS: u64 = 6_000;
+/// A hot partition gets this many times the records of the average other one.
+const HOT_FACTOR: u64 = 3;
+/// Markers and aborted records can leave a committed offset this far below the last stable offset.
+const MARKERS_MAX: i64 = 10;
+
+/// The cause of a lag: its kind, its suspects, and a sentence.
+type LagCause = (DiagnosisCause, Vec<FaultSuspect>, String);
+
+/// A group that falls behind.
+struct LaggingGroup {
+    detail: GroupDetail,
+    /// Its partitions, the largest lag first.
+    partitions: Vec<PartitionLagTrend>,
+    /// How many of the first ones fall behind.
+    behind_count: usize,
+}
+
+impl LaggingGroup {
+    fn behind(&self) -> &[PartitionLagTrend] {
+        &self.partitions[..self.behind_count]
+    }
+
+    /// The clients that read the partitions that fall behind, or the group if they are not known.
+    fn readers(&self) -> Vec<FaultSuspect> {
+        let reads = |owns: &[_]| self.behind().iter().any(|trend| owns.contains(&trend.name));
+        let members = self.detail.members.iter().filter(|member| !member.client.is_empty() && reads(&member.owns));
+        let clients: BTreeSet<_> =
+            members.map(|one| FaultSuspect::Client { client: Arc::clone(&one.client) }).collect();
+        if clients.is_empty() { vec![self.group_suspect()] } else { clients.into_iter().collect() }
+    }
+
+    fn group_suspect(&self) -> FaultSuspect {
+        FaultSuspect::Group { group: Arc::clone(&self.detail.name) }
+    }
+}
+
+fn format_number(value: u64) -> String {
+    format_thousands(i64::try_from(value).unwrap_or(i64::MAX))
+}
+
+impl Observer {
+    /// The selected group if it falls behind, else the worst one that does.
+    pub(in crate::observation) fn lagging_group_for(&self, view: &GroupsView) -> Option<GroupLagDiagnosis> {
+        let selected = view.detail.as_ref().and_then(|detail| self.diagnose_lag(&detail.name));
+        selected.or_else(|| {
+            self.groups.lagging_names(CANDIDATES_MAX, false).iter().find_map(|name| self.diagnose_lag(name))
+        })
+    }
+
+    /// Why a group falls behind; `None` if it does not, as far as is known.
+    pub(in crate::observation) fn diagnose_lag(&self, name: &str) -> Option<GroupLagDiagnosis> {
+        let is_growing = self.groups.is_lag_growing(name);
+        if !is_growing && self.partitions.totals().no_leader == 0 {
+            return None;
+        }
+        let mut partitions = self.groups.lag_trends(name);
+        let is_behind = |trend: &PartitionLagTrend| trend.behind_ms.is_none_or(|ms| ms >= COMMIT_DELAY_MS);
+        partitions.sort_by_key(|trend| (!is_behind(trend), std::cmp::Reverse(trend.lag)));
+        let behind_count = partitions.iter().filter(|trend| is_behind(trend)).count().max(1).min(partitions.len());
+        let group =
+            LaggingGroup { detail: self.groups.detail(name, &self.group_data_source())?, partitions, behind_count };
+        let lag: u64 = group.partitions.iter().map(|trend| trend.lag).sum();
+        let behind_ms = group.partitions.iter().map(|trend| trend.behind_ms).collect::<Option<Vec<u64>>>();
+        let behind_ms = behind_ms.and_then(|all| all.into_iter().max());
+        let mut diagnosis = match self.leaderless_cause(&group) {
+            Some((cause, suspects, summary)) => certain_diagnosis(cause, suspects, String::new(), summary, 0),
+            None if is_growing && lag > 0 => self.diagnose_growing_lag(&group),
+            None => return None,
+        };
+        let (records, grows) = (format_number(lag), if is_growing { ", and its lag grows" } else { "" });
+        diagnosis.symptom = match behind_ms.filter(|ms| *ms > 0) {
+            Some(behind_ms) => format!("{name} is {} behind ({records} records){grows}.", format_duration(behind_ms)),
+            None => format!("{name} is {records} records behind{grows}."),
+        };
+        diagnosis.since_ms = self.time.at_ms;
+        Some(GroupLagDiagnosis { group: Arc::clone(&group.detail.name), lag, behind_ms, diagnosis })
+    }
+
+    fn diagnose_growing_lag(&self, group: &LaggingGroup) -> Diagnosis {
+        let known = self
+            .client_link_cause(group)
+            .or_else(|| self.rebalance_cause(group))
+            .or_else(|| no_member_cause(group))
+            .or_else(|| self.quota_cause(group))
+            .or_else(|| self.open_transaction_cause(group));
+        let is_inferred = known.is_none();
+        let (cause, suspects, summary) =
+            known.or_else(|| hot_partition_cause(group)).unwrap_or_else(|| consumer_cause(group));
+        let mut diagnosis = certain_diagnosis(cause, suspects, String::new(), summary, 0);
+        let alternatives = match cause {
+            DiagnosisCause::OpenTransaction if self.is_attached => group.readers(),
+            _ if is_inferred => self.unobserved_alternatives(group, cause),
+            _ => Vec::new(),
+        };
+        diagnosis.is_certain = alternatives.is_empty();
+        diagnosis.suspects.extend(alternatives);
+        diagnosis.details.extend(advice(group, cause));
+        diagnosis
+    }
+
+    fn leader_of(&self, trend: &PartitionLagTrend) -> Option<BrokerId> {
+        self.partitions.by_name(&trend.name.topic, trend.name.partition)?.reachable_leader(&self.liveness)
+    }
+
+    /// A partition that the group has not read to its end, and that has had no leader for longer than an election takes.
+    fn leaderless_cause(&self, group: &LaggingGroup) -> Option<LagCause> {
+        let is_leaderless = |trend: &&PartitionLagTrend| {
+            let partition = self.partitions.by_name(&trend.name.topic, trend.name.partition);
+            let since_ms = partition.filter(|_| self.leader_of(trend).is_none()).map(|one| one.severity_since_ms);
+            trend.lag > 0 && since_ms.is_some_and(|since_ms| self.time.at_ms >= since_ms + COMMIT_DELAY_MS)
+        };
+        let partition = group.partitions.iter().find(is_leaderless)?.name.clone();
+        let summary = format!("{partition} has no leader, so it cannot be read.");
+        Some((DiagnosisCause::NoLeader, vec![FaultSuspect::Partition { partition }], summary))
+    }
+
+    /// A coordinator or leader that clients do not reach.
+    fn client_link_cause(&self, group: &LaggingGroup) -> Option<LagCause> {
+        let leaders = group.behind().iter().filter_map(|trend| self.leader_of(trend));
+        let needed: Vec<BrokerId> = leaders.chain([group.detail.coordinator]).collect();
+        let mut found = self.diagnose_measured_devices().into_iter();
+        let link = found
+            .find(|one| one.cause == DiagnosisCause::ClientLinkDown && needed.iter().any(|id| one.involves(*id)))?;
+        Some((link.cause, link.suspects, link.summary))
+    }
+
+    fn rebalance_cause(&self, group: &LaggingGroup) -> Option<LagCause> {
+        let (detail, now_ms) = (&group.detail, self.time.at_ms);
+        let recent = detail.rebalances.iter().take_while(|one| now_ms < one.at_ms + REBALANCES_WINDOW_MS);
+        let count = recent.filter(|one| one.generation.is_some()).count();
+        let lasts_ms = now_ms.saturating_sub(detail.stable_until_ms.unwrap_or(detail.since_ms)) / 1_000 * 1_000;
+        let summary = match detail.state {
+            GroupState::NoCoordinator => {
+                let (broker, summary) = (detail.coordinator, "It has no coordinator, so it cannot commit.".to_owned());
+                return Some((DiagnosisCause::BrokerDown, vec![FaultSuspect::Broker { broker }], summary));
+            }
+            GroupState::Empty if now_ms >= detail.since_ms + COMMIT_DELAY_MS => return None,
+            _ if count >= REBALANCES_MIN => {
+                format!("It has rebalanced {count} times in {}.", format_duration(REBALANCES_WINDOW_MS))
+            }
+            GroupState::Stable | GroupState::Empty => return None,
+            _ if lasts_ms >= COMMIT_DELAY_MS => format!("It has rebalanced for {}.", format_duration(lasts_ms)),
+            _ => return None,
+        };
+        Some((DiagnosisCause::Rebalances, vec![group.group_suspect()], summary))
+    }
+
+    fn quota_cause(&self, group: &LaggingGroup) -> Option<LagCause> {
+        let members = group.detail.members.iter();
+        let (wait_ms, client) =
+            members.map(|one| (self.flows.throttle_ms(&one.client, &one.host), &one.client)).max()?;
+        let summary = format!("A quota makes {client} wait up to {} after a request.", format_duration(wait_ms));
+        let suspect = FaultSuspect::Quota { group: Arc::clone(&group.detail.name) };
+        (wait_ms > 0).then_some((DiagnosisCause::Quota, vec![suspect], summary))
+    }
+
+    /// A transaction at whose first record the group's commits stop. An attached cluster does not report that offset: there
+    /// the commits have to stop when the transaction begins.
+    fn open_transaction_cause(&self, group: &LaggingGroup) -> Option<LagCause> {
+        group.behind().iter().find_map(|trend| {
+            let (id, open_ms) = self.oldest_transaction_in(&trend.name).filter(|(_, ms)| *ms >= COMMIT_DELAY_MS)?;
+            let waits = if self.is_attached {
+                trend.behind_ms.is_none_or(|behind_ms| behind_ms + COMMIT_DELAY_MS >= open_ms) && !trend.is_advancing
+            } else {
+                let first = self.partitions.by_name(&trend.name.topic, trend.name.partition)?.open_transaction_offset?;
+                (0..=MARKERS_MAX).contains(&(first - trend.position))
+            };
+            let open = format_duration(open_ms / 1_000 * 1_000);
+            let summary = format!("Transaction {id} has been open in {} for {open}.", trend.name);
+            let suspect = FaultSuspect::Transaction { transactional_id: id };
+            waits.then_some((DiagnosisCause::OpenTransaction, vec![suspect], summary))
+        })
+    }
+
+    /// The causes that look like a slow consumer, and that nothing observed excludes.
+    fn unobserved_alternatives(&self, group: &LaggingGroup, cause: DiagnosisCause) -> Vec<FaultSuspect> {
+        let mut alternatives = Vec::new();
+        if self.is_attached {
+            alternatives.push(FaultSuspect::Quota { group: Arc::clone(&group.detail.name) });
+        }
+        // The group keeps up with every other leader.
+        let leaders: BTreeSet<_> = group.behind().iter().map(|trend| self.leader_of(trend)).collect();
+        let mut others = group.partitions[group.behind_count..].iter().filter(|trend| trend.is_advancing).peekable();
+        if let (1, Some(Some(broker))) = (leaders.len(), leaders.first().copied())
+            && cause != DiagnosisCause::HotPartition
+            && others.peek().is_some()
+            && others.all(|trend| self.leader_of(trend) != Some(broker))
+        {
+            alternatives.push(FaultSuspect::ClientLink { broker });
+        }
+        alternatives
+    }
+}
+
+/// Consumers that assign partitions to themselves commit without being members.
+fn no_member_cause(group: &LaggingGroup) -> Option<LagCause> {
+    let is_idle = group.partitions.iter().all(|trend| !trend.is_advancing);
+    let has_none = group.detail.state == GroupState::Empty && (is_idle || !group.detail.rebalances.is_empty());
+    has_none.then(|| (DiagnosisCause::NoMember, vec![group.group_suspect()], "It has no member.".to_owned()))
+}
+
+/// The only partition that falls behind, if it gets far more records than the others of its topic.
+fn hot_partition_cause(group: &LaggingGroup) -> Option<LagCause> {
+    let (hot, others) = group.partitions.split_first().filter(|(hot, _)| hot.is_advancing)?;
+    let others: Vec<_> = others.iter().filter(|other| other.name.topic == hot.name.topic).collect();
+    let (written, lag) = others.iter().fold((0, 0), |sum, other| (sum.0 + other.written_per_s, sum.1 + other.lag));
+    let average = written.checked_div(others.len() as u64)?;
+    let (rate, usual) = (format_number(hot.written_per_s), format_number(average));
+    let summary = format!("{} is hot: it gets {rate} records/s, the others {usual}.", hot.name);
+    let is_hot = hot.written_per_s > average * HOT_FACTOR && hot.lag > lag * HOT_FACTOR;
+    is_hot
+        .then(|| (DiagnosisCause::HotPartition, vec![FaultSuspect::Partition { partition: hot.name.clone() }], summary))
+}
+
+fn consumer_cause(group: &LaggingGroup) -> LagCause {
+    let readers = group.readers();
+    let subject = match &readers[..] {
+        [FaultSuspect::Client { client }] => format!("Its member {client}"),
+        _ => "It".to_owned(),
+    };
+    let is_reader = |owns: &[_]| group.behind().iter().any(|trend| owns.contains(&trend.name));
+    let members: Vec<_> = group.detail.members.iter().filter(|member| is_reader(&member.owns)).collect();
+    let is_read =
+        |trend: &&PartitionLagTrend| members.is_empty() || members.iter().any(|one| one.owns.contains(&trend.name));
+    let read = || group.partitions.iter().filter(is_read);
+    if read().all(|trend| !trend.is_advancing) {
+        let summary = format!("{subject} has committed nothing for {} or more.", format_duration(STUCK_AFTER_MS));
+        return (DiagnosisCause::StuckConsumer, readers, summary);
+    }
+    let committed = format_number(read().map(|trend| trend.committed_per_s).sum());
+    let written = format_number(read().map(|trend| trend.written_per_s).sum());
+    (DiagnosisCause::SlowConsumer, readers, format!("{subject} takes {committed} records/s of {written}."))
+}
+
+/// What helps, or a further observation.
+fn advice(group: &LaggingGroup, cause: DiagnosisCause) -> Option<String> {
+    let (members, partitions) = (group.detail.members.len(), group.partitions.len());
+    Some(match cause {
+        DiagnosisCause::Rebalances | DiagnosisCause::NoMember => {
+            format!("Its last rebalance: {}.", shorten_member_ids(&group.detail.rebalances.first()?.cause))
+        }
+        DiagnosisCause::OpenTransaction => {
+            "Consumers with read_committed wait until it ends: `transaction abort` ends it.".to_owned()
+        }
+        DiagnosisCause::Quota => "`quota list` shows the limits.".to_owned(),
+        DiagnosisCause::HotPartition => "More members do not help: one reads a partition. Other keys do.".to_owned(),
+        DiagnosisCause::SlowConsumer if group.detail.is_share() => "More members can share the work.".to_owned(),
+        DiagnosisCause::SlowConsumer if (1..partitions).contains(&members) => {
+            format!("It has {} for {partitions} partitions: more can share the work.", format_member_count(members))
+        }
+        _ => return None,
+    })
+}

@@ -1,0 +1,67 @@
+//! Finds the causes of a cluster's problems, and of a group's lag.
+//!
+//! Invariants: a diagnosis uses only what is observed: states of processes, measurements, events and offsets. It never reads
+//! the injected faults. If the observations fit several causes, it lists every suspect and is not certain. A fault without a
+//! symptom has no diagnosis.
+//!
+//! Not here: the headline (`tui`), and the events that followed from a cause (`explain`).
+
+mod cluster;
+mod io_anomalies;
+mod lag;
+mod symptoms;
+
+pub(super) use io_anomalies::IoAnomalyDetector;
+
+use super::Observer;
+use crate::view::{Diagnosis, DiagnosisCause, FaultSuspect, GroupLagDiagnosis};
+use kafkarium_command::Reply;
+use serde::Serialize;
+
+/// The most groups in a [`ClusterDiagnosisReport`].
+const GROUPS_MAX: usize = 20;
+
+/// Everything that `status --why` reports.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
+pub struct ClusterDiagnosisReport {
+    /// The problems of brokers, disks and links, the most severe first.
+    pub cluster: Vec<Diagnosis>,
+    /// The groups that fall behind: those with members first, then by lag.
+    pub groups: Vec<GroupLagDiagnosis>,
+}
+
+impl ClusterDiagnosisReport {
+    /// Appends the diagnoses to the reply of `status`.
+    pub fn append_to(&self, status: Reply) -> Reply {
+        let Reply::Done { mut text, mut data } = status else { return status };
+        if self.cluster.is_empty() && self.groups.is_empty() {
+            text.push_str("\n\nNo partition has a problem, and no group falls behind.");
+        }
+        for diagnosis in self.cluster.iter().chain(self.groups.iter().map(|group| &group.diagnosis)) {
+            text.push_str("\n\n");
+            text.push_str(&diagnosis.sentences().collect::<Vec<_>>().join("\n  "));
+        }
+        data["why"] = serde_json::json!(self);
+        Reply::Done { text, data }
+    }
+}
+
+impl Observer {
+    /// The causes of all present problems.
+    pub fn diagnosis_report(&self) -> ClusterDiagnosisReport {
+        let lagging = self.groups.lagging_names(GROUPS_MAX, self.partitions.totals().no_leader > 0);
+        let groups = lagging.iter().filter_map(|name| self.diagnose_lag(name)).collect();
+        ClusterDiagnosisReport { cluster: self.cluster_diagnoses(), groups }
+    }
+}
+
+/// A certain diagnosis without details.
+fn certain_diagnosis(
+    cause: DiagnosisCause,
+    suspects: Vec<FaultSuspect>,
+    symptom: String,
+    summary: String,
+    since_ms: u64,
+) -> Diagnosis {
+    Diagnosis { cause, is_certain: true, suspects, symptom, summary, details: Vec::new(), since_ms }
+}

@@ -1,0 +1,81 @@
+//! Adds diagnoses to explanations: the causes that no event reports, such as a slow disk or a silent link.
+
+use super::super::Observer;
+use crate::view::{CausalExplanation, CausalExplanationStep, Diagnosis, DiagnosisCause, TimelineEventKind};
+
+/// The kind of event whose symbol stands for a cause.
+fn event_kind(cause: DiagnosisCause) -> TimelineEventKind {
+    match cause {
+        DiagnosisCause::DiskFailed | DiagnosisCause::DiskDamaged => TimelineEventKind::DiskFault,
+        DiagnosisCause::BrokerDown | DiagnosisCause::BrokerUnreachable => TimelineEventKind::BrokerDied,
+        DiagnosisCause::LinkDown | DiagnosisCause::ClientLinkDown => TimelineEventKind::LinkCut,
+        DiagnosisCause::LinkLosesMessages => TimelineEventKind::LinkLossy,
+        DiagnosisCause::SlowDisk => TimelineEventKind::DiskSlow,
+        DiagnosisCause::SlowLink => TimelineEventKind::LinkSlow,
+        DiagnosisCause::NoLeader => TimelineEventKind::LeaderLost,
+        DiagnosisCause::Rebalances | DiagnosisCause::NoMember => TimelineEventKind::GroupRebalances,
+        DiagnosisCause::Quota => TimelineEventKind::Throttled,
+        _ => TimelineEventKind::Mark,
+    }
+}
+
+/// The cause, the suspects and the details, without the symptom.
+fn cause_step(diagnosis: &Diagnosis) -> CausalExplanationStep {
+    let text = diagnosis.sentences().skip(1).collect::<Vec<_>>().join(" ");
+    CausalExplanationStep { at_ms: diagnosis.since_ms, kind: event_kind(diagnosis.cause), text, expected: false }
+}
+
+impl Observer {
+    fn symptom_step(&self, diagnosis: &Diagnosis) -> CausalExplanationStep {
+        let (at_ms, kind) = (self.time.at_ms, TimelineEventKind::HighWatermarkStalled);
+        CausalExplanationStep { at_ms, kind, text: diagnosis.symptom.clone(), expected: false }
+    }
+
+    /// The diagnoses that say more than the events of a chain do.
+    fn diagnoses_beyond_events(&self) -> Vec<Diagnosis> {
+        let mut found = self.cluster_diagnoses();
+        found.retain(|one| match one.cause {
+            DiagnosisCause::BrokerDown => !one.is_certain,
+            cause => !matches!(cause, DiagnosisCause::DiskDamaged | DiagnosisCause::CatchingUp),
+        });
+        found
+    }
+
+    /// Puts the relevant causes before the events that follow from them. Returns whether there are any.
+    pub(super) fn prepend_diagnoses(
+        &self,
+        explanation: &mut CausalExplanation,
+        is_relevant: impl Fn(&Diagnosis) -> bool,
+    ) -> bool {
+        let found: Vec<Diagnosis> = self.diagnoses_beyond_events().into_iter().filter(is_relevant).collect();
+        let (certain, uncertain): (Vec<&Diagnosis>, Vec<&Diagnosis>) = found.iter().partition(|one| one.is_certain);
+        // A cause is measured a moment after its first effect.
+        let first_ms = explanation.steps.first().map_or(u64::MAX, |step| step.at_ms);
+        let causes = certain
+            .into_iter()
+            .map(cause_step)
+            .map(|step| CausalExplanationStep { at_ms: step.at_ms.min(first_ms), ..step });
+        explanation.steps.splice(0..0, causes);
+        // Suspects are a conclusion, so they follow what was observed.
+        let observed = explanation.steps.iter().take_while(|step| !step.expected).count();
+        let conclusions =
+            uncertain.into_iter().map(|one| CausalExplanationStep { at_ms: self.time.at_ms, ..cause_step(one) });
+        explanation.steps.splice(observed..observed, conclusions);
+        !found.is_empty()
+    }
+
+    /// The diagnoses and their symptoms, while no partition has a problem to explain.
+    pub(super) fn explain_diagnoses(&self) -> Option<CausalExplanation> {
+        let worst = self.diagnoses_beyond_events().into_iter().next()?;
+        let mut explanation = self.build_explanation("What is wrong with the cluster?".to_owned(), None, None);
+        explanation.steps.push(self.symptom_step(&worst));
+        self.prepend_diagnoses(&mut explanation, |_| true);
+        Some(explanation)
+    }
+
+    /// The lag of a group and its cause; none if the group keeps up.
+    pub(super) fn lag_steps(&self, group: &str) -> Vec<CausalExplanationStep> {
+        let Some(lagging) = self.diagnose_lag(group) else { return Vec::new() };
+        vec![self.symptom_step(&lagging.diagnosis), cause_step(&lagging.diagnosis)]
+    }
+}

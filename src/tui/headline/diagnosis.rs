@@ -1,0 +1,78 @@
+//! Headlines from diagnoses: a faulty disk or link, and a group that falls behind.
+
+use super::sentence::{
+    HeadlineSeverity, StatusHeadline, error_span, key_hint_span, new_headline, plain_span, strong_span, waiting_span,
+};
+use crate::numbers::{format_count, format_duration};
+use kafkarium_observer::view::{ClusterView, Diagnosis, DiagnosisCause, ExplanationSubject, FaultSuspect};
+
+fn find_diagnosis(view: &ClusterView, is_wanted: impl Fn(DiagnosisCause) -> bool) -> Option<&Diagnosis> {
+    view.health.diagnoses.iter().find(|diagnosis| is_wanted(diagnosis.cause))
+}
+
+/// A broker that is down for a reason that its state does not show.
+pub(super) fn outage_cause_headline(view: &ClusterView) -> Option<StatusHeadline> {
+    let diagnosis =
+        find_diagnosis(view, |cause| matches!(cause, DiagnosisCause::DiskFailed | DiagnosisCause::BrokerUnreachable))?;
+    let (FaultSuspect::Disk { broker } | FaultSuspect::Broker { broker }) = *diagnosis.suspects.first()? else {
+        return None;
+    };
+    let headline = cause_headline(diagnosis, HeadlineSeverity::Bad, super::recovery_hint(view, broker));
+    Some(headline.with_subject(ExplanationSubject::Broker(broker)))
+}
+
+/// A disk or link whose measurements explain a symptom.
+pub(super) fn device_headline(view: &ClusterView) -> Option<StatusHeadline> {
+    use DiagnosisCause::{ClientLinkDown, LinkDown, LinkLosesMessages, SlowDisk, SlowLink};
+    let diagnosis = find_diagnosis(view, |cause| {
+        matches!(cause, LinkDown | ClientLinkDown | LinkLosesMessages | SlowDisk | SlowLink)
+    })?;
+    let is_bad = view.totals.no_leader > 0 || diagnosis.cause == ClientLinkDown;
+    Some(cause_headline(diagnosis, if is_bad { HeadlineSeverity::Bad } else { HeadlineSeverity::Notice }, "w explains"))
+}
+
+fn cause_headline(diagnosis: &Diagnosis, level: HeadlineSeverity, keys: &str) -> StatusHeadline {
+    let (first, second) = match diagnosis.is_certain {
+        true => (&diagnosis.summary, &diagnosis.symptom),
+        false => (&diagnosis.symptom, &diagnosis.summary),
+    };
+    let first = if level == HeadlineSeverity::Bad { error_span(first) } else { strong_span(first) };
+    let medium = vec![first.clone(), plain_span(format!(" {second}"))];
+    let end = diagnosis
+        .candidates_sentence()
+        .map_or_else(|| key_hint_span(format!(" {keys}.")), |text| plain_span(format!(" {text}")));
+    let long = [medium.clone(), vec![end]].concat();
+    new_headline(diagnosis.cause.label().to_uppercase(), level, [vec![first], medium, long])
+}
+
+/// Adds the suspects to the headline of a symptom whose cause is not known.
+pub(super) fn with_suspects(mut headline: StatusHeadline, view: &ClusterView) -> StatusHeadline {
+    let unknown = find_diagnosis(view, |cause| cause == DiagnosisCause::Unknown);
+    if let Some(suspects) = unknown.and_then(Diagnosis::candidates_sentence) {
+        let short = headline.variants[0].clone();
+        headline.variants[1] =
+            [short.clone(), vec![plain_span(" The cause is not known: w lists the suspects.")]].concat();
+        headline.variants[2] = [short, vec![plain_span(format!(" {suspects}"))]].concat();
+    }
+    headline
+}
+
+/// On the Groups screen: the selected group if it falls behind, or with `any` the worst one.
+pub(super) fn lag_headline(view: &ClusterView, any: bool) -> Option<StatusHeadline> {
+    let lagging = view.health.lagging.as_ref()?;
+    let selected = view.groups.as_ref()?.detail.as_ref().map(|detail| &detail.name);
+    if !any && selected != Some(&lagging.group) {
+        return None;
+    }
+    let diagnosis = &lagging.diagnosis;
+    let behind = lagging.behind_ms.filter(|ms| *ms > 0);
+    let behind = behind.map_or_else(|| format!("{} records", format_count(lagging.lag)), format_duration);
+    let subject = waiting_span(format!("{} is {behind} behind", lagging.group));
+    let (label, doubt) = (diagnosis.cause.label(), if diagnosis.is_certain { "." } else { "?" });
+    let short = vec![subject.clone(), plain_span(format!(": {label}{doubt}"))];
+    let medium = vec![subject, plain_span(format!(". {}", diagnosis.summary))];
+    let long = vec![waiting_span(&diagnosis.symptom), plain_span(format!(" {}", diagnosis.summary))];
+    let chip = if diagnosis.cause == DiagnosisCause::NoLeader { "CANNOT READ" } else { "LAG GROWS" };
+    let headline = new_headline(chip, HeadlineSeverity::Notice, [short, medium, long]);
+    Some(headline.with_subject(ExplanationSubject::Group(lagging.group.clone())))
+}
