@@ -10,6 +10,7 @@
 pub mod acls;
 mod configs;
 pub mod groups;
+mod last_records;
 mod partitions;
 pub mod permissions;
 mod quorum;

@@ -20,6 +20,7 @@ use kafka_protocol::messages::{
     ProducerId, TransactionalId,
 };
 use kafkarium_client::RequestTarget;
+use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_client::metadata::{TopicPartition, to_topic_name};
 use kafkarium_command::Reply;
 use kafkarium_command::values::KeyValueArg;
@@ -223,6 +224,30 @@ pub fn list_offsets(
     retry_or_explain(transport, |transport| {
         let topics = describe_topics(names, transport)?;
         try_list_offsets(&topics, spec, transport)
+    })
+}
+
+/// Where the last `count` committed records of every partition of these topics begin.
+///
+/// # Errors
+/// If a leader is missing or does not return them.
+pub fn last_record_offsets(
+    names: &[String],
+    count: u32,
+    transport: &mut dyn Transport,
+) -> Result<BTreeMap<TopicPartition, i64>, String> {
+    retry_or_explain(transport, |transport| {
+        let topics = describe_topics(names, transport)?;
+        let starts = try_list_offsets(&topics, OffsetSpec::Earliest, transport)?;
+        let mut offsets = try_list_offsets(&topics, OffsetSpec::LastStable, transport)?;
+        let mut metadata = ClientMetadataCache::default();
+        let request = ClientMetadataCache::build_request(Some(names), false);
+        metadata.update(&transport.send(RequestTarget::Any, request).map_err(AdminError::no_response)?);
+        for (at, offset) in &mut offsets {
+            let leader = metadata.leader(at).ok_or_else(|| AdminError::new_retriable(format!("{at} has no leader")))?;
+            *offset = crate::last_records::find_start((at, leader), starts[at]..*offset, count, transport)?;
+        }
+        Ok(offsets)
     })
 }
 

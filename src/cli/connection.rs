@@ -20,6 +20,7 @@ use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
+use kafkarium_workload::commands::format_auto_created;
 use std::path::PathBuf;
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -265,11 +266,12 @@ impl ConnectionArgs {
     }
 
     /// Fails unless the cluster answers and has the topic. With `create`, a cluster that makes topics by itself does
-    /// so.
+    /// so, and a message says it.
     pub fn require_topic(&self, topic: &str, create: bool) -> Result<(), CliError> {
         let mut transport = self.open_transport()?;
+        let mut is_creating = false;
         loop {
-            let request = ClientMetadataCache::build_request(Some(&[topic.to_owned()]), create);
+            let request = ClientMetadataCache::build_request(Some(&[topic.to_owned()]), is_creating);
             let response = transport
                 .send(RequestTarget::Any, request)
                 .map_err(|reason| self.unreachable_error(&transport, &reason.message))?;
@@ -278,7 +280,13 @@ impl ConnectionArgs {
             };
             let error = response.topics.first().map_or(0, |topic| topic.error_code);
             match ErrorCode::from_code(error) {
-                ErrorCode::None | ErrorCode::LeaderNotAvailable => return Ok(()),
+                ErrorCode::None | ErrorCode::LeaderNotAvailable => {
+                    if is_creating {
+                        output::print_notice(&format_auto_created(topic));
+                    }
+                    return Ok(());
+                }
+                ErrorCode::UnknownTopicOrPartition if create && !is_creating => is_creating = true,
                 // The topic is being created: this error means that it is not known yet.
                 ErrorCode::UnknownTopicOrPartition if create && transport.wait(Duration::from_millis(50)) => {}
                 ErrorCode::UnknownTopicOrPartition => {

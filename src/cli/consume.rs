@@ -27,6 +27,7 @@ use kafkarium_protocol::codec::Request;
 use kafkarium_schemas::cache::SchemaCache;
 use kafkarium_text::escape;
 use kafkarium_workload::any_consumer::{AnyConsumer, new_member_id};
+use kafkarium_workload::to_decoded_record;
 use std::io::{self, BufWriter, IsTerminal, Write};
 use std::time::{Duration, Instant};
 
@@ -64,7 +65,7 @@ pub fn to_start_offset(from: ConsumeStartPosition) -> StartOffset {
         ConsumeStartPosition::Earliest => StartOffset::Earliest,
         ConsumeStartPosition::Latest => StartOffset::Latest,
         ConsumeStartPosition::Offset(offset) => StartOffset::Offset(offset),
-        ConsumeStartPosition::Last(records) => StartOffset::BeforeEnd(i64::from(records)),
+        ConsumeStartPosition::Last(records) => StartOffset::LastRecords(records),
         ConsumeStartPosition::Timestamp(at_ms) => StartOffset::Timestamp(at_ms),
         ConsumeStartPosition::Ago(ago) => {
             StartOffset::Timestamp(wall_ms().saturating_sub(i64::try_from(ago.as_millis()).unwrap_or(i64::MAX)).max(0))
@@ -160,6 +161,8 @@ impl ConsumeArgs {
         // Records after the end do not exist yet.
         let follows = *follow || *from == ConsumeStartPosition::Latest || membership.reset == AutoOffsetReset::Latest;
         let max_records = usize::try_from(max.unwrap_or(u64::MAX)).unwrap_or(usize::MAX);
+        let filter = self.wanted.filter(wall_ms()).map_err(CliError::usage)?;
+        let is_selected = |record: &_| filter.is_match_all() || filter.matches(&to_decoded_record(record, schemas));
         let (mut last_record, mut last_assigned) = (Instant::now(), Instant::now());
         let mut progress = ProgressPrinter::new_terminal_only(TERMINAL_INTERVAL);
         let mut stall = CliStallNotifier::new("No broker has answered");
@@ -171,14 +174,16 @@ impl ConsumeArgs {
                 _ = &mut interrupted => break,
                 () = driver.step(POLL_TIMEOUT) => {}
             }
-            let records = driver.client.take_records(max_records - *read);
-            if !records.is_empty() {
+            // Only as many are taken as may be printed: a member commits what it has taken.
+            while let Some(records) =
+                Some(driver.client.take_records(max_records - *read)).filter(|all| !all.is_empty())
+            {
                 last_record = Instant::now();
                 output::clear_progress();
-            }
-            for record in records {
-                self.print_record(record, schemas, out)?;
-                *read += 1;
+                for record in records.into_iter().filter(is_selected) {
+                    self.print_record(record, schemas, out)?;
+                    *read += 1;
+                }
             }
             out.flush()?;
             driver.client.mark_processed();

@@ -256,6 +256,22 @@ fn print_clap_error(error: &clap::Error, args: &[OsString]) -> ExitStatus {
         _ => None,
     };
     let after_ctl = args.iter().position(|arg| arg == "ctl").map(|at| &args[at + 1..]);
+    let is_first = |verb: &&String| args.get(1).is_some_and(|first| first == verb.as_str());
+    if unknown
+        .as_ref()
+        .filter(is_first)
+        .is_some_and(|verb| kafkarium_command::build_grammar().find_subcommand(verb).is_some())
+    {
+        let words: Vec<String> = args[1..].iter().map(|arg| arg.to_string_lossy().into_owned()).collect();
+        // Options may have secrets.
+        let words =
+            words.iter().take_while(|word| !word.starts_with('-')).map(|word| kafkarium_command::quote_word(word));
+        let line = kafkarium_command::redact_line(&words.collect::<Vec<_>>().join(" "));
+        output::print_notice(&format!(
+            "kafkarium: this is a command for a running cluster: did you mean `kafkarium ctl {line}`?"
+        ));
+        return ExitStatus::Usage;
+    }
     if let (Some(unknown), Some(rest)) = (unknown, after_ctl) {
         // The command language's own error suggests the nearest command. Options of `ctl` can come before it.
         let rest: Vec<String> = rest.iter().map(|arg| arg.to_string_lossy().into_owned()).collect();

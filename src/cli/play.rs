@@ -315,7 +315,11 @@ fn find_lesson(name: &str) -> Result<Lesson, CliError> {
     }
     let page = DecodedInputFile::read(Path::new(name)).map_err(|failure| match failure.status {
         ExitStatus::NoInput if !is_file => {
-            CliError::new(ExitStatus::NoInput, format!("there is no lesson `{name}`: `kafkarium demos` lists them"))
+            let hint =
+                kafkarium_lessons::nearest_lesson_name(name).map(|nearest| format!("did you mean `{nearest}`? "));
+            let reason =
+                format!("there is no lesson `{name}`: {}`kafkarium demos` lists them", hint.unwrap_or_default());
+            CliError::new(ExitStatus::NoInput, reason)
         }
         _ => failure,
     })?;

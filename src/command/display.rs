@@ -28,7 +28,7 @@ pub(super) struct CommandLine {
 
 /// Quotes a word if our parser or a shell needs it. The operators of predicates stay unquoted for readability: a
 /// shell is given `'alive >= 2'`.
-pub(super) fn shell_quote(text: &str) -> String {
+pub fn quote_word(text: &str) -> String {
     let sign = matches!(text, "=" | "!=" | "<" | "<=" | ">" | ">=");
     let bare = |byte: u8| byte.is_ascii_alphanumeric() || b"-_./:,=+@%{}".contains(&byte);
     if sign || (!text.is_empty() && text.bytes().all(bare)) {
@@ -61,9 +61,9 @@ impl CommandLine {
         // What begins with a dash would be taken for another flag.
         let dashed = value.starts_with('-');
         self.flags.push(if dashed {
-            shell_quote(&format!("{flag}={value}"))
+            quote_word(&format!("{flag}={value}"))
         } else {
-            format!("{flag} {}", shell_quote(&value))
+            format!("{flag} {}", quote_word(&value))
         });
         self
     }
@@ -99,7 +99,7 @@ impl CommandLine {
     fn finish(self) -> String {
         // A skew is expected to begin with a dash.
         let dashed = self.verb != "clock skew" && self.raw_args.iter().any(|word| word.starts_with('-'));
-        let words = self.raw_args.iter().map(|word| shell_quote(word));
+        let words = self.raw_args.iter().map(|word| quote_word(word));
         let parts: Vec<String> = if dashed {
             self.flags.iter().cloned().chain(["--".to_owned()]).chain(words).collect()
         } else {
@@ -340,7 +340,8 @@ fn format_config_command(command: &ConfigCommand) -> CommandLine {
 }
 
 fn format_produce_command(records: &ProduceCommandArgs) -> CommandLine {
-    let ProduceCommandArgs { topic, value, tombstone, key, header, partition, acks, open_transaction, load } = records;
+    let ProduceCommandArgs { topic, value, tombstone, key, header, escapes, partition, acks, open_transaction, load } =
+        records;
     let acks: Option<&str> = match acks {
         Acks::All => None,
         Acks::Leader => Some("1"),
@@ -352,6 +353,7 @@ fn format_produce_command(records: &ProduceCommandArgs) -> CommandLine {
         .optional_flag("--value", value.as_ref())
         .flag_if("--tombstone", *tombstone)
         .repeated_flag::<KeyValueArg>("--header", header)
+        .flag_if("--escapes", *escapes)
         .optional_flag("--partition", *partition)
         .optional_flag("--rate", load.rate)
         .optional_flag("--count", load.count)
@@ -362,12 +364,13 @@ fn format_produce_command(records: &ProduceCommandArgs) -> CommandLine {
 }
 
 pub(super) fn format_consume_command(command: &ConsumeOptions) -> CommandLine {
-    let ConsumeOptions { topic, from, partition, max, follow, read_committed, rack, membership } = command;
+    let ConsumeOptions { topic, from, partition, condition, max, follow, read_committed, rack, membership } = command;
     let from = (*from != values::ConsumeStartPosition::Earliest).then_some(from);
     let line = CommandLine::new("consume")
         .arg(topic)
         .optional_flag("--from", from)
         .repeated_flag("--partition", partition)
+        .optional_flag("--where", condition.as_ref())
         .optional_flag("--max", *max)
         .flag_if("--follow", *follow)
         .flag_if("--read-committed", *read_committed)

@@ -43,13 +43,14 @@ pub use broker_selector::{BrokerSelector, resolve_selector};
 pub use completion::{CommandCompletionSource, CompletionCandidate, LineCompletion, complete};
 pub use console::{ClientLibrary, ConsoleCommand, PartitionSortArg};
 pub use consume::{AcknowledgeTypeArg, BackgroundConsumerSpec, ConsumeCommand};
+pub use display::quote_word;
 pub use documentation::{ArgumentDoc, CommandDoc};
 pub use help::{add_help_texts, build_grammar, command_docs};
 pub use json_reply::{CommandReplyJson, execute_line};
 pub use parser::{CommandParseError, parse_line, parse_words, redact_line, split_words};
 pub use pipeline_records::PipelineRecordsArgs;
 pub use predicate::ClusterPredicate;
-pub use records::{Acks, DisplayRecord, ProduceFormInput};
+pub use records::{Acks, DisplayRecord, NULL_ESCAPE, ProduceFormInput, RecordBytes, decode_byte_escapes};
 pub use reply::{ConsoleCommandOutcome, Reply};
 pub use security::{CertCommand, UserAccountCommand};
 pub use subcommands::{

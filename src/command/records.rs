@@ -14,17 +14,24 @@ pub enum Acks {
     All,
 }
 
+/// The key, value and headers of a record, as they are in the log.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct RecordBytes {
+    /// `None` for no key, which is not the same as an empty one.
+    pub key: Option<Vec<u8>>,
+    /// `None` for a tombstone.
+    pub value: Option<Vec<u8>>,
+    /// In their order. A name may repeat, and a value may be null.
+    pub headers: Vec<(String, Option<Vec<u8>>)>,
+}
+
 /// The records that a user has entered in the console's produce form.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ProduceFormInput {
     pub topic: String,
     /// A partition, or by key and else in turn.
     pub partition: Option<i32>,
-    /// The key; `None` for no key (which is not the same as an empty one).
-    pub key: Option<String>,
-    /// The value; `None` for a tombstone.
-    pub value: Option<String>,
-    pub headers: Vec<(String, String)>,
+    pub record: RecordBytes,
     /// How many acknowledgements to wait for.
     pub acks: Acks,
     /// How many times to send it.
@@ -45,6 +52,44 @@ pub struct DisplayRecord {
     pub headers: Vec<(String, String)>,
     /// The leader epoch of its batch; −1 if the response has none.
     pub leader_epoch: i32,
-    /// Key or value hold bytes that are no text: what is shown cannot be sent again.
-    pub is_binary: bool,
+    /// Its bytes, if the text above is not the same: it has invalid UTF-8, a null header, or a schema.
+    pub original: Option<Box<RecordBytes>>,
+}
+
+impl DisplayRecord {
+    /// The bytes that were read.
+    pub fn to_bytes(&self) -> RecordBytes {
+        let bytes = |text: &String| text.clone().into_bytes();
+        self.original.as_deref().cloned().unwrap_or_else(|| RecordBytes {
+            key: self.key.as_ref().map(bytes),
+            value: self.value.as_ref().map(bytes),
+            headers: self.headers.iter().map(|(name, value)| (name.clone(), Some(bytes(value)))).collect(),
+        })
+    }
+}
+
+/// A null header value, with `produce --escapes`.
+pub const NULL_ESCAPE: &str = r"\N";
+
+/// Bytes as `produce --escapes` reads them. `%` and `=` are escaped too: they have a meaning in its options.
+pub(crate) fn encode_byte_escapes(bytes: &[u8]) -> String {
+    let escape = |byte: &u8| match byte {
+        b' '..=b'~' if !br"\%=".contains(byte) => char::from(*byte).to_string(),
+        _ => format!(r"\x{byte:02x}"),
+    };
+    bytes.iter().map(escape).collect()
+}
+
+/// Replaces each `\xNN` by its byte. Any other backslash stays.
+pub fn decode_byte_escapes(text: &str) -> Vec<u8> {
+    let mut parts = text.split(r"\x");
+    let mut bytes = parts.next().unwrap_or_default().as_bytes().to_vec();
+    for part in parts {
+        let digits = part.get(..2).filter(|digits| digits.bytes().all(|digit| digit.is_ascii_hexdigit()));
+        match digits.and_then(|digits| u8::from_str_radix(digits, 16).ok()) {
+            Some(byte) => bytes.extend([byte].into_iter().chain(part[2..].bytes())),
+            None => bytes.extend(br"\x".iter().copied().chain(part.bytes())),
+        }
+    }
+    bytes
 }

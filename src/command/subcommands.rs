@@ -12,6 +12,8 @@ use super::values::{
     RecordRate, ReplicaAssignment, SkewMillis, parse_broker_id, parse_duration,
 };
 use crate::link_faults::LinkFaults;
+use crate::record_filter::{self, RecordFilter};
+use crate::records::{NULL_ESCAPE, RecordBytes, encode_byte_escapes};
 use crate::{Acks, ProduceFormInput};
 use clap::{Args, Subcommand, ValueEnum};
 use kafkarium_protocol::ids::BrokerId;
@@ -276,7 +278,7 @@ pub enum GroupCommand {
         /// The topic
         #[arg(value_name = "TOPIC")]
         topic: String,
-        /// earliest, latest, an offset, -10 (ten before the end), 5m (five minutes ago) or a timestamp
+        /// earliest, latest, an offset, -10 (the last ten records of each partition), 5m (five minutes ago) or a timestamp
         #[arg(long, value_name = "WHERE", allow_hyphen_values = true)]
         to: ConsumeStartPosition,
         /// Reset the group; without this option its offsets stay
@@ -567,6 +569,9 @@ pub struct ProduceCommandArgs {
     /// A header; repeat the option for more
     #[arg(long, value_name = "KEY=VALUE")]
     pub header: Vec<KeyValueArg>,
+    /// Read \xNN in key, value and headers as a byte, and the header value \N as null
+    #[arg(long)]
+    pub escapes: bool,
     /// The partition [default: by key; without a key in turn]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(0..))]
     pub partition: Option<i32>,
@@ -585,13 +590,23 @@ pub struct ProduceCommandArgs {
 impl ProduceCommandArgs {
     /// The options for the records of the console's produce form.
     pub fn from_form(draft: &ProduceFormInput) -> ProduceCommandArgs {
-        let header = |(key, value): &(String, String)| KeyValueArg { key: key.clone(), value: value.clone() };
+        let RecordBytes { key, value, headers } = &draft.record;
+        let is_literal = |bytes: &Vec<u8>| std::str::from_utf8(bytes).is_ok_and(|text| !text.contains("%n"));
+        let escapes = !key.iter().chain(value).all(is_literal)
+            || headers.iter().any(|(name, value)| name.contains('=') || !value.as_ref().is_some_and(is_literal));
+        let text =
+            |bytes: &[u8]| if escapes { encode_byte_escapes(bytes) } else { String::from_utf8_lossy(bytes).into() };
+        let header = |(name, value): &(String, Option<Vec<u8>>)| KeyValueArg {
+            key: text(name.as_bytes()),
+            value: value.as_deref().map_or_else(|| NULL_ESCAPE.to_owned(), text),
+        };
         ProduceCommandArgs {
             topic: draft.topic.clone(),
-            value: draft.value.clone(),
-            tombstone: draft.value.is_none(),
-            key: draft.key.clone(),
-            header: draft.headers.iter().map(header).collect(),
+            value: value.as_deref().map(text),
+            tombstone: value.is_none(),
+            key: key.as_deref().map(text),
+            header: headers.iter().map(header).collect(),
+            escapes,
             partition: draft.partition,
             acks: draft.acks,
             open_transaction: None,
@@ -643,6 +658,9 @@ pub struct ConsumeOptions {
     /// Read this partition only; repeat the option for more
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(0..))]
     pub partition: Vec<i32>,
+    /// Show only records that match a filter of the Records screen: value.total > 100 and key ~ eu-
+    #[arg(long = "where", value_name = "CONDITION", allow_hyphen_values = true)]
+    pub condition: Option<String>,
     /// Stop after this number of records
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub max: Option<u64>,
@@ -661,11 +679,20 @@ pub struct ConsumeOptions {
 }
 
 impl ConsumeOptions {
+    /// The filter of `--where` at a wall time, in milliseconds since 1970.
+    ///
+    /// # Errors
+    /// If the condition is invalid.
+    pub fn filter(&self, wall_ms: i64) -> Result<RecordFilter, String> {
+        record_filter::parse(self.condition.as_deref().unwrap_or_default(), wall_ms, 0)
+    }
+
     /// What the group itself decides, where it is a share group: an option for it would have no effect.
     ///
     /// # Errors
-    /// If such an option is set.
+    /// If such an option is set, or the condition is invalid.
     pub fn validate(&self) -> Result<(), String> {
+        self.filter(0)?;
         let GroupMemberOptions { group: Some(group), reset, instance_id, protocol: GroupProtocol::Share, .. } =
             &self.membership
         else {

@@ -522,6 +522,7 @@ fn any_produce() -> impl Strategy<Value = Command> {
                 header,
                 partition,
                 acks,
+                escapes: open_transaction.is_some(),
                 open_transaction,
                 load,
             }))
@@ -715,14 +716,17 @@ fn any_command() -> impl Strategy<Value = Command> {
         (any_name(), any_start_position(), partition_numbers, proptest::option::of(1..u64::MAX), any::<[bool; 2]>())
             .prop_map(|(topic, from, partition, max, [follow, read_committed])| {
                 let (membership, rack) = (GroupMemberOptions::default(), follow.then(|| topic.clone()));
-                let consume = ConsumeOptions { topic, from, partition, max, follow, read_committed, rack, membership };
+                let condition = read_committed.then(|| format!("key = {topic}"));
+                let consume =
+                    ConsumeOptions { topic, from, partition, condition, max, follow, read_committed, rack, membership };
                 Command::Consume(ConsumeCommand::Records(consume))
             }),
         (any_name(), any_membership(), proptest::option::of((any_name(), proptest::option::of(any_rate())))).prop_map(
             |(topic, membership, stays)| {
                 let (from, partition, read_committed) = (ConsumeStartPosition::Earliest, Vec::new(), stays.is_some());
-                let (max, follow, rack) = (None, false, None);
-                let consume = ConsumeOptions { topic, from, partition, max, follow, read_committed, rack, membership };
+                let (condition, max, follow, rack) = (None, None, false, None);
+                let consume =
+                    ConsumeOptions { topic, from, partition, condition, max, follow, read_committed, rack, membership };
                 Command::Consume(match stays.filter(|_| consume.membership.group.is_some()) {
                     Some((name, rate)) => {
                         ConsumeCommand::Join(Box::new(BackgroundConsumerSpec { consume, name, rate }))

@@ -78,6 +78,14 @@ pub fn lesson(name: &str) -> Option<&'static Arc<Lesson>> {
     lessons().iter().find(|lesson| lesson.name == name)
 }
 
+/// The built-in lesson that a mistyped name probably means.
+pub fn nearest_lesson_name(typed: &str) -> Option<&'static str> {
+    let names = || BUILTIN_LESSONS.iter().map(|(name, _)| *name).filter(|_| (3..100).contains(&typed.len()));
+    let nearest = names().map(|name| (strsim::osa_distance(typed, name), name)).min();
+    let nearest = nearest.filter(|(distance, _)| *distance <= 1 + typed.len() / 5).map(|(_, name)| name);
+    nearest.or_else(|| names().find(|name| name.contains(typed)))
+}
+
 /// The lesson after a shipped one; `None` after the last one, and after a user's own lesson.
 pub fn next_lesson(name: &str) -> Option<&'static Lesson> {
     let index = lessons().iter().position(|lesson| lesson.name == name)?;

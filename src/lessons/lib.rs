@@ -16,7 +16,7 @@ mod parse;
 mod style_tests;
 mod summary;
 
-pub use builtin::{BUILTIN_LESSONS, LESSON_ALIASES, lesson, lessons, next_lesson, parse_builtin};
+pub use builtin::{BUILTIN_LESSONS, LESSON_ALIASES, lesson, lessons, nearest_lesson_name, next_lesson, parse_builtin};
 pub use from_history::{OUTPUT_PLACEHOLDER, lesson_duration, lesson_from_history};
 pub use glossary::{GLOSSARY, GlossaryTerm};
 pub use parse::{FaultPlanValidator, LessonParseError, parse_lesson, parse_lesson_with_plan};

@@ -145,6 +145,7 @@ pub fn draw_real_cluster_warning(pen: &mut Pen<'_>, model: &Model, view: &Cluste
     let may_change = view.host.attached.as_ref().is_some_and(|attached| attached.may_change);
     let can = model.overlays.iter().any(|overlay| match overlay {
         Dialog::Form(form) => form.kind != TopicActionKind::Consume,
+        Dialog::GroupReset(_) => true,
         Dialog::Fault(form) => form.changes_cluster(),
         Dialog::Confirm(_) | Dialog::Menu(_) | Dialog::Palette(_) => true,
         _ => false,

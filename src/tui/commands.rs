@@ -113,7 +113,12 @@ fn from_clap(command: ConsoleCommand) -> Result<ConsoleOnlyCommand, String> {
         ConsoleCommand::Learn { name: None } => ConsoleOnlyCommand::Learn(None),
         ConsoleCommand::Learn { name: Some(name) } => {
             let known = lesson(&name);
-            ConsoleOnlyCommand::Learn(Some(known.ok_or_else(|| format!("There is no lesson “{name}”: 9 lists them."))?))
+            ConsoleOnlyCommand::Learn(Some(known.ok_or_else(|| {
+                match kafkarium_lessons::nearest_lesson_name(&name) {
+                    Some(nearest) => format!("There is no lesson “{name}”: did you mean {nearest}?"),
+                    None => format!("There is no lesson “{name}”: 9 lists them."),
+                }
+            })?))
         }
         ConsoleCommand::Copy { client: None, .. } => ConsoleOnlyCommand::Copy,
         ConsoleCommand::Copy { client: Some(client), user } => {

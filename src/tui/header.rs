@@ -58,9 +58,16 @@ fn is_compact_header(view: &ClusterView, frame: ScreenLayout) -> bool {
     view.host.attached.is_some() && frame.area.width < ATTACHED_WIDTH_MIN
 }
 
+/// Whether the bootstrap address fits only if the rest leaves room for it.
+fn needs_address_room(view: &ClusterView, frame: ScreenLayout) -> bool {
+    let is_hosted = view.host.attached.is_none() && view.host.world.is_none();
+    frame.width == WidthBreakpoint::Narrow && is_hosted && !view.host.bootstrap_servers.is_empty()
+}
+
 /// The time at the right end.
 fn format_header_time(view: &ClusterView, frame: ScreenLayout) -> String {
-    if is_compact_header(view, frame) {
+    // The address is of more use than the time of day.
+    if is_compact_header(view, frame) || needs_address_room(view, frame) && !view.is_past() {
         return String::new();
     }
     let decimals = match view.host.attached {
@@ -72,10 +79,10 @@ fn format_header_time(view: &ClusterView, frame: ScreenLayout) -> String {
 }
 
 /// The tabs. If the names do not all fit beside the clock and the faults, only the open tab and the lessons have one,
-/// then only the open tab, then none.
+/// then only the open tab, then none. On a narrow terminal the other tabs have the first letters of their names.
 fn layout_tabs(model: &Model, view: &ClusterView, frame: ScreenLayout) -> Vec<HeaderTab> {
     let is_narrow = frame.width == WidthBreakpoint::Narrow;
-    let from = frame.area.x + if is_narrow { 5 } else { 12 };
+    let from = frame.area.x + if is_narrow { 0 } else { 12 };
     let faults = styled_width(&faults_badge(view, &model.theme, false));
     let attached = styled_width(&attached::access_mode_badge(view, &model.theme, frame));
     let right = width(&format_header_time(view, frame)) + width(&clock_badge(view).0) + faults + attached;
@@ -94,7 +101,18 @@ fn layout_tabs(model: &Model, view: &ClusterView, frame: ScreenLayout) -> Vec<He
     let open = [model.screen, Screen::Learn];
     let named: &[&[Screen]] = if is_narrow { &[&open[..1], &[]] } else { &[&Screen::ALL, &open, &open[..1]] };
     let fits = |texts: &Vec<String>| texts.iter().map(|text| width(text)).sum::<u16>() + 2 <= available;
-    let shown = named.iter().copied().chain([&[][..]]).map(texts).find(fits);
+    let abbreviated = |(letters, reserved): (usize, u16)| {
+        let text = |screen: &Screen| match *screen == model.screen {
+            true => format!(" {} {} ", screen.tab_key(), screen.name()),
+            false => format!(" {}{}", screen.tab_key(), &screen.name()[..letters]),
+        };
+        let texts: Vec<String> = screens.iter().map(text).collect();
+        (is_narrow && texts.iter().map(|text| width(text)).sum::<u16>() + reserved <= available).then_some(texts)
+    };
+    let address = view.host.bootstrap_servers.split(',').next().filter(|_| needs_address_room(view, frame));
+    let address = address.map_or(0, |address| width(address) + 3);
+    let shown = [(3, address), (2, address), (2, 0)].into_iter().find_map(abbreviated);
+    let shown = shown.or_else(|| named.iter().copied().chain([&[][..]]).map(texts).find(fits));
     // Then the digits are close together, but the faults are visible.
     let shown = shown.unwrap_or_else(|| screens.iter().map(|screen| format!(" {}", screen.tab_key())).collect());
     let mut x = from;
@@ -118,9 +136,7 @@ pub fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenL
     let theme = pen.theme;
     let (x, y, end) = (frame.area.x, frame.header, frame.area.right());
     pen.set_background(Rect { y, height: 1, ..frame.area }, ThemeBackground::Raised);
-    if frame.width == WidthBreakpoint::Narrow {
-        pen.draw_text(x + 1, y, 4, "kfk", theme.bold(ColorRole::Text));
-    } else {
+    if frame.width != WidthBreakpoint::Narrow {
         let brand = pen.draw_text(x + 1, y, 5, "kafka", theme.bold(ColorRole::Focus));
         pen.draw_text(brand, y, 4, "rium", theme.bold(ColorRole::Text));
     }
@@ -239,6 +255,10 @@ fn draw_bootstrap_servers(pen: &mut Pen<'_>, view: &ClusterView, from: u16, unti
             pen.draw_styled_right(from, until, y, &pieces);
             return;
         }
+    }
+    let port = first.rfind(':').map_or(first, |colon| &first[colon..]);
+    if let Some(address) = [first, port].into_iter().find(|address| from + width(address) <= until) {
+        pen.draw_text_right(from, until, y, address, theme.fg(ColorRole::Client));
     }
 }
 

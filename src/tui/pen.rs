@@ -337,9 +337,26 @@ impl Pen<'_> {
     }
 }
 
-/// Text on one line: control characters would move the terminal's cursor.
+/// Text on one line, with unprintable characters as escapes.
 pub(crate) fn to_single_line(text: &str) -> String {
-    text.chars().take(400).map(|character| if character.is_control() { ' ' } else { character }).collect()
+    let start = text.char_indices().nth(400).map_or(text, |(end, _)| &text[..end]);
+    escape_unprintable(start).replace('\n', r"\n")
+}
+
+/// Text in which every character but the line feed is visible: `\x00`, `\t`, `\u{200b}`.
+pub(crate) fn escape_unprintable(text: &str) -> String {
+    let mut visible = String::with_capacity(text.len());
+    for character in text.chars() {
+        let is_invisible =
+            matches!(character, '\u{ad}' | '\u{200b}' | '\u{2028}' | '\u{2029}' | '\u{2060}' | '\u{feff}');
+        match character {
+            '\t' | '\r' => visible.extend(character.escape_default()),
+            _ if !is_invisible && !kafkarium_text::escape::is_control(character) => visible.push(character),
+            '\0'..='\x7f' => visible.push_str(&format!(r"\x{:02x}", u32::from(character))),
+            _ => visible.extend(character.escape_unicode()),
+        }
+    }
+    visible
 }
 
 #[cfg(test)]

@@ -123,6 +123,8 @@ pub struct Theme {
     pub keep_background: bool,
     /// No flashing; a changed cell has a mark for a second.
     pub reduced_motion: bool,
+    /// Neither the user nor the terminal has said whether the background is light.
+    pub is_background_unknown: bool,
 }
 
 /// One row of the palette: canvas, raise, sel, then the roles in their order, then ink on chips and the colour of all
@@ -199,6 +201,14 @@ const DARK_ANSI16: Ansi16Palette = Ansi16Palette {
     chip_text: Color::Black,
 };
 
+/// On the terminal's own background, which may be light or dark: its own text colour, and no bright colours.
+const TERMINAL_ANSI16: Ansi16Palette = {
+    use Color::{Black, Cyan, DarkGray, Green, Magenta, Red, Reset, Yellow};
+    let roles =
+        [Reset, Reset, DarkGray, DarkGray, Cyan, Magenta, Green, Yellow, Red, Yellow, Magenta, Green, Yellow, Red];
+    Ansi16Palette { palette: &DARK, backgrounds: [Reset; 3], roles, chip_text: Black }
+};
+
 /// On a white background that the console paints itself: the terminal may be dark.
 const LIGHT_ANSI16: Ansi16Palette = Ansi16Palette {
     palette: &LIGHT,
@@ -255,12 +265,25 @@ fn rgb(value: u32) -> Color {
 impl Theme {
     /// The theme `name` at full depth.
     pub const fn new(name: ThemeName) -> Theme {
-        Theme { name, depth: ColorDepth::TrueColor, ascii: false, keep_background: false, reduced_motion: false }
+        Theme {
+            name,
+            depth: ColorDepth::TrueColor,
+            ascii: false,
+            keep_background: false,
+            reduced_motion: false,
+            is_background_unknown: false,
+        }
     }
 
     /// The same theme with as many colours as the terminal has.
     pub fn with_depth(self, depth: ColorDepth) -> Theme {
         Theme { depth, ..self }
+    }
+
+    /// The theme after the terminal has reported its background.
+    pub fn with_background(self, is_light: bool) -> Theme {
+        let follows = self.is_background_unknown && self.name == ThemeName::Dark && is_light;
+        Theme { name: if follows { ThemeName::Light } else { self.name }, is_background_unknown: false, ..self }
     }
 
     fn palette(&self) -> Option<&'static RgbPalette> {
@@ -344,6 +367,10 @@ impl Theme {
 
     /// Reduces the colours of the finished buffer to those of the terminal. Comes last, with the ASCII table.
     pub(crate) fn reduce_colors(&self, buffer: &mut Buffer) {
+        let shows_terminal_background = self.keep_background || self.depth == ColorDepth::Ansi16;
+        if self.is_background_unknown && self.name == ThemeName::Dark && shows_terminal_background {
+            return use_terminal_colors(buffer);
+        }
         let reduce: fn(Color) -> Color = match (self.depth, self.name) {
             (ColorDepth::TrueColor, _) | (_, ThemeName::Mono) => return,
             (ColorDepth::Ansi256, _) => to_ansi256,
@@ -355,6 +382,19 @@ impl Theme {
             cell.fg = reduce(cell.fg);
             cell.bg = reduce(cell.bg);
         }
+    }
+}
+
+/// Replaces the colours of the dark theme by those that are readable on any background. The selection is reversed.
+fn use_terminal_colors(buffer: &mut Buffer) {
+    let selection = rgb(DARK.backgrounds[ThemeBackground::Selection as usize]);
+    for cell in &mut buffer.content {
+        if cell.bg == selection {
+            cell.fg = Color::Reset;
+            cell.modifier.insert(Modifier::REVERSED);
+        }
+        cell.fg = to_ansi16(&TERMINAL_ANSI16, cell.fg);
+        cell.bg = to_ansi16(&TERMINAL_ANSI16, cell.bg);
     }
 }
 
@@ -405,7 +445,7 @@ pub fn select_theme(
     no_color: &str,
     colorterm: &str,
     term: &str,
-    light_terminal: bool,
+    is_light: Option<bool>,
 ) -> Theme {
     let depth = if matches!(colorterm, "truecolor" | "24bit") {
         ColorDepth::TrueColor
@@ -417,10 +457,10 @@ pub fn select_theme(
     let name = match requested {
         Some(name) => name,
         None if !no_color.is_empty() || term == "dumb" => ThemeName::Mono,
-        None if light_terminal => ThemeName::Light,
+        None if is_light == Some(true) => ThemeName::Light,
         None => ThemeName::Dark,
     };
-    Theme::new(name).with_depth(depth)
+    Theme { depth, is_background_unknown: requested.is_none() && is_light.is_none(), ..Theme::new(name) }
 }
 
 #[cfg(test)]
@@ -517,12 +557,25 @@ mod tests {
 
     #[test]
     fn the_theme_falls_back_from_option_to_environment() {
-        let pick = |requested, no_color, colorterm, term| select_theme(requested, no_color, colorterm, term, false);
+        let pick =
+            |requested, no_color, colorterm, term| select_theme(requested, no_color, colorterm, term, Some(false));
         assert_eq!(pick(None, "1", "truecolor", "xterm").name, ThemeName::Mono);
         assert_eq!(pick(Some(ThemeName::Dark), "1", "truecolor", "xterm").name, ThemeName::Dark);
         assert_eq!(pick(None, "", "truecolor", "xterm").depth, ColorDepth::TrueColor);
         assert_eq!(pick(None, "", "", "xterm-256color").depth, ColorDepth::Ansi256);
         assert_eq!(pick(None, "", "", "linux").depth, ColorDepth::Ansi16);
-        assert_eq!(select_theme(None, "", "24bit", "xterm", true).name, ThemeName::Light);
+        assert_eq!(select_theme(None, "", "24bit", "xterm", Some(true)).name, ThemeName::Light);
+    }
+
+    #[test]
+    fn text_has_the_colour_of_the_terminal_until_its_background_is_known() {
+        let theme = select_theme(None, "", "", "xterm", None);
+        let mut buffer = Buffer::empty(ratatui::layout::Rect::new(0, 0, 1, 1));
+        buffer.set_string(0, 0, "x", theme.bg(ThemeBackground::Canvas).patch(theme.fg(ColorRole::Text)));
+        theme.reduce_colors(&mut buffer);
+        assert_eq!((buffer.content[0].fg, buffer.content[0].bg), (Color::Reset, Color::Reset));
+        assert_eq!(theme.with_background(true).name, ThemeName::Light);
+        let chosen = select_theme(Some(ThemeName::Dark), "", "", "xterm", None);
+        assert_eq!(chosen.with_background(true).name, ThemeName::Dark);
     }
 }

@@ -73,6 +73,27 @@ pub fn execute_demo(clients: &mut dyn WorkloadClients) -> Reply {
     Reply::failed("the demo workload runs already")
 }
 
+/// Says that writing has created a topic.
+pub fn format_auto_created(topic: &str) -> String {
+    format!("There was no topic {topic}: the cluster has created it (auto.create.topics.enable).")
+}
+
+/// Adds to the reply of `produce` that its topic did not exist before.
+pub fn note_missing_topic(reply: Reply, command: &ProduceCommand) -> Reply {
+    match (reply, command) {
+        (Reply::Done { text, data }, ProduceCommand::Records(ProduceCommandArgs { topic, load, .. })) => {
+            let note = match load.rate {
+                None => format_auto_created(topic),
+                Some(_) => format!(
+                    "There is no topic {topic} yet: the first record creates it, if auto.create.topics.enable is on."
+                ),
+            };
+            Reply::Done { text: format!("{text}. {note}"), data }
+        }
+        (reply, _) => reply,
+    }
+}
+
 /// Executes `produce …` and `produce stop`. It does not wait for a load.
 pub fn execute_produce(clients: &mut dyn WorkloadClients, command: &ProduceCommand) -> Reply {
     match command {
@@ -107,6 +128,9 @@ pub fn execute_consume(clients: &mut dyn WorkloadClients, command: &ConsumeComma
         return Reply::failed(reason);
     }
     let (name, action, done) = match command {
+        ConsumeCommand::Join(join) if join.consume.condition.is_some() => {
+            return Reply::failed("--where has no effect with --name: a background consumer shows no records");
+        }
         ConsumeCommand::Records(consume) if consume.follow && consume.max.is_none() => {
             return Reply::failed(
                 "--follow needs --max here: only `kafkarium consume` and the console's tail follow without end",

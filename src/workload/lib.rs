@@ -32,7 +32,9 @@ pub use demo::{
     topics as demo_topics,
 };
 pub use load::LoadProducerStatus;
-pub use one_shot::{OneShotConsumer, OneShotProducer, ProduceJob, records_reply, to_display_record, to_start_offset};
+pub use one_shot::{
+    OneShotConsumer, OneShotProducer, ProduceJob, records_reply, to_decoded_record, to_display_record, to_start_offset,
+};
 pub use pacer::{ClockSpeed, RecordPacer};
 pub use source::LoadRecordSource;
 

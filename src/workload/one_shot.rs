@@ -13,9 +13,12 @@ use kafkarium_client::consumer::{ConsumerRecord, StartOffset};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::producer::{DeliveryError, Producer, ProducerOptions, ProducerRecord};
 use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput};
-use kafkarium_command::values::ConsumeStartPosition;
+use kafkarium_command::record_filter::RecordFilter;
+use kafkarium_command::values::{ConsumeStartPosition, KeyValueArg};
 use kafkarium_command::{Acks, ConsumeOptions, DisplayRecord, ProduceCommandArgs, ProduceFormInput, Reply};
+use kafkarium_command::{NULL_ESCAPE, RecordBytes, decode_byte_escapes};
 use kafkarium_engine::time::Instant;
+use kafkarium_schemas::cache::SchemaCache;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -26,15 +29,12 @@ const IN_FLIGHT_MAX: u64 = 5_000;
 /// How often a reader checks whether it has waited long enough, in milliseconds.
 const CHECK_INTERVAL_MS: u64 = 100;
 
-/// Fills `%n` in.
-fn expand_template(text: &str, number: u64) -> Bytes {
-    Bytes::from(text.replace("%n", &number.to_string()))
-}
-
 /// Record `number` of a command.
 pub fn generate_record(produce: &ProduceCommandArgs, number: u64, timestamp_ms: i64) -> ProducerRecord {
+    let to_bytes = |text: String| if produce.escapes { decode_byte_escapes(&text) } else { text.into_bytes() };
+    let expand = |template: &str| Bytes::from(to_bytes(template.replace("%n", &number.to_string())));
     let mut value = match &produce.value {
-        Some(value) => Some(expand_template(value, number)),
+        Some(value) => Some(expand(value)),
         None => (!produce.tombstone).then(|| Bytes::from(format!("record {number}"))),
     };
     if let (Some(size), Some(text)) = (produce.load.size, &value) {
@@ -42,12 +42,15 @@ pub fn generate_record(produce: &ProduceCommandArgs, number: u64, timestamp_ms: 
         padded.resize(usize::try_from(size.0).unwrap_or(usize::MAX), b'.');
         value = Some(padded.into());
     }
-    let header =
-        |header: &kafkarium_command::values::KeyValueArg| (header.key.clone(), Some(Bytes::from(header.value.clone())));
+    let header = |KeyValueArg { key, value }: &KeyValueArg| {
+        let is_null = produce.escapes && value == NULL_ESCAPE;
+        let name = String::from_utf8_lossy(&to_bytes(key.clone())).into_owned();
+        (name, (!is_null).then(|| Bytes::from(to_bytes(value.clone()))))
+    };
     ProducerRecord {
         topic: produce.topic.clone(),
         partition: produce.partition,
-        key: produce.key.as_deref().map(|key| expand_template(key, number)),
+        key: produce.key.as_deref().map(expand),
         value,
         headers: produce.header.iter().map(header).collect(),
         timestamp_ms,
@@ -61,43 +64,22 @@ pub struct ProduceJob {
     count: u64,
     /// The transactional id of the transaction that they are left in.
     transaction: Option<String>,
-    template: RecordTemplate,
-}
-
-#[derive(Debug, Clone)]
-enum RecordTemplate {
-    /// Generated from a command's options.
-    Generated(Box<ProduceCommandArgs>),
-    /// The same record each time.
-    Fixed(Box<ProducerRecord>),
+    template: Box<ProduceCommandArgs>,
 }
 
 impl ProduceJob {
     pub fn from_command(produce: &ProduceCommandArgs) -> ProduceJob {
         let (acks, count) = (produce.acks, produce.load.count.unwrap_or(1));
         let transaction = produce.open_transaction.clone();
-        ProduceJob { acks, count, transaction, template: RecordTemplate::Generated(Box::new(produce.clone())) }
+        ProduceJob { acks, count, transaction, template: Box::new(produce.clone()) }
     }
 
     pub fn from_draft(draft: &ProduceFormInput) -> ProduceJob {
-        let (acks, count) = (draft.acks, u64::from(draft.count.max(1)));
-        let bytes = |text: &String| Bytes::from(text.clone());
-        let record = ProducerRecord {
-            topic: draft.topic.clone(),
-            partition: draft.partition,
-            key: draft.key.as_ref().map(bytes),
-            value: draft.value.as_ref().map(bytes),
-            headers: draft.headers.iter().map(|(name, value)| (name.clone(), Some(bytes(value)))).collect(),
-            timestamp_ms: 0,
-        };
-        ProduceJob { acks, count, transaction: None, template: RecordTemplate::Fixed(Box::new(record)) }
+        ProduceJob::from_command(&ProduceCommandArgs::from_form(draft))
     }
 
     fn generate_record(&self, number: u64, timestamp_ms: i64) -> ProducerRecord {
-        match &self.template {
-            RecordTemplate::Generated(produce) => generate_record(produce, number, timestamp_ms),
-            RecordTemplate::Fixed(record) => ProducerRecord { timestamp_ms, ..(**record).clone() },
-        }
+        generate_record(&self.template, number, timestamp_ms)
     }
 }
 
@@ -250,7 +232,7 @@ pub fn to_start_offset(from: ConsumeStartPosition, wall_ms: i64) -> StartOffset 
         ConsumeStartPosition::Earliest => StartOffset::Earliest,
         ConsumeStartPosition::Latest => StartOffset::Latest,
         ConsumeStartPosition::Offset(offset) => StartOffset::Offset(offset),
-        ConsumeStartPosition::Last(count) => StartOffset::BeforeEnd(i64::from(count)),
+        ConsumeStartPosition::Last(count) => StartOffset::LastRecords(count),
         ConsumeStartPosition::Ago(ago) => {
             StartOffset::Timestamp(wall_ms - i64::try_from(ago.as_millis()).unwrap_or(i64::MAX))
         }
@@ -263,6 +245,7 @@ pub fn to_start_offset(from: ConsumeStartPosition, wall_ms: i64) -> StartOffset 
 pub struct OneShotConsumer {
     reader: AnyConsumer,
     consume: ConsumeOptions,
+    filter: RecordFilter,
     records: Vec<ConsumerRecord>,
     /// When something came last.
     last_record_at: Instant,
@@ -273,16 +256,18 @@ pub struct OneShotConsumer {
 }
 
 impl OneShotConsumer {
-    /// A reader that has read nothing.
-    pub fn new(reader: AnyConsumer, consume: ConsumeOptions, now: Instant) -> OneShotConsumer {
+    /// A reader that has read nothing. `wall_ms` is the time that a condition such as `time > -5m` refers to.
+    pub fn new(reader: AnyConsumer, consume: ConsumeOptions, now: Instant, wall_ms: i64) -> OneShotConsumer {
+        let filter = consume.filter(wall_ms);
         OneShotConsumer {
             reader,
             consume,
+            filter: filter.clone().unwrap_or_default(),
             records: Vec::new(),
             last_record_at: now,
             unassigned_since: None,
             check_at: now,
-            outcome: None,
+            outcome: filter.err().map(Err),
         }
     }
 
@@ -306,16 +291,39 @@ impl OneShotConsumer {
 
     /// Collects new records. `failure`: why a connection has failed, if that is known.
     pub fn collect_records(&mut self, now: Instant, failure: Option<&str>) {
+        while let Some(fetched) = self.take_fetched(now) {
+            for record in fetched {
+                self.keep_if_matching(record, to_display_record);
+            }
+        }
+        self.update_outcome(now, failure);
+    }
+
+    /// Takes as many fetched records as may still be needed; `None` if there are none.
+    pub fn take_fetched(&mut self, now: Instant) -> Option<Vec<ConsumerRecord>> {
+        let wanted = self.max_records() - self.records.len();
+        let fetched = self.outcome.is_none().then(|| self.reader.take_records(wanted)).filter(|all| !all.is_empty())?;
+        self.last_record_at = now;
+        Some(fetched)
+    }
+
+    /// Adds a record to the result if its text matches the filter.
+    pub fn keep_if_matching(&mut self, record: ConsumerRecord, to_text: impl FnOnce(&ConsumerRecord) -> DisplayRecord) {
+        if self.filter.is_match_all() || self.filter.matches(&to_text(&record)) {
+            self.records.push(record);
+        }
+    }
+
+    fn max_records(&self) -> usize {
+        usize::try_from(self.consume.max.unwrap_or(u64::MAX)).unwrap_or(usize::MAX)
+    }
+
+    /// Ends the reader if it is done, after the fetched records were handled.
+    pub fn update_outcome(&mut self, now: Instant, failure: Option<&str>) {
         self.check_at = now.plus_millis(CHECK_INTERVAL_MS);
         if self.outcome.is_some() {
             return;
         }
-        let max = usize::try_from(self.consume.max.unwrap_or(u64::MAX)).unwrap_or(usize::MAX);
-        let more = self.reader.take_records(max - self.records.len());
-        if !more.is_empty() {
-            self.last_record_at = now;
-        }
-        self.records.extend(more);
         self.reader.mark_processed();
         let silence = now.since(self.last_record_at);
         // Finding the coordinator may have taken long: only then it is a member, and waits for partitions.
@@ -325,7 +333,7 @@ impl OneShotConsumer {
         let is_at_end = !self.consume.follow && self.reader.is_at_end();
         self.outcome = match self.reader.take_errors().into_iter().next() {
             Some(error) => Some(Err(error.message)),
-            None if self.records.len() >= max || is_at_end || is_idle => Some(Ok(())),
+            None if self.records.len() >= self.max_records() || is_at_end || is_idle => Some(Ok(())),
             None if silence > super::COMMAND_TIMEOUT && self.records.is_empty() && !self.consume.follow => {
                 let reason = self.reader.stall_reason(&self.consume).or_else(|| failure.map(str::to_owned));
                 Some(Err(reason.unwrap_or_else(|| "no leader answers".to_owned())))
@@ -366,6 +374,9 @@ fn escape_bytes(bytes: &Bytes) -> String {
 pub fn to_display_record(read: &ConsumerRecord) -> DisplayRecord {
     let header =
         |(name, value): &(String, Option<Bytes>)| (name.clone(), value.as_ref().map(escape_bytes).unwrap_or_default());
+    let is_utf8 = |bytes: &Bytes| std::str::from_utf8(bytes).is_ok();
+    let is_text = read.record.key.iter().chain(&read.record.value).all(is_utf8)
+        && read.record.headers.iter().all(|(_, value)| value.as_ref().is_some_and(is_utf8));
     DisplayRecord {
         partition: read.partition.partition,
         offset: read.record.offset,
@@ -374,11 +385,24 @@ pub fn to_display_record(read: &ConsumerRecord) -> DisplayRecord {
         value: read.record.value.as_ref().map(escape_bytes),
         headers: read.record.headers.iter().map(header).collect(),
         leader_epoch: read.leader_epoch,
-        is_binary: [&read.record.key, &read.record.value]
-            .into_iter()
-            .flatten()
-            .any(|bytes| std::str::from_utf8(bytes).is_err()),
+        original: (!is_text).then(|| Box::new(copy_record_bytes(read))),
     }
+}
+
+/// The same with key and value decoded by their schemas. Decoding may send a request to a registry.
+pub fn to_decoded_record(read: &ConsumerRecord, schemas: Option<&SchemaCache>) -> DisplayRecord {
+    let mut decoded = read.clone();
+    if !schemas.is_some_and(|schemas| schemas.decode_in_place(&mut decoded)) {
+        return to_display_record(read);
+    }
+    DisplayRecord { original: Some(Box::new(copy_record_bytes(read))), ..to_display_record(&decoded) }
+}
+
+/// A copy, because a reference would keep the whole response in memory.
+fn copy_record_bytes(read: &ConsumerRecord) -> RecordBytes {
+    let copy = |bytes: &Option<Bytes>| bytes.as_deref().map(<[u8]>::to_vec);
+    let headers = read.record.headers.iter().map(|(name, value)| (name.clone(), copy(value))).collect();
+    RecordBytes { key: copy(&read.record.key), value: copy(&read.record.value), headers }
 }
 
 /// A topic's records as a reply: a line each.
@@ -439,12 +463,26 @@ mod tests {
     }
 
     #[test]
-    fn a_draft_keeps_a_tombstone_and_an_empty_key_apart_from_none() {
-        let draft =
-            ProduceFormInput { topic: "t".into(), key: Some(String::new()), count: 0, ..ProduceFormInput::default() };
-        let job = ProduceJob::from_draft(&draft);
-        let record = job.generate_record(1, 5);
-        assert_eq!((job.count, record.key, record.value), (1, Some(Bytes::new()), None));
+    fn a_record_that_was_read_is_sent_again_with_the_same_bytes() {
+        let bytes = |bytes: &'static [u8]| Some(Bytes::from_static(bytes));
+        let header = |name: &str, value| (name.to_owned(), value);
+        let odd = vec![
+            header("a=b", bytes(b"\xff\0")),
+            header("a", None),
+            header("a", bytes(br"\N")),
+            header("", bytes(b"")),
+        ];
+        for (key, value, headers) in [
+            (bytes(b""), None, Vec::new()),
+            (bytes(b"\0\0\0\0\0\0\0*"), bytes("5%n ü \\x41".as_bytes()), Vec::new()),
+            (None, bytes(b"\x80\\x80"), odd),
+        ] {
+            let record = Record { offset: 3, timestamp: 9, key, value, headers };
+            let read = ConsumerRecord { partition: TopicPartition::new("t", 1), record, leader_epoch: 0 };
+            let draft = ProduceFormInput { record: to_display_record(&read).to_bytes(), ..ProduceFormInput::default() };
+            let sent = ProduceJob::from_draft(&draft).generate_record(1, 5);
+            assert_eq!((sent.key, sent.value, sent.headers), (read.record.key, read.record.value, read.record.headers));
+        }
     }
 
     #[test]
@@ -485,7 +523,7 @@ mod tests {
         let line = parse_line("consume orders --group mail --max 1").expect("a line of the language");
         let Command::Consume(ConsumeCommand::Records(consume)) = line else { panic!("{line:?}") };
         let consumer = AnyConsumer::new(&consume, ConsumerOptions::default(), || "m-1".to_owned());
-        let mut reader = OneShotConsumer::new(consumer, consume, Instant::ZERO);
+        let mut reader = OneShotConsumer::new(consumer, consume, Instant::ZERO, 0);
         let mut pending = Vec::new();
         for now_ms in (0..60_000).step_by(100) {
             pending.extend(reader.poll(now_ms).requests);

@@ -15,6 +15,7 @@ use super::{
     AdminError, Transport, check_error, fetch_metadata, format_counted_noun, format_table, from_wire_id, send_request,
     str_bytes, topics, with_retries,
 };
+use crate::last_records;
 use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
 use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
@@ -22,6 +23,7 @@ use kafka_protocol::messages::{
     DeleteGroupsRequest, FindCoordinatorRequest, GroupId, ListGroupsRequest, OffsetCommitRequest, OffsetFetchRequest,
 };
 use kafkarium_client::RequestTarget;
+use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::metadata::to_topic_name;
 use kafkarium_command::values::ConsumeStartPosition;
 use kafkarium_command::{GroupCommand, Reply};
@@ -138,7 +140,7 @@ fn reset(
     let is_share = require_no_members(name, coordinator, transport)?;
     let before = fetch_positions(name, is_share, coordinator, transport)?;
     let found = fetch_topic_metadata(topic, transport)?;
-    let after = resolve_reset_offsets(&found, to, transport);
+    let after = resolve_reset_offsets(&found, to, transport)?;
     if after.len() < found.partitions.len() {
         return Err(AdminError::new_retriable(format!("not every partition of {topic} has a leader")));
     }
@@ -209,8 +211,18 @@ fn resolve_reset_offsets(
     topic: &MetadataResponseTopic,
     to: ConsumeStartPosition,
     transport: &mut dyn Transport,
-) -> BTreeMap<i32, i64> {
+) -> Result<BTreeMap<i32, i64>, AdminError> {
     let (starts, ends) = topics::fetch_offset_ranges(topic, transport);
+    let mut last_starts = BTreeMap::new();
+    for part in &topic.partitions {
+        let (number, name) = (part.partition_index, topic.name.as_ref().map_or("", |name| name.as_str()));
+        if let (ConsumeStartPosition::Last(count), Some(start), Some(end)) =
+            (to, starts.get(&number), ends.get(&number))
+        {
+            let source = (&TopicPartition::new(name, number), BrokerId(part.leader_id.0));
+            last_starts.insert(number, last_records::find_start(source, *start..*end, count, transport)?);
+        }
+    }
     let timestamp_ms = match to {
         ConsumeStartPosition::Timestamp(at_ms) => Some(at_ms),
         ConsumeStartPosition::Ago(ago) => {
@@ -225,7 +237,7 @@ fn resolve_reset_offsets(
             ConsumeStartPosition::Earliest => start,
             ConsumeStartPosition::Latest => end,
             ConsumeStartPosition::Offset(offset) => offset,
-            ConsumeStartPosition::Last(records) => end - i64::from(records),
+            ConsumeStartPosition::Last(_) => *last_starts.get(&part)?,
             ConsumeStartPosition::Ago(_) | ConsumeStartPosition::Timestamp(_) => {
                 match at_timestamp.get(&part).copied()? {
                     // No record is that late.
@@ -236,7 +248,7 @@ fn resolve_reset_offsets(
         };
         Some((part, wanted.clamp(start, end)))
     };
-    ends.into_iter().filter_map(target).collect()
+    Ok(ends.into_iter().filter_map(target).collect())
 }
 
 fn commit(

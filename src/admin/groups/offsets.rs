@@ -151,7 +151,7 @@ fn try_reset_all_topics(
     let mut after = OffsetsByPartition::new();
     for name in names {
         let topic = topics::fetch_topic_metadata(name, transport)?;
-        let offsets = resolve_reset_offsets(&topic, to, transport);
+        let offsets = resolve_reset_offsets(&topic, to, transport)?;
         if offsets.len() < topic.partitions.len() {
             return Err(AdminError::new_retriable(format!("not every partition of {name} has a leader")));
         }

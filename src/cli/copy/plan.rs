@@ -260,8 +260,13 @@ fn fetch_offset_ranges(
         }
         _ => None,
     };
-    let at =
-        |from: ConsumeStartPosition| moment(from).map(|at_ms| list_offsets(OffsetSpec::Timestamp(at_ms))).transpose();
+    let at = |position: ConsumeStartPosition| match position {
+        ConsumeStartPosition::Last(count) => {
+            let offsets = topic_copy::last_record_offsets(names, count, &mut from.open_retrying_transport()?);
+            offsets.map(Some).map_err(CliError::failed)
+        }
+        _ => moment(position).map(|at_ms| list_offsets(OffsetSpec::Timestamp(at_ms))).transpose(),
+    };
     let (since, until) = (at(copy.since)?, copy.until.map(at).transpose()?.flatten());
     // No record so late: the end.
     let found = |offsets: &Offsets, at: &TopicPartition, end: i64| match offsets.get(at) {
@@ -274,7 +279,6 @@ fn fetch_offset_ranges(
             (_, Some(since)) => found(since, at, end),
             (ConsumeStartPosition::Latest, _) => end,
             (ConsumeStartPosition::Offset(offset), _) => offset,
-            (ConsumeStartPosition::Last(records), _) => end - i64::from(records),
             _ => *first,
         };
         let end = until.as_ref().map_or(end, |until| found(until, at, end).min(end));

@@ -135,6 +135,18 @@ impl<'a> JsonRowPrinter<'a> {
     }
 }
 
+/// The names of the columns, with a number after a repeated one: `value`, `value_2`. A reader of JSON keeps one field of a name.
+fn unique_field_names(columns: &[String]) -> Vec<String> {
+    let mut names: Vec<String> = Vec::with_capacity(columns.len());
+    for column in columns {
+        let mut numbered = (2..).map(|number| format!("{column}_{number}"));
+        let is_free = |name: &String| !columns.contains(name) && !names.contains(name);
+        let name = if names.contains(column) { numbered.find(is_free) } else { None };
+        names.push(name.unwrap_or_else(|| column.clone()));
+    }
+    names
+}
+
 /// A row as an object.
 fn row_to_json(columns: &[String], cells: &[ValueRef<'_>]) -> String {
     let text = |text: &str| serde_json::to_string(text).expect("text is always JSON");
@@ -154,7 +166,7 @@ fn row_to_json(columns: &[String], cells: &[ValueRef<'_>]) -> String {
 
 impl RowSink for JsonRowPrinter<'_> {
     fn begin(&mut self, columns: &[String]) -> io::Result<()> {
-        self.columns = columns.to_vec();
+        self.columns = unique_field_names(columns);
         Ok(())
     }
 
@@ -217,6 +229,12 @@ impl RowSink for CsvRowPrinter<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_repeated_column_gets_a_free_name() {
+        let columns = ["value", "value", "value_2", "value"].map(str::to_owned);
+        assert_eq!(unique_field_names(&columns), ["value", "value_3", "value_2", "value_4"]);
+    }
 
     #[test]
     fn an_object_keeps_the_order_of_columns() {

@@ -9,6 +9,7 @@
 //! Unlike a complete client it has no group (`client::group`), no fetch session, and one fetch in flight per broker.
 
 mod fetch_size;
+pub mod last_records;
 mod preferred_replica;
 pub mod validation;
 
@@ -27,6 +28,7 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::fetch::{ClientFetchResponse, FetchReplyPartition};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::records::{self, Record};
+use last_records::{LastRecordsSearch, visible_batches};
 use preferred_replica::PreferredReadReplica;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -42,8 +44,10 @@ pub enum StartOffset {
     Offset(i64),
     /// At the first record at or after a time, in milliseconds.
     Timestamp(i64),
-    /// This many records before the end.
+    /// This many offsets before the end.
     BeforeEnd(i64),
+    /// At the first of this many last records.
+    LastRecords(u32),
 }
 
 /// What to do without a committed offset, or if the offset does not exist (`auto.offset.reset`).
@@ -193,6 +197,8 @@ pub struct Consumer {
     is_manually_assigned: bool,
     assignment_count: u64,
     positions: BTreeMap<TopicPartition, ConsumerPartitionFetchState>,
+    /// The partitions whose start position is being searched.
+    searches: BTreeMap<TopicPartition, LastRecordsSearch>,
     calls: InFlightRequests<ConsumerRequestKind>,
     fetching_from: BTreeSet<BrokerId>,
     throttled: ThrottleDeadlines,
@@ -228,6 +234,7 @@ impl Consumer {
             is_manually_assigned: false,
             assignment_count: 0,
             positions: BTreeMap::new(),
+            searches: BTreeMap::new(),
             calls: InFlightRequests::with_last_id(0),
             fetching_from: BTreeSet::new(),
             throttled: ThrottleDeadlines::default(),
@@ -258,6 +265,7 @@ impl Consumer {
         }
         self.needs_metadata |= self.metadata.leader(&partition).is_none();
         self.assignment_count += 1;
+        self.searches.remove(&partition);
         let fresh = ConsumerPartitionFetchState::new(start, self.assignment_count);
         self.positions
             .insert(partition, ConsumerPartitionFetchState { leader_epoch, newest_epoch: leader_epoch, ..fresh });
@@ -266,6 +274,7 @@ impl Consumer {
     /// Revokes a partition. Drops its records that were fetched but not taken.
     pub fn revoke(&mut self, partition: &TopicPartition) {
         self.positions.remove(partition);
+        self.searches.remove(partition);
         self.records.retain(|read| read.partition != *partition);
         self.batches.retain(|read| read.partition != *partition);
     }
@@ -394,8 +403,8 @@ impl Consumer {
             }
             let timestamp = match position.start {
                 StartOffset::Earliest => -2,
-                StartOffset::Latest | StartOffset::BeforeEnd(_) | StartOffset::Offset(_) => -1,
                 StartOffset::Timestamp(at_ms) => at_ms,
+                _ => -1,
             };
             match self.metadata.leader(partition) {
                 Some(leader) => {
@@ -445,6 +454,18 @@ impl Consumer {
                         let offset = part.offset.max(0);
                         position.next = Some(match position.start {
                             StartOffset::BeforeEnd(records) => (offset - records).max(0),
+                            StartOffset::LastRecords(count) => {
+                                let search = LastRecordsSearch::new(0..offset, count);
+                                self.continue_search(partition, search);
+                                continue;
+                            }
+                            // The search has asked for an offset that was deleted.
+                            StartOffset::Earliest if self.searches.contains_key(&partition) => {
+                                let Some(mut search) = self.searches.remove(&partition) else { continue };
+                                search.set_log_start(offset);
+                                self.continue_search(partition, search);
+                                continue;
+                            }
                             // No record is that new: starts at the end.
                             StartOffset::Timestamp(_) if part.offset < 0 => {
                                 position.start = StartOffset::Latest;
@@ -563,6 +584,12 @@ impl Consumer {
                 let is_follower = self.is_follower(&partition, from);
                 let preferred = part.preferred_read_replica;
                 match part.error {
+                    ErrorCode::None if self.searches.contains_key(&partition) && preferred.is_none() => {
+                        // Other partitions may have filled the response.
+                        if is_empty || !part.records.is_empty() {
+                            self.on_search_response(partition, &part);
+                        }
+                    }
                     ErrorCode::None => {
                         self.collect_records(now_ms, &partition, part, is_follower);
                         if preferred.is_some() {
@@ -611,6 +638,7 @@ impl Consumer {
         if error == ErrorCode::OffsetOutOfRange {
             // The requested offset was deleted, or does not exist yet.
             match self.options.reset {
+                _ if self.searches.contains_key(partition) => position.reset_position(OffsetResetStrategy::Earliest),
                 OffsetResetStrategy::Fail => self.errors.push(ConsumerError::from_code(partition, error)),
                 reset => {
                     let is_first = position.next.map(StartOffset::Offset) == Some(self.options.start);
@@ -657,22 +685,11 @@ impl Consumer {
             position.high_watermark = end;
             position.stable_at_ms = (part.last_stable_offset == part.high_watermark).then_some(now_ms);
         }
-        let mut aborted = part.aborted.unwrap_or_default();
-        aborted.sort_by_key(|transaction| transaction.first_offset);
-        let mut hidden: BTreeSet<i64> = BTreeSet::new();
-        for batch in &part.records {
+        for batch in visible_batches(&part, self.options.read_committed) {
             let header = &batch.header;
-            while aborted.first().is_some_and(|transaction| transaction.first_offset <= header.last_offset()) {
-                hidden.insert(aborted.remove(0).producer_id);
-            }
-            let is_aborted =
-                self.options.read_committed && header.is_transactional() && hidden.contains(&header.producer_id);
-            if header.is_control() {
-                hidden.remove(&header.producer_id);
-            } else if !is_aborted && self.options.raw_batches {
-                let (partition, batch) = (partition.clone(), batch.clone());
-                self.batches.push(FetchedBatch { partition, batch, from: next });
-            } else if !is_aborted {
+            if self.options.raw_batches {
+                self.batches.push(FetchedBatch { partition: partition.clone(), batch: batch.clone(), from: next });
+            } else {
                 match records::decode(batch) {
                     Ok(decoded) => {
                         let requested = decoded.into_iter().filter(|record| record.offset >= next);
@@ -683,6 +700,9 @@ impl Consumer {
                     Err(error) => self.errors.push(ConsumerError::corrupt_batch(partition, header.base_offset, error)),
                 }
             }
+            next = next.max(header.next_offset());
+        }
+        for header in part.records.iter().map(|batch| &batch.header) {
             next = next.max(header.next_offset());
             position.leader_epoch = header.leader_epoch;
             position.newest_epoch = position.newest_epoch.max(header.leader_epoch);

@@ -1,7 +1,7 @@
 //! `kafkarium status`: the health of a cluster in a few lines, and as one word for scripts.
 
 use super::handle::AttachedCluster;
-use crate::execute::{ClusterStatus, StatusPartitionCounts, with_http_url};
+use crate::execute::{ClusterStatus, LAG_TREND, STALL_TREND_MS, StatusPartitionCounts, with_http_url};
 use kafkarium_command::Reply;
 use kafkarium_command::placement::format_bytes;
 use kafkarium_command::predicate::{ClusterMetric, PredicateValueSource};
@@ -11,10 +11,6 @@ use kafkarium_observer::view::{
 };
 use serde_json::{Value, json};
 use std::time::Duration;
-
-/// How long offsets are observed to see a stalled high watermark, in milliseconds, and a growing lag.
-const STALL_TREND_MS: u64 = 3_000;
-const LAG_TREND: Duration = Duration::from_secs(18);
 
 /// The health of a cluster, in one word.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -19,7 +19,7 @@ use kafkarium_admin::Transport;
 use kafkarium_command::predicate::{PredicateResult, PredicateValueSource};
 use kafkarium_command::{
     BrokerSelector, ClockSkewCommand, ClusterPredicate, Command, DisplayRecord, DropMessageCommand, LinkFaultCommand,
-    PartitionArg, Reply, TopicCommand, UserAccountCommand,
+    PartitionArg, ProduceCommand, Reply, TopicCommand, UserAccountCommand,
 };
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_engine::time::Instant;
@@ -272,7 +272,7 @@ fn try_execute(host: &mut impl ClusterHost, command: &Command) -> CommandResult 
             None => Err(Reply::failed("there is nothing to undo")),
         },
         Command::Demo => Ok(commands::execute_demo(&mut *host.workload_clients())),
-        Command::Produce(command) => Ok(commands::execute_produce(&mut *host.workload_clients(), command)),
+        Command::Produce(command) => Ok(execute_produce(host, command)),
         Command::Consume(command) => Ok(commands::execute_consume(&mut *host.workload_clients(), command)),
         Command::Wait { predicate, within } => Ok(execute_wait(host, predicate, *within)),
         Command::Expect { predicate } => Ok(execute_expect(host, predicate)),
@@ -315,6 +315,22 @@ fn label_undo_reply(undo: &Command, reply: Reply) -> Reply {
             Reply::failed_with_exit_code(exit_code, format!("`{undo}`: {reason}"))
         }
     }
+}
+
+/// How long `status --why` observes offsets to see a stalled high watermark, in milliseconds, and a growing lag.
+pub(crate) const STALL_TREND_MS: u64 = 3_000;
+pub(crate) const LAG_TREND: Duration = Duration::from_secs(18);
+
+/// Executes `produce`, and says if that has created the topic.
+fn execute_produce(host: &mut impl ClusterHost, command: &ProduceCommand) -> Reply {
+    let is_missing = match command {
+        ProduceCommand::Records(produce) => {
+            host.metadata_image().is_some_and(|image| image.topic_by_name(&produce.topic).is_none())
+        }
+        ProduceCommand::Stop { .. } => false,
+    };
+    let reply = commands::execute_produce(&mut *host.workload_clients(), command);
+    if is_missing { commands::note_missing_topic(reply, command) } else { reply }
 }
 
 fn execute_wait(host: &mut impl ClusterHost, predicate: &ClusterPredicate, within: Duration) -> Reply {

@@ -9,6 +9,7 @@ use crate::execute::{
     BrokerListEntry, BrokerProcessState, BrokerStopMode, ClusterHost, DiskFault, execute, required_report_scope,
     with_http_url,
 };
+use crate::execute::{LAG_TREND, STALL_TREND_MS};
 use crate::live::handle::LiveCluster;
 use crate::live::history::BrokerExitReason;
 use crate::live::status::BrokerThreadPhase;
@@ -187,8 +188,17 @@ impl ClusterHost for LiveCluster {
     }
 
     fn diagnose(&mut self) -> Option<ClusterDiagnosisReport> {
-        self.inner.refresh_groups(None);
-        Some(self.inner.host.lock_observer().observer.diagnosis_report())
+        let is_watched = self.inner.observer_thread.lock().is_ok_and(|thread| thread.strong_count() > 0);
+        // Without a console, nothing has sampled offsets and I/O yet.
+        let started_at = Instant::now();
+        Some(self.poll_until(if is_watched { Duration::ZERO } else { LAG_TREND }, |cluster| {
+            cluster.inner.refresh_groups(None);
+            let observer = &cluster.inner.host.lock_observer().observer;
+            (
+                started_at.elapsed().as_millis() > STALL_TREND_MS.into() && !observer.has_group_lag(),
+                observer.diagnosis_report(),
+            )
+        }))
     }
 
     fn pipelines(&mut self) -> PipelineGraph {

@@ -1,7 +1,7 @@
 //! The commands for ACLs, users and quotas, and their arguments. The comments are the help texts.
 
 use super::{AclOperations, AclResource, AclResourceFilter, parse_principal, resource_type_name};
-use crate::display::{CommandLine, shell_quote};
+use crate::display::{CommandLine, quote_word};
 use crate::values::KeyValueArg;
 use clap::{Args, Subcommand};
 use kafkarium_engine::access::acl::{Operation, ResourceType, WILDCARD};
@@ -155,7 +155,7 @@ impl QuotaTarget {
             let entity = if name.is_empty() {
                 "--entity-default".to_owned()
             } else {
-                format!("--entity-name {}", shell_quote(name))
+                format!("--entity-name {}", quote_word(name))
             };
             format!("--entity-type {kind} {entity}")
         };

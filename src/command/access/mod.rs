@@ -10,7 +10,7 @@ pub use commands::{AclChangeArgs, AclCommand, QuotaCommand, QuotaTarget, ScramUs
 pub(super) use help::COMMAND_HELP;
 pub use json::{AclJson, CredentialJson, QuotaJson};
 
-use super::display::shell_quote as quoted;
+use super::display::quote_word as quoted;
 use kafkarium_engine::access::acl::{Acl, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD};
 use std::fmt;
 use std::str::FromStr;

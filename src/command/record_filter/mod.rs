@@ -15,8 +15,10 @@ mod parse;
 
 use super::decimal::Decimal;
 use crate::DisplayRecord;
+use serde_json::Value;
 use serde_json::value::RawValue;
 use std::collections::HashMap;
+use std::convert::identity;
 
 pub use parse::{parse, parse_time};
 
@@ -100,20 +102,35 @@ impl RecordFilterClause {
         let found = match &self.part {
             FilteredRecordPart::Anywhere => {
                 let FilterOperand::Text(text) = &self.operand else { return false };
-                let has = |field: &Option<String>| field.as_ref().is_some_and(|field| field.contains(text.as_str()));
+                let has = |field: &Option<String>| field.as_ref().is_some_and(|field| contains_text(field, text));
                 return (has(&record.key) || has(&record.value)) != self.is_negated;
             }
             FilteredRecordPart::Key(path) => value_at_path(record.key.as_deref(), path),
             FilteredRecordPart::Value(path) => value_at_path(record.value.as_deref(), path),
             FilteredRecordPart::Header(name) => {
-                let header = record.headers.iter().find(|(key, _)| key == name);
-                header.map_or(FilterFieldValue::Missing, |(_, value)| FilterFieldValue::Text(value.clone()))
+                return self.matches_headers(record, name) != self.is_negated;
             }
             FilteredRecordPart::Partition => FilterFieldValue::Number(i64::from(record.partition).into()),
             FilteredRecordPart::Offset => FilterFieldValue::Number(record.offset.into()),
             FilteredRecordPart::Time => FilterFieldValue::Number(record.timestamp_ms.into()),
         };
         self.matches_value(&found) != self.is_negated
+    }
+
+    /// Whether any header of a name matches. `!=` and `!~` have to hold for all of them.
+    fn matches_headers(&self, record: &DisplayRecord, name: &str) -> bool {
+        let is_null = |index: usize| record.original.as_ref().is_some_and(|bytes| bytes.headers[index].1.is_none());
+        let named = record.headers.iter().enumerate().filter(|(_, (key, _))| key == name);
+        let value = |(index, (_, text)): (usize, &(String, String))| match is_null(index) {
+            // A null header also equals the empty text.
+            true if self.operand == FilterOperand::Null => FilterFieldValue::Null,
+            _ => FilterFieldValue::Text(text.clone()),
+        };
+        let mut results = named.map(|header| self.matches_value(&value(header))).peekable();
+        match self.operator {
+            FilterOperator::NotEqual | FilterOperator::ContainsNot => results.peek().is_some() && results.all(identity),
+            _ => results.any(identity),
+        }
     }
 
     fn matches_value(&self, found: &FilterFieldValue) -> bool {
@@ -124,7 +141,7 @@ impl RecordFilterClause {
             (_, FilterOperand::Null, operator) => operator == NotEqual,
             (FilterFieldValue::Null, _, operator) => operator == NotEqual,
             (found, operand, operator @ (Contains | ContainsNot)) => {
-                found.to_text().contains(&operand.to_text()) == (operator == Contains)
+                contains_text(&found.to_text(), &operand.to_text()) == (operator == Contains)
             }
             (found, operand, operator) => {
                 let order = match (found.to_number(), operand) {
@@ -177,6 +194,24 @@ impl FilterOperand {
             FilterOperand::Number(number) => number.to_string(),
         }
     }
+}
+
+/// Whether a text contains another one, also in JSON that spells it with escapes.
+fn contains_text(text: &str, wanted: &str) -> bool {
+    fn json_contains(json: &Value, wanted: &str) -> bool {
+        match json {
+            // A string may be JSON again.
+            Value::String(text) => contains_text(text, wanted),
+            Value::Array(items) => items.iter().any(|item| json_contains(item, wanted)),
+            Value::Object(fields) => {
+                fields.iter().any(|(name, one)| name.contains(wanted) || json_contains(one, wanted))
+            }
+            _ => false,
+        }
+    }
+    let parsed = || text.contains('\\').then(|| serde_json::from_str::<Value>(text).ok()).flatten();
+    text.contains(wanted)
+        || parsed().is_some_and(|json| json_contains(&json, wanted) || json.to_string().contains(wanted))
 }
 
 /// The value at a JSON path in a record's key or value.
@@ -312,6 +347,22 @@ mod tests {
         let tombstone = DisplayRecord { value: None, ..record() };
         assert!(parse("value = null", 0, 0).expect("a query").matches(&tombstone));
         assert!(!parse("value ~ a", 0, 0).expect("a query").matches(&tombstone));
+    }
+
+    #[test]
+    fn escapes_in_json_and_repeated_headers_are_searched() {
+        let record = DisplayRecord {
+            value: Some(r#"{"name":"M\u00fcller \u0026 S\u00f6hne","url":"a\/b","tags":["\ud83d\ude00"]}"#.into()),
+            headers: vec![("hop".into(), "a".into()), ("hop".into(), "b".into())],
+            ..DisplayRecord::default()
+        };
+        let holds = |text: &str| parse(text, 0, 0).expect(text).matches(&record);
+        for text in ["Müller", "value ~ \"r & Sö\"", "a/b", "value.tags ~ 😀", "header.hop = a", "header.hop = b"] {
+            assert!(holds(text), "{text}");
+        }
+        for text in ["Möller", "value !~ Müller", "header.hop != b", "not header.hop = b", "header.hop = c"] {
+            assert!(!holds(text), "{text}");
+        }
     }
 
     #[test]

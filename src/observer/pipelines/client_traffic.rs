@@ -220,7 +220,7 @@ impl ObservedClientTraffic {
         self.counted = Some((since_ms, at_ms));
         for counts in connections {
             let ConnectionIdentity { client_id, host, transactional_id, group, .. } = &*counts.identity;
-            let has_measured = counts.measured.is_some() || !counts.read_replicas.is_empty();
+            let has_measured = counts.measured.is_some() || !counts.read_replicas.is_empty() || counts.throttle_ms > 0;
             if counts.flows.is_empty() && group.is_empty() && transactional_id.is_empty() && !has_measured {
                 continue;
             }

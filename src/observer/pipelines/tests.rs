@@ -370,7 +370,7 @@ fn the_application_that_reads_less_than_is_written_is_the_bottleneck() {
     ];
     let groups = [group("slow", &["slow"], &[("orders", 12_000)]), group("quick", &["quick"], &[("orders", 3_000)])];
     let slow = graph_of(&clients, &groups).bottleneck.expect("one is slow");
-    assert_eq!((&*slow.application, &*slow.topic, slow.waits, slow.behind_ms), ("slow", "orders", 12_000, 12_000));
+    assert_eq!((&*slow.application, &*slow.topic, slow.waits, slow.behind_ms), ("slow", "orders", 12_000, 20_000));
     let groups = [group("slow", &["slow"], &[("orders", 2_000)]), group("quick", &["quick"], &[("orders", 3_000)])];
     assert_eq!(graph_of(&clients, &groups).bottleneck, None, "that is written in a few seconds");
 }

@@ -234,6 +234,8 @@ pub struct TopicTailRequest {
     pub partitions: Vec<i32>,
     /// The records to return.
     pub query: RecordFilter,
+    /// The user waits for the oldest of the last records, so none is skipped.
+    pub is_paging: bool,
 }
 
 /// Identifies an open tail.

@@ -8,6 +8,7 @@ pub(crate) mod explain;
 pub(crate) mod fault_form;
 mod fields;
 pub(crate) mod form;
+pub mod group_reset;
 pub mod help;
 mod masking;
 pub(crate) mod menu;
@@ -55,6 +56,8 @@ pub enum Dialog {
     Form(Box<form::TopicActionForm>),
     /// Faults of a link, a disk or a clock; an ACL, a quota, a password.
     Fault(Box<fault_form::CommandForm>),
+    /// The offsets of a group.
+    GroupReset(Box<group_reset::GroupResetForm>),
     /// `x`, and the choice of a link to cut.
     Menu(menu::ActionMenu),
     /// A question before something that cannot be undone.
@@ -74,6 +77,7 @@ impl Dialog {
             Dialog::Explain(about, scroll) => explain::on_key(about, scroll, key, context),
             Dialog::Form(form) => form.on_key(key),
             Dialog::Fault(form) => form.on_key(key),
+            Dialog::GroupReset(form) => form.on_key(key),
             Dialog::Menu(menu) => menu.on_key(key),
             Dialog::Confirm(confirm) => confirm.on_key(key),
             Dialog::Tail(tail) => tail.on_key(key),
@@ -87,6 +91,7 @@ impl Dialog {
             Dialog::Palette(palette) => palette.on_paste(&line),
             Dialog::Form(form) => form.on_paste(text),
             Dialog::Fault(form) => form.on_paste(&line),
+            Dialog::GroupReset(form) => form.on_paste(&line),
             Dialog::Confirm(confirm) => {
                 confirm.on_paste(&line);
                 DialogResponse::stay()
@@ -103,6 +108,7 @@ impl Dialog {
             Dialog::Explain(about, scroll) => explain::draw(pen, about, *scroll, view, area),
             Dialog::Form(form) => form.draw(pen, view, area),
             Dialog::Fault(form) => form.draw(pen, area),
+            Dialog::GroupReset(form) => form.draw(pen, area),
             Dialog::Menu(menu) => menu.draw(pen, view, area),
             Dialog::Confirm(confirm) => confirm.draw(pen, area),
             Dialog::Tail(tail) => tail.draw(pen, view, area),

@@ -9,7 +9,7 @@ use crate::input::{KeyCode, KeyEvent};
 use crate::list::{ListState, visible_range};
 use crate::msg::Cmd;
 use crate::numbers::{format_count, format_offset, format_time_of_day, pluralize};
-use crate::pen::{Pen, styled, to_single_line};
+use crate::pen::{Pen, escape_unprintable, styled, to_single_line};
 use crate::theme::{ColorRole, ThemeBackground};
 use kafkarium_command::DisplayRecord;
 use kafkarium_observer::view::{ClusterView, TailUpdate};
@@ -141,7 +141,7 @@ impl TopicTailDialog {
             }
             let time = format_time_of_day(record.timestamp_ms, view.utc_offset_s, 3);
             let key = record.key.as_deref().unwrap_or("–");
-            let key: String = key.chars().take(16).collect();
+            let key: String = to_single_line(key).chars().take(16).collect();
             let value = record.value.as_deref().unwrap_or("∅");
             pen.draw_styled(
                 area.x,
@@ -187,7 +187,7 @@ impl TopicTailDialog {
             y += 1;
         }
         let value = record.value.as_deref().unwrap_or("∅ tombstone: deletes this key when the topic is compacted");
-        pen.draw_paragraph(area, y + 1, value, theme.fg(ColorRole::Text));
+        pen.draw_paragraph(area, y + 1, &escape_unprintable(value), theme.fg(ColorRole::Text));
     }
 }
 

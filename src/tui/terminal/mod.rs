@@ -50,6 +50,8 @@ pub fn enter_raw_mode(mouse: bool) -> io::Result<()> {
     install_panic_hook();
     *CONSOLE_THREAD.lock().unwrap_or_else(PoisonError::into_inner) = Some(std::thread::current().id());
     ACTIVE.store(true, Ordering::SeqCst);
+    // After a stop the shell has reset the terminal, but crossterm still counts it as raw.
+    disable_raw_mode()?;
     enable_raw_mode()?;
     let mut out = io::stdout();
     execute!(out, EnterAlternateScreen, Hide, EnableBracketedPaste)?;

@@ -169,8 +169,11 @@ fn detect_theme(options: &ConsoleOptions) -> (Theme, TerminalFeatures) {
     let probe = if is_basic { TerminalFeatures::default() } else { terminal::probe() };
     let locale = [variable("LC_ALL"), variable("LC_CTYPE"), variable("LANG")].into_iter().find(|name| !name.is_empty());
     let utf8 = locale.is_none_or(|name| name.to_lowercase().replace('-', "").contains("utf8"));
-    let light = probe.is_light.unwrap_or(false);
-    let theme = theme::select_theme(options.theme, &variable("NO_COLOR"), &variable("COLORTERM"), &term, light);
+    // GNU screen passes COLORTERM on, but reads colours of 24 bits as other attributes.
+    let is_gnu_screen = !variable("STY").is_empty() || term.starts_with("screen") && variable("TMUX").is_empty();
+    let colorterm = if is_gnu_screen { String::new() } else { variable("COLORTERM") };
+    let is_light = probe.is_light.or((term == "linux").then_some(false));
+    let theme = theme::select_theme(options.theme, &variable("NO_COLOR"), &colorterm, &term, is_light);
     let ascii = options.ascii.unwrap_or(is_basic || !utf8 || probe.wide_glyphs);
     let theme =
         Theme { ascii, keep_background: options.keep_background, reduced_motion: options.reduced_motion, ..theme };
@@ -196,6 +199,12 @@ impl TerminalRenderer {
         let backend = CrosstermBackend::new(TeeStdout::new(&capture));
         let terminal = Terminal::with_options(backend, TerminalOptions::default())?;
         Ok(TerminalRenderer { terminal, capture })
+    }
+
+    /// Erases the screen, so that the next frame is drawn in full. `Terminal::clear` would wait for the cursor's position.
+    fn clear(&mut self) -> io::Result<()> {
+        let area = self.terminal.size()?.into();
+        self.terminal.resize(area)
     }
 
     fn draw(&mut self, paint: impl FnOnce(Rect, &mut Buffer)) -> io::Result<()> {
@@ -265,7 +274,7 @@ impl ConsoleApp {
         signals: &Receiver<UnixSignal>,
     ) -> io::Result<ConsoleExitReason> {
         // A query of the terminal has drawn a glyph somewhere, and blank cells of the first frame would not erase it.
-        self.screen.terminal.clear()?;
+        self.screen.clear()?;
         loop {
             if terminal::wait_for_input(self.driver.input_timeout(self.started_at.elapsed()))? {
                 // All waiting events are handled before the next frame.
@@ -303,7 +312,11 @@ impl ConsoleApp {
         self.driver.request_frame();
         let now = self.started_at.elapsed();
         match events::to_msg(event) {
-            Some(Msg::Key(key)) if self.late_filter.consumes(&key, now) => {}
+            Some(Msg::Key(key)) if self.late_filter.consumes(&key) => {
+                if let Some(is_light) = self.late_filter.is_light.take() {
+                    self.driver.model.theme = self.driver.model.theme.with_background(is_light);
+                }
+            }
             Some(msg) => self.driver.on_input(backend, msg, now),
             None => {}
         }
@@ -356,7 +369,7 @@ impl ConsoleApp {
                 return Ok(None);
             }
             Cmd::Mouse(on) => return terminal::set_mouse_capture(on).map(|()| None),
-            Cmd::Redraw => return self.screen.terminal.clear().map(|()| None),
+            Cmd::Redraw => return self.screen.clear().map(|()| None),
             Cmd::Suspend => {
                 terminal::suspend_process();
                 return self.reenter_terminal().map(|()| None);
@@ -384,7 +397,7 @@ impl ConsoleApp {
                 match ScreenRecording::start(&path, (area.width, area.height), &self.screen.capture, self.now_ms()) {
                     Ok(recording) => {
                         self.recording = Some(recording);
-                        self.screen.terminal.clear()?;
+                        self.screen.clear()?;
                         Msg::Notice { is_ok: true, text: format!("Records to {}; record off ends it", path.display()) }
                     }
                     Err(error) => Msg::Notice { is_ok: false, text: format!("Cannot record to {error}") },
@@ -416,7 +429,7 @@ impl ConsoleApp {
     /// Takes over the terminal again, in any state.
     fn reenter_terminal(&mut self) -> io::Result<()> {
         terminal::enter_raw_mode(self.driver.model.mouse)?;
-        self.screen.terminal.clear()?;
+        self.screen.clear()?;
         self.driver.request_frame();
         Ok(())
     }
@@ -474,25 +487,45 @@ fn truncate_first_line(text: &str) -> String {
     if line.chars().count() > 60 { line.chars().take(59).chain(['…']).collect() } else { line.to_string() }
 }
 
-/// Drops a late response of the terminal to a query: `Alt-]` up to its end, in the first seconds.
+/// Reads a late response to the query for the background, which arrives as keys: `Alt-]`, `11;rgb:…` and a terminator.
 #[derive(Debug, Default)]
 struct LateOscReplyFilter {
-    is_in_response: bool,
+    /// The response so far.
+    response: Option<String>,
+    /// What the last complete response said.
+    is_light: Option<bool>,
 }
 
 impl LateOscReplyFilter {
-    fn consumes(&mut self, key: &KeyEvent, age: Duration) -> bool {
-        if age > Duration::from_secs(3) {
-            return false;
+    /// Whether a key is a part of such a response.
+    fn consumes(&mut self, key: &KeyEvent) -> bool {
+        let (alt, control) = (key.modifiers.contains(KeyModifiers::ALT), key.modifiers.contains(KeyModifiers::CONTROL));
+        match (self.response.take(), key.code) {
+            (_, KeyCode::Char(']')) if alt => self.response = Some("]".to_owned()),
+            (Some(response), KeyCode::Char('g' | '\\')) if alt || control => {
+                self.is_light = terminal::parse_is_light(response.as_bytes());
+            }
+            (Some(response), KeyCode::Char(next)) if next.is_ascii_hexdigit() || ";rg:/".contains(next) => {
+                self.response = Some(format!("{response}{next}"));
+            }
+            _ => return false,
         }
-        let alt = key.modifiers.contains(KeyModifiers::ALT);
-        if !self.is_in_response {
-            self.is_in_response = alt && key.code == KeyCode::Char(']');
-            return self.is_in_response;
-        }
-        let bell = key.code == KeyCode::Char('g') && key.modifiers.contains(KeyModifiers::CONTROL);
-        let end = alt && key.code == KeyCode::Char('\\');
-        self.is_in_response = !(bell || end);
         true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_late_response_sets_the_background_and_other_keys_pass() {
+        let mut filter = LateOscReplyFilter::default();
+        let mut press = |key, modifiers| filter.consumes(&KeyEvent::new(KeyCode::Char(key), modifiers));
+        assert!(press(']', KeyModifiers::ALT) && !press('q', KeyModifiers::NONE) && !press('1', KeyModifiers::NONE));
+        assert!(press(']', KeyModifiers::ALT));
+        assert!("11;rgb:ffff/ffff/ffff".chars().all(|key| press(key, KeyModifiers::NONE)));
+        assert!(press('g', KeyModifiers::CONTROL));
+        assert_eq!(filter.is_light, Some(true));
     }
 }

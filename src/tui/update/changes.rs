@@ -7,7 +7,11 @@ use crate::overlays::fault_form::CommandForm;
 use crate::overlays::{Dialog, confirm, menu};
 use kafkarium_command::placement::format_kafka_reassign_flags;
 use kafkarium_command::values::ConsumeStartPosition;
-use kafkarium_command::{Command, ConsumeCommand, ReassignCommand, TopicCommand, parse_line};
+use kafkarium_command::{
+    Command, ConfigCommand, ConfigEntity, ConsumeCommand, ReassignCommand, TopicCommand, parse_line,
+};
+use kafkarium_engine::controller::config_def::ConfigScope;
+use kafkarium_engine::controller::config_table;
 use kafkarium_observer::view::{BrokerCard, BrokerState, CommandEffectSeverity, TailStart};
 
 /// How long the hint row shows an effect.
@@ -116,9 +120,13 @@ pub(crate) fn undo_last_fault(_: &mut Model) -> Vec<Cmd> {
 /// Deletes the topic of the selected partition, after a confirmation.
 pub(crate) fn delete_topic(model: &mut Model) -> Vec<Cmd> {
     match model.cluster.list.selected.as_ref().map(|name| name.topic.to_string()) {
-        Some(topic) => submit(model, &format!("topic delete {topic}")),
+        Some(topic) => submit(model, &delete_topic_line(&topic)),
         None => Vec::new(),
     }
+}
+
+pub(crate) fn delete_topic_line(name: &str) -> String {
+    Command::Topic(TopicCommand::Delete { name: name.to_owned() }).to_string()
 }
 
 /// Runs a command on the selected broker. The effect of a kill is always shown first, that of a reversible command only if it is severe.
@@ -238,7 +246,7 @@ fn live_tail_cmd(command: &Command) -> Option<Cmd> {
         }
     };
     let is_unconditional = consume.max.is_none() && consume.partition.is_empty() && consume.membership.group.is_none();
-    is_unconditional.then(|| Cmd::OpenTail(consume.topic.clone(), from))
+    (is_unconditional && consume.condition.is_none()).then(|| Cmd::OpenTail(consume.topic.clone(), from))
 }
 
 /// The reason why a command needs a confirmation.
@@ -252,11 +260,32 @@ fn irreversible_warning(command: &Command) -> &'static str {
     }
 }
 
+/// Why the cluster would refuse a setting of a command. An attached cluster may have settings that are unknown here.
+fn invalid_setting(command: &Command, is_attached: bool) -> Option<String> {
+    let (scope, settings) = match command {
+        Command::Topic(TopicCommand::Alter { config, .. }) => (ConfigScope::Topic, config),
+        Command::Config(ConfigCommand::Alter { entity: ConfigEntity::Topic(_), set, .. }) => (ConfigScope::Topic, set),
+        Command::Config(ConfigCommand::Alter {
+            entity: ConfigEntity::Broker(_) | ConfigEntity::Brokers, set, ..
+        }) => (ConfigScope::Broker, set),
+        _ => return None,
+    };
+    settings.iter().find_map(|setting| match config_table::find(scope, &setting.key) {
+        Some(definition) => definition.validate(&setting.value).err(),
+        None => {
+            (scope == ConfigScope::Topic && !is_attached).then(|| format!("Topics have no setting {}.", setting.key))
+        }
+    })
+}
+
 /// Opens the confirmation of a command that cannot be undone, and shows its effect. On an attached cluster the user
 /// confirms a destructive command with the name.
 fn open_confirm_dialog(model: &mut Model, command: &Command) -> Vec<Cmd> {
     if super::actions::reject_if_read_only(model) {
         return Vec::new();
+    }
+    if let Some(reason) = invalid_setting(command, model.view.host.attached.is_some()) {
+        return show_refusal(model, &reason);
     }
     let line = &command.to_string();
     let has_name = model.view.host.attached.is_some() && (command.is_destructive() || command.may_expire_records());
@@ -388,7 +417,7 @@ pub(crate) fn open_actions(model: &mut Model) -> Vec<Cmd> {
             'D',
             format!("delete {}", name.topic),
             "with all its records",
-            format!("topic delete {}", name.topic),
+            delete_topic_line(&name.topic),
         ));
     }
     let title = match (&card, &partition) {

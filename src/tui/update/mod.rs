@@ -64,6 +64,7 @@ pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
         }
         Msg::Topics(topics) => {
             match (model.overlays.last_mut(), &mut model.query) {
+                (Some(Dialog::GroupReset(form)), _) => form.set_topics(topics),
                 (Some(Dialog::Form(form)), _) => form.set_topics(topics),
                 (_, Some(query)) => query.topics = topics.into_iter().map(|topic| topic.name).collect(),
                 _ => {}
@@ -106,6 +107,12 @@ pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {
 fn on_background_reply(model: &mut Model, line: &str, reply: Reply) -> Vec<Cmd> {
     match line.parse() {
         Ok(Command::Acl(_) | Command::User(_) | Command::Quota(_)) => access::on_list_response(model, line, reply),
+        Ok(Command::Group(_)) => {
+            if let Some(Dialog::GroupReset(form)) = model.overlays.last_mut() {
+                form.set_preview(line, reply);
+            }
+            Vec::new()
+        }
         // The Pipelines screen also shows the error for a name that the language does not accept.
         _ => pipelines::on_sample_reply(model, reply),
     }

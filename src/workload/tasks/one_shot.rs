@@ -2,7 +2,7 @@
 
 use crate::any_consumer::{AnyConsumer, new_member_id};
 use crate::one_shot::{
-    OneShotConsumer, OneShotProducer, ProduceJob, ProduceSummary, to_display_record, to_start_offset,
+    OneShotConsumer, OneShotProducer, ProduceJob, ProduceSummary, to_decoded_record, to_display_record, to_start_offset,
 };
 use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord};
 use kafkarium_command::{Acks, ConsumeOptions, DisplayRecord};
@@ -58,14 +58,22 @@ pub(super) async fn consume_until_done(
         rack: consume.rack.clone(),
         ..ConsumerOptions::default()
     };
+    let filter_schemas = schemas.as_ref().filter(|_| consume.condition.is_some());
     let reader = AnyConsumer::new(&consume, options, new_member_id);
-    let mut driver = TcpClientDriver::from_config(OneShotConsumer::new(reader, consume, Instant::ZERO), config);
+    let mut driver =
+        TcpClientDriver::from_config(OneShotConsumer::new(reader, consume, Instant::ZERO, wall_ms()), config);
     while !driver.client.is_done() {
         let now = Instant::from_millis(driver.now_ms());
         driver.step(driver.client.next_poll_at().since(now).min(POLL_TIMEOUT)).await;
         let failure = driver.last_failure().map(str::to_owned);
         let now = Instant::from_millis(driver.now_ms());
-        driver.client.collect_records(now, failure.as_deref());
+        while let Some(fetched) = driver.client.take_fetched(now) {
+            let texts = decode_records(fetched.clone(), filter_schemas).await;
+            for (record, text) in fetched.into_iter().zip(texts) {
+                driver.client.keep_if_matching(record, |_| text);
+            }
+        }
+        driver.client.update_outcome(now, failure.as_deref());
     }
     let outcome = driver.client.outcome().expect("a reader that is done");
     let records = outcome.map(<[ConsumerRecord]>::to_vec).map_err(str::to_owned)?;
@@ -78,12 +86,7 @@ pub(super) async fn decode_records(
     schemas: Option<&Arc<SchemaCache>>,
 ) -> Vec<DisplayRecord> {
     let Some(schemas) = schemas.cloned() else { return records.iter().map(to_display_record).collect() };
-    let translate = move |mut record: ConsumerRecord| {
-        let is_translated = schemas.decode_in_place(&mut record);
-        let record = to_display_record(&record);
-        // The decoded text is not what would have to be written.
-        DisplayRecord { is_binary: record.is_binary || is_translated, ..record }
-    };
+    let translate = move |record: ConsumerRecord| to_decoded_record(&record, Some(&schemas));
     // Decoding may send a request to a registry, which would block other tasks here.
     let all = tokio::task::spawn_blocking(move || records.into_iter().map(translate).collect()).await;
     all.unwrap_or_default()

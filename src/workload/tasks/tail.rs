@@ -108,7 +108,7 @@ pub(super) fn to_start_offset(from: TailStart) -> StartOffset {
     match from {
         TailStart::End => StartOffset::Latest,
         TailStart::Start => StartOffset::Earliest,
-        TailStart::Last(count) => StartOffset::BeforeEnd(i64::from(count)),
+        TailStart::Last(count) => StartOffset::LastRecords(count),
         TailStart::Offset(offset) => StartOffset::Offset(offset),
         TailStart::Time(time_ms) => StartOffset::Timestamp(time_ms),
     }
@@ -128,11 +128,11 @@ async fn run_tail(
         ..ConsumerOptions::default()
     };
     let mut driver = TcpClientDriver::from_config(Consumer::new(std::slice::from_ref(topic), options), config);
-    let started_at = Instant::now();
+    let (started_at, keeps_all) = (Instant::now(), request.is_paging || request.from.reads_every_record());
     let mut last_error: Option<(Instant, String)> = None;
     loop {
         // From an earlier offset on, no record is dropped: reading waits until some are taken.
-        while request.from.reads_every_record() && lock(&shared.buffer).records.len() >= BUFFER_MAX / 2 {
+        while keeps_all && lock(&shared.buffer).records.len() >= BUFFER_MAX / 2 {
             shared.taken.notified().await;
         }
         driver.step(POLL_TIMEOUT).await;
@@ -162,7 +162,7 @@ async fn run_tail(
         let mut buffer = lock(&shared.buffer);
         buffer.read += read;
         buffer.remaining = left;
-        matching.into_iter().for_each(|record| buffer.push(record, request.from.reads_every_record()));
+        matching.into_iter().for_each(|record| buffer.push(record, keeps_all));
         buffer.problem = problem;
     }
 }

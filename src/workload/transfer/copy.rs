@@ -14,7 +14,9 @@ use kafkarium_command::record_filter::RecordFilter;
 use kafkarium_net::TcpClientDriver;
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::topic_lock::TopicLock;
+use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::error::ErrorCode;
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
@@ -71,6 +73,7 @@ pub async fn run(
     let filter: Option<&dyn Fn(&ConsumerRecord) -> bool> =
         if options.filter.is_match_all() { None } else { Some(&filter) };
     let (mut bytes, mut started_at, mut leaving) = (TXN_BYTES_INITIAL, Instant::now(), None);
+    let mut oversized = None;
     loop {
         let is_busy = target.client.has_transaction();
         if !is_busy && (copier.is_done() || leaving.is_some()) {
@@ -90,7 +93,8 @@ pub async fn run(
         }
         if let Err(end) = advance_transaction(&mut target.client, copier, (&options.group, lock), started_at.elapsed())
         {
-            return end;
+            let is_too_large = target.client.last_abort_reason() == Some(ErrorCode::MessageTooLarge);
+            return oversized.filter(|_| is_too_large).map_or(end, CopyOrResendOutcome::Failed);
         }
         if is_busy && !target.client.has_transaction() {
             let took = started_at.elapsed();
@@ -109,6 +113,7 @@ pub async fn run(
         if leaving.is_none() && has_gathered && !target.client.has_transaction() {
             match copier.next_transaction(bytes, filter) {
                 Ok(Some(batches)) => {
+                    oversized = describe_oversized(&batches, copier);
                     target.client.begin_with_batches(batches);
                     started_at = Instant::now();
                 }
@@ -119,6 +124,18 @@ pub async fn run(
         let last_error = source.last_failure().or(target.last_failure());
         on_progress(TopicCopyProgress { copier, received: source.received_bytes(), last_error });
     }
+}
+
+/// The error for a batch that is larger than its topic allows. Such a batch has a single record.
+fn describe_oversized(batches: &BTreeMap<TopicPartition, Vec<Batch>>, copier: &TopicCopier) -> Option<String> {
+    copier.tasks().find_map(|(from, copy)| {
+        let size = batches.get(&copy.to)?.iter().map(Batch::size).max().filter(|size| *size > copy.bytes_max)?;
+        let (topic, limit) = (&copy.to.topic, copy.bytes_max);
+        Some(format!(
+            "{}: a record of {from} needs {size} bytes, and the target's {topic} takes {limit} at most: raise its max.message.bytes",
+            ErrorCode::MessageTooLarge
+        ))
+    })
 }
 
 /// A consumer of everything that is not done yet.

@@ -82,7 +82,7 @@ fn a_leader_dies_by_key_and_another_takes_over() {
     terminal.resize(80, 24);
     terminal.wait_until("the picture at 80 × 24", |terminal| {
         let row = |text| terminal.row_with(text).map(|(number, _)| number);
-        row("kfk") == Some(0) && row("? help") == Some(23) && row("orders-0").is_some()
+        row("1 Cluster") == Some(0) && row("? help") == Some(23) && row("orders-0").is_some()
     });
 
     terminal.keys("q");

@@ -2,7 +2,7 @@
 
 use super::theme;
 use super::topics::SimulatedConsole;
-use kafkarium_command::ProduceFormInput;
+use kafkarium_command::{ProduceFormInput, RecordBytes};
 use kafkarium_observer::view::TailStart;
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::msg::{Cmd, Msg};
@@ -25,9 +25,11 @@ fn records_console(theme: Theme, columns: u16, rows: u16) -> SimulatedConsole {
         );
         world.produce(&ProduceFormInput {
             topic: "customers".into(),
-            key: Some(format!("{}-{}", if id % 4 == 0 { "us" } else { "eu" }, 4_400 + id)),
-            value: (id != 5).then_some(value),
-            headers: vec![("source".into(), "web".into())],
+            record: RecordBytes {
+                key: Some(format!("{}-{}", if id % 4 == 0 { "us" } else { "eu" }, 4_400 + id).into()),
+                value: (id != 5).then_some(value.into()),
+                headers: vec![("source".into(), Some("web".into()))],
+            },
             count: 1,
             ..ProduceFormInput::default()
         });
@@ -227,8 +229,9 @@ fn end_returns_from_the_past_of_a_world_before_it_follows() {
 fn a_value_is_wrapped_once_and_not_for_every_frame() {
     let mut world = records_console(dark(), 120, 36);
     let value = format!("a long text {}", "and so on ".repeat(30_000));
-    let (topic, key) = ("customers".to_owned(), Some("long".to_owned()));
-    world.produce(&ProduceFormInput { topic, key, value: Some(value), count: 1, ..ProduceFormInput::default() });
+    let (topic, key) = ("customers".to_owned(), Some("long".into()));
+    let record = RecordBytes { key, value: Some(value.into()), headers: Vec::new() };
+    world.produce(&ProduceFormInput { topic, record, count: 1, ..ProduceFormInput::default() });
     world.advance(500);
     let lines = |world: &SimulatedConsole| world.model.records.as_ref().expect("it is open").formatted.lines.clone();
     let begin = |world: &SimulatedConsole| world.model.records.as_ref().expect("it is open").formatted.lines.as_ptr();
@@ -267,9 +270,11 @@ fn a_dead_letter_goes_back_to_where_it_came_from() {
         [("source", "web"), ("kafka_dlt-original-topic", "orders"), ("kafka_dlt-original-partition", "\0\0\0\u{2}")];
     world.produce(&ProduceFormInput {
         topic: "customers".into(),
-        key: Some("eu-1".into()),
-        value: Some("not yet".into()),
-        headers: headers.map(|(name, value)| (name.to_owned(), value.to_owned())).to_vec(),
+        record: RecordBytes {
+            key: Some("eu-1".into()),
+            value: Some("not yet".into()),
+            headers: headers.map(|(name, value)| (name.to_owned(), Some(value.into()))).to_vec(),
+        },
         count: 1,
         ..ProduceFormInput::default()
     });

@@ -606,8 +606,8 @@ fn a_record_is_produced_by_hand() {
     console.press(KeyCode::Enter);
     let draft = &console.cluster.produced[0];
     assert_eq!(
-        (&draft.topic[..], draft.key.as_deref(), draft.value.as_deref()),
-        ("orders", Some("eu-1"), Some("hello: world?"))
+        (&draft.topic[..], draft.record.key.clone(), draft.record.value.clone()),
+        ("orders", Some("eu-1".into()), Some("hello: world?".into()))
     );
     assert!(console.text().contains("Sent 1 record to orders-3"));
     assert!(matches!(console.model.overlays.last(), Some(Dialog::Form(_))), "the form stays for the next record");

@@ -94,7 +94,7 @@ fn assert_all_right(wrong: impl Iterator<Item = Option<String>>) {
 /// A cluster with a load on `orders-0`. Returns its leader, a follower, and the controller, which is its other follower.
 fn replicated_partition() -> (ObservedSimulation, [BrokerId; 3]) {
     let mut simulation = ObservedSimulation::new(7, false);
-    simulation.execute("wait alive = 3");
+    simulation.run_for(1_000);
     let controller = simulation.timeline.world().controller().flatten().expect("a controller is elected");
     let [leader, follower] = [1, 2].map(|step| BrokerId((controller.0 + step - 1) % 3 + 1));
     simulation.execute(&format!(

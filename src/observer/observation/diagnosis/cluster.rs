@@ -113,7 +113,7 @@ impl Observer {
             let blocking = partition.blocking_broker(partition.counted.severity, &self.liveness);
             let is_down = |id: &BrokerId| !matches!(liveness_of(&self.liveness, *id), BrokerAvailability::Up { .. });
             partition.state.leader.iter().chain(&blocking).any(is_down)
-                || found.iter().any(|one| blocking.map_or(true, |broker| one.involves(broker)))
+                || found.iter().any(|one| blocking.is_none_or(|broker| one.involves(broker)))
         };
         let partition = self.unhealthy_partitions().find(|partition| !is_explained(partition))?;
         let (state, symptom) = (&partition.state, self.partition_symptom(partition));

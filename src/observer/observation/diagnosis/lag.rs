@@ -5,7 +5,7 @@
 
 use super::super::Observer;
 use super::super::coordinators::format_member_count;
-use super::super::groups::PartitionLagTrend;
+use super::super::groups::{COMMIT_DELAY_MS, PartitionLagTrend};
 use super::super::numbers::format_thousands;
 use super::certain_diagnosis;
 use crate::view::{
@@ -22,8 +22,6 @@ const CANDIDATES_MAX: usize = 4;
 /// A group rebalances too often with this many rebalances in [`REBALANCES_WINDOW_MS`].
 const REBALANCES_MIN: usize = 3;
 const REBALANCES_WINDOW_MS: u64 = 30_000;
-/// Most groups commit every five seconds, so a shorter delay, in milliseconds, shows nothing.
-const COMMIT_DELAY_MS: u64 = 6_000;
 /// A hot partition gets this many times the records of the average other one.
 const HOT_FACTOR: u64 = 3;
 /// Markers and aborted records can leave a committed offset this far below the last stable offset.
@@ -80,9 +78,8 @@ impl Observer {
             return None;
         }
         let mut partitions = self.groups.lag_trends(name);
-        let is_behind = |trend: &PartitionLagTrend| trend.behind_ms.is_none_or(|ms| ms >= COMMIT_DELAY_MS);
-        partitions.sort_by_key(|trend| (!is_behind(trend), std::cmp::Reverse(trend.lag)));
-        let behind_count = partitions.iter().filter(|trend| is_behind(trend)).count().max(1).min(partitions.len());
+        partitions.sort_by_key(|trend| (!trend.is_behind(), std::cmp::Reverse(trend.lag)));
+        let behind_count = partitions.iter().filter(|trend| trend.is_behind()).count().max(1).min(partitions.len());
         let group =
             LaggingGroup { detail: self.groups.detail(name, &self.group_data_source())?, partitions, behind_count };
         let lag: u64 = group.partitions.iter().map(|trend| trend.lag).sum();

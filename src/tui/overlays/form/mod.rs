@@ -12,6 +12,7 @@
 //! Invariants: a form with an invalid field is not sent, and the button names the field. The validation is pure
 //! (`validation`). A form that alters a topic sends only the changes.
 
+mod resend;
 mod validation;
 mod view;
 
@@ -21,8 +22,9 @@ use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::msg::Cmd;
 use crate::text_input::{edit_input, insert_text};
 use kafkarium_command::values::format_duration_arg;
-use kafkarium_command::{Acks, DisplayRecord, ProduceFormInput};
+use kafkarium_command::{Acks, DisplayRecord, ProduceFormInput, RecordBytes, quote_word};
 use kafkarium_observer::view::{ClusterView, PlacementPreviewRequest, TailStart, TopicDetail, TopicSummary};
+use resend::{ResendField, ResendRecord};
 use std::time::Duration;
 use tui_input::Input;
 
@@ -58,8 +60,8 @@ pub struct TopicActionForm {
     focus: usize,
     topics: Vec<TopicSummary>,
     current: Option<TopicFormOriginalValues>,
-    /// The record that is sent again: fields that the user does not edit keep their value, also if text cannot show it (empty, or null).
-    resend: Option<ProduceFormInput>,
+    /// The record that is sent again.
+    resend: Option<ResendRecord>,
     brokers: usize,
     alive_brokers: usize,
     bootstrap: String,
@@ -189,27 +191,21 @@ impl TopicActionForm {
     /// The form that sends a record again. The user may edit it.
     pub fn for_resend(topic: &str, record: &DisplayRecord, view: &ClusterView) -> TopicActionForm {
         let mut form = TopicActionForm::from_current_config(TopicActionKind::Produce, topic, None, view);
-        let text_of = |part: &Option<String>| part.clone().unwrap_or_default();
-        let headers: Vec<String> = record.headers.iter().map(|(name, value)| format!("{name}={value}")).collect();
+        let resend = ResendRecord::new(record);
         // A negative partition means: by the key.
         let partition = if record.partition < 0 { String::new() } else { record.partition.to_string() };
         for (label, value) in [
-            ("key", text_of(&record.key)),
-            ("value", text_of(&record.value)),
+            ("key", resend.key.text.clone()),
+            ("value", resend.value.text.clone()),
             ("partition", partition),
-            ("headers", headers.join(" ")),
+            ("headers", resend.headers_text()),
         ] {
             if let Some(field) = form.fields.iter_mut().find(|field| field.label == label) {
                 field.content = FormFieldValue::Text(Input::new(value));
             }
         }
         form.focus = 2;
-        form.resend = Some(ProduceFormInput {
-            key: record.key.clone(),
-            value: record.value.clone(),
-            headers: record.headers.clone(),
-            ..ProduceFormInput::default()
-        });
+        form.resend = Some(resend);
         form
     }
 
@@ -368,40 +364,22 @@ impl TopicActionForm {
     }
 
     fn build_draft(&self) -> ProduceFormInput {
-        // A field that was not edited is sent unchanged, with its blanks.
-        let part = |label: &str, before: fn(&ProduceFormInput) -> &Option<String>| {
-            let typed = self.field_value(label);
-            match self.resend.as_ref().map(before) {
-                Some(before) if before.as_deref().unwrap_or_default().trim() == typed => before.clone(),
-                _ => (!typed.is_empty()).then(|| typed.to_string()),
-            }
+        let resend = self.resend.clone().unwrap_or_default();
+        let part = |label: &str, before: &ResendField| match self.field_value(label) {
+            typed if before.is_unchanged(typed) => before.bytes.clone(),
+            typed => (!typed.is_empty()).then(|| typed.into()),
         };
+        let headers = resend.parse_headers(self.field_value("headers")).unwrap_or_default();
         ProduceFormInput {
             topic: self.field_value("topic").to_string(),
-            key: part("key", |draft| &draft.key),
-            value: part("value", |draft| &draft.value),
+            record: RecordBytes { key: part("key", &resend.key), value: part("value", &resend.value), headers },
             partition: self.field_value("partition").parse().ok(),
-            headers: self.parse_headers(),
             count: self.field_value("times").parse().unwrap_or(1),
             acks: match self.field_value("acks") {
                 "0" => Acks::None,
                 "1" => Acks::Leader,
                 _ => Acks::All,
             },
-        }
-    }
-
-    fn parse_headers(&self) -> Vec<(String, String)> {
-        let typed = self.field_value("headers");
-        let joined = |headers: &[(String, String)]| {
-            headers.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(" ")
-        };
-        match &self.resend {
-            Some(before) if joined(&before.headers).trim() == typed => before.headers.clone(),
-            _ => {
-                let pairs = typed.split_whitespace().filter_map(|word| word.split_once('='));
-                pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
-            }
         }
     }
 
@@ -450,7 +428,7 @@ impl TopicActionForm {
             None => {
                 let (name, partitions, replicas) =
                     (self.field_value("name"), self.field_value("partitions"), self.field_value("replicas"));
-                format!("topic create {name} --partitions {partitions} --replicas {replicas}")
+                format!("topic create {} --partitions {partitions} --replicas {replicas}", quote_word(name))
             }
             Some(current) => format!("topic alter {}", current.name),
         };
@@ -460,7 +438,7 @@ impl TopicActionForm {
         }
         let settings = self.changed_configs();
         for setting in &settings {
-            line.push_str(&format!(" --config {setting}"));
+            line.push_str(&format!(" --config {}", quote_word(setting)));
         }
         let has_changes = self.current.is_none() || more.is_some() || !settings.is_empty();
         let reset_settings = self.configs_to_delete().join(" --delete ");
@@ -625,19 +603,19 @@ mod tests {
         };
         let mut form = TopicActionForm::for_resend("orders", &record, &ClusterView::default());
         let draft = form.build_draft();
-        assert_eq!((draft.key, draft.value, draft.headers), (record.key.clone(), record.value.clone(), record.headers));
+        assert_eq!(draft.record, record.to_bytes());
         assert_eq!((draft.partition, draft.count), (Some(2), 1));
         press(&mut form, KeyCode::Char('x'));
-        assert_ne!(form.build_draft().value, record.value, "what is typed counts");
+        assert_ne!(form.build_draft().record.value, record.to_bytes().value, "what is typed counts");
         let tombstone = DisplayRecord { key: Some("k".into()), ..DisplayRecord::default() };
         assert_eq!(
-            TopicActionForm::for_resend("orders", &tombstone, &ClusterView::default()).build_draft().value,
+            TopicActionForm::for_resend("orders", &tombstone, &ClusterView::default()).build_draft().record.value,
             None
         );
         let empty = DisplayRecord { value: Some(String::new()), ..tombstone };
         assert_eq!(
-            TopicActionForm::for_resend("orders", &empty, &ClusterView::default()).build_draft().value,
-            Some(String::new())
+            TopicActionForm::for_resend("orders", &empty, &ClusterView::default()).build_draft().record.value,
+            Some(Vec::new())
         );
     }
 
@@ -647,6 +625,6 @@ mod tests {
         assert!(matches!(form.validate_field(2), FormFieldValidation::Invalid(_)));
         form.fields[1] = FormField::new_text("key", "k", "");
         assert!(matches!(form.validate_field(2), FormFieldValidation::Warning(_)));
-        assert_eq!(form.build_draft().value, None);
+        assert_eq!(form.build_draft().record.value, None);
     }
 }

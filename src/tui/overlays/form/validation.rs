@@ -5,12 +5,12 @@
 //!
 //! Not here: errors that only the cluster can know, such as quotas.
 
+use super::resend::{ResendField, ResendRecord};
 use super::{FOREVER, MIN_ISR, RETENTION, TopicActionForm, TopicActionKind};
 use crate::msg::TOPICS_MAX;
 use crate::numbers::format_long_duration;
 use crate::overlays::fields::FormFieldValidation;
 use kafkarium_client::metadata::partition_for_key;
-use kafkarium_command::ProduceFormInput;
 use kafkarium_command::values::{KeyValueArg, parse_duration};
 use kafkarium_engine::controller::config_def::ConfigScope;
 use kafkarium_engine::controller::config_table;
@@ -66,17 +66,26 @@ impl TopicActionForm {
                 }
             }
             (_, "times") => validate_number(value, 1, 100_000),
+            (_, label @ ("key" | "value")) if self.binary_field(label).is_some() => match self.binary_field(label) {
+                Some(field) if field.is_unchanged(value) => FormFieldValidation::Info("the same bytes".into()),
+                _ if value.is_empty() => FormFieldValidation::Warning("null".into()),
+                _ => FormFieldValidation::Warning("was no text: now sent as text".into()),
+            },
             (_, "key") => self.validate_key(value),
             (_, "value") => self.validate_value(value),
-            (_, "headers") => match value.split_whitespace().find(|word| !word.contains('=')) {
-                Some(word) if self.resend.is_none() => {
-                    FormFieldValidation::Invalid(format!("{word}: write NAME=VALUE"))
-                }
-                _ => FormFieldValidation::Valid,
+            (_, "headers") => match self.resend.clone().unwrap_or_default().parse_headers(value) {
+                Err(word) => FormFieldValidation::Invalid(format!("{word}: write NAME=VALUE")),
+                Ok(_) => FormFieldValidation::Valid,
             },
             (_, "acks") if value != "all" => FormFieldValidation::Warning("may be lost when a broker dies".into()),
             _ => FormFieldValidation::Valid,
         }
+    }
+
+    /// The key or the value of the record that is sent again, if it is no text.
+    fn binary_field(&self, label: &str) -> Option<&ResendField> {
+        let field = self.resend.as_ref().map(|resend| if label == "key" { &resend.key } else { &resend.value });
+        field.filter(|field| field.is_binary())
     }
 
     /// The partition for the key.
@@ -91,7 +100,7 @@ impl TopicActionForm {
     }
 
     fn validate_value(&self, value: &str) -> FormFieldValidation {
-        let is_unchanged = |resend: &ProduceFormInput| resend.value.as_deref() == Some(value);
+        let is_unchanged = |resend: &ResendRecord| resend.value.bytes.as_deref() == Some(value.as_bytes());
         if value.is_empty() && self.resend.as_ref().is_some_and(is_unchanged) {
             FormFieldValidation::Info("empty, as it was".into())
         } else if value.is_empty() && self.draft_has_no_key() {
@@ -111,7 +120,7 @@ impl TopicActionForm {
     }
 
     fn draft_has_no_key(&self) -> bool {
-        self.field_value("key").is_empty() && self.resend.as_ref().is_none_or(|resend| resend.key.is_none())
+        self.field_value("key").is_empty() && self.resend.as_ref().is_none_or(|resend| resend.key.bytes.is_none())
     }
 
     fn validate_name(&self, name: &str) -> FormFieldValidation {

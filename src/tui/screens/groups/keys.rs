@@ -28,7 +28,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
         .with_requirement(KeyBindingRequirement::Cluster)
         .live_only()
         .with_hint(6, "p", pause_hint),
-    key_binding("R", "reset offsets", update::prompt_reset_offsets)
+    key_binding("R", "reset offsets", update::open_reset_form)
         .with_requirement(KeyBindingRequirement::Change)
         .live_only()
         .with_hint(4, "R", |model| hint_outside_pane(model, Members, "reset offsets")),
@@ -36,6 +36,8 @@ pub(super) const KEYS: &[KeyBinding] = &[
         .with_requirement(KeyBindingRequirement::Change)
         .live_only()
         .with_hint(5, "D", |model| hint_in_pane(model, List, "delete")),
+    key_binding("t", "open its topics", update::open_topics)
+        .with_hint(6, "t", |model| hint_in_pane(model, List, "topics")),
     key_binding("s", "sort by lag", update::toggle_sort)
         .with_hint(8, "s", |model| hint_in_pane(model, List, if model.groups.by_lag { "by name" } else { "by lag" })),
     key_binding("/", "filter", update::open_filter).with_hint(7, "/", |model| hint_in_pane(model, List, "filter")),

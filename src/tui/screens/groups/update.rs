@@ -5,15 +5,18 @@
 use super::layout::{GroupsClickTarget, hit_test, partitions_by_lag, selected_partition};
 use super::view::list_capacity;
 use super::{GroupsPane, GroupsScreen};
+use crate::headline::sentence::HeadlineSeverity;
 use crate::layout::ScreenLayout;
 use crate::list::{SelectionMove, scroll_offset_for};
 use crate::model::Model;
 use crate::msg::Cmd;
+use crate::overlays::{Dialog, group_reset::GroupResetForm};
 use crate::screen::Screen;
 use crate::screens::{MouseClick, MouseWheel, partition};
-use crate::update::actions::{dismiss_notices, open_palette};
+use crate::update::actions::{dismiss_notices, open_palette, show_refusal, show_toast};
 use crate::update::changes;
-use kafkarium_command::{Command, ConsumeCommand};
+use kafkarium_command::values::{RateTimeUnit, RecordRate};
+use kafkarium_command::{Command, ConsumeCommand, GroupCommand};
 use kafkarium_observer::view::{GroupDetail, GroupMember, GroupsView};
 use std::sync::Arc;
 
@@ -64,14 +67,46 @@ fn group_name_at(groups: &GroupsView, index: usize) -> Option<Arc<str>> {
     groups.rows.get(index.checked_sub(groups.first_row)?).map(|row| Arc::clone(&row.name))
 }
 
-/// Opens the prompt with a command that resets the group's offsets.
-pub(super) fn prompt_reset_offsets(model: &mut Model) -> Vec<Cmd> {
-    format_group_command(model, "group reset").map_or_else(Vec::new, |line| open_palette(model, &line))
+/// Opens the form that resets the group's offsets.
+pub(super) fn open_reset_form(model: &mut Model) -> Vec<Cmd> {
+    let Some(group) = group_detail(model) else { return Vec::new() };
+    let form = GroupResetForm::new(&group.name, topics_by_lag(&model.groups, group));
+    let requests = vec![Cmd::RequestTopics(String::new())].into_iter().chain(form.request_preview()).collect();
+    model.overlays.push(Dialog::GroupReset(Box::new(form)));
+    requests
+}
+
+/// The topics that a group reads: that of the selected partition, then by lag.
+fn topics_by_lag(screen: &GroupsScreen, group: &GroupDetail) -> Vec<Arc<str>> {
+    let committed = partitions_by_lag(group).into_iter().map(|one| one.name.clone());
+    let shared = group.shared.iter().map(|one| one.name.clone());
+    let mut topics = Vec::new();
+    for name in selected_partition(screen, group).into_iter().chain(committed).chain(shared) {
+        if !topics.contains(&name.topic) {
+            topics.push(name.topic);
+        }
+    }
+    topics
+}
+
+/// Opens the Topics screen on the group's first topic, and names its others.
+pub(super) fn open_topics(model: &mut Model) -> Vec<Cmd> {
+    let Some(group) = group_detail(model) else { return Vec::new() };
+    let (name, topics) = (Arc::clone(&group.name), topics_by_lag(&model.groups, group));
+    let Some(first) = topics.first() else { return show_refusal(model, &format!("{name} has read no topic yet.")) };
+    model.topics.list.filter.clear();
+    model.topics.list.select_item(Arc::clone(first));
+    model.screen = Screen::Topics;
+    if topics.len() > 1 {
+        show_toast(model, HeadlineSeverity::Notice, format!("{name} reads {}.", topics.join(", ")), String::new());
+    }
+    model.records.take().map(|_| Cmd::CloseTail).into_iter().collect()
 }
 
 /// Opens the prompt with a command that deletes the group.
 pub(super) fn prompt_delete_group(model: &mut Model) -> Vec<Cmd> {
-    format_group_command(model, "group delete").map_or_else(Vec::new, |line| open_palette(model, line.trim_end()))
+    let command = group_detail(model).map(|group| GroupCommand::Delete { name: group.name.to_string() });
+    command.map_or_else(Vec::new, |command| open_palette(model, &Command::Group(command).to_string()))
 }
 
 /// Opens the actions on the selected member, or describes the group.
@@ -91,14 +126,9 @@ pub(super) fn toggle_sort(model: &mut Model) -> Vec<Cmd> {
     Vec::new()
 }
 
-/// The beginning of a command, with the name of the visible group.
-fn format_group_command(model: &Model, verb: &str) -> Option<String> {
-    Some(format!("{verb} {} ", group_detail(model)?.name))
-}
-
 fn run_describe_group(model: &Model) -> Vec<Cmd> {
-    format_group_command(model, "group describe")
-        .map_or_else(Vec::new, |line| vec![Cmd::Submit(line.trim_end().to_owned())])
+    let command = group_detail(model).map(|group| GroupCommand::Describe { name: group.name.to_string() });
+    command.map(|command| Cmd::Submit(Command::Group(command).to_string())).into_iter().collect()
 }
 
 fn group_detail(model: &Model) -> Option<&GroupDetail> {
@@ -185,12 +215,18 @@ pub(super) fn toggle_consumer_pause(model: &mut Model) -> Vec<Cmd> {
 /// Opens the actions on one of the program's own consumers.
 fn open_member_menu(model: &mut Model) -> Vec<Cmd> {
     let Some(name) = selected_member(model).map(|member| Arc::clone(&member.client)) else { return Vec::new() };
+    let item = |key, text, note, command: fn(String) -> ConsumeCommand| {
+        changes::new_menu_item(key, text, note, Command::Consume(command(name.to_string())).to_string())
+    };
     let items = vec![
-        changes::new_menu_item('p', "pause", "it stops polling, and stays a member", format!("consume pause {name}")),
-        changes::new_menu_item('r', "resume", "it polls again", format!("consume resume {name}")),
-        changes::new_menu_item('s', "slow", "5 records a second", format!("consume slow {name} 5/s")),
-        changes::new_menu_item('l', "leave", "it commits, then leaves its group", format!("consume stop {name}")),
-        changes::new_menu_item('K', "kill", "its session times out", format!("consume kill {name}")),
+        item('p', "pause", "it stops polling, and stays a member", |name| ConsumeCommand::Pause { name }),
+        item('r', "resume", "it polls again", |name| ConsumeCommand::Resume { name }),
+        item('s', "slow", "5 records a second", |name| ConsumeCommand::Slow {
+            name,
+            rate: RecordRate { count: 5, per: RateTimeUnit::Second },
+        }),
+        item('l', "leave", "it commits, then leaves its group", |name| ConsumeCommand::Stop { name: Some(name) }),
+        item('K', "kill", "its session times out", |name| ConsumeCommand::Kill { name }),
     ];
     changes::open_menu(model, format!("Reader {name}"), items)
 }

@@ -17,7 +17,7 @@ use ratatui::layout::Rect;
 fn areas(frame: ScreenLayout) -> (Rect, Rect) {
     let body = frame.body;
     if frame.width == WidthBreakpoint::Narrow {
-        let detail_rows = 5;
+        let detail_rows = 4;
         let list =
             Rect { x: body.x + 1, width: body.width - 2, height: body.height.saturating_sub(detail_rows), ..body };
         return (list, Rect { y: list.bottom(), height: detail_rows, ..list });
@@ -104,7 +104,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, screen: &LearnScreen, frame: ScreenLayout)
 /// The subject of a lesson, and its form.
 fn draw_description(pen: &mut Pen<'_>, lesson: &Lesson, area: Rect, is_short: bool) {
     let theme = pen.theme;
-    let mut y = area.y + u16::from(is_short);
+    let mut y = area.y;
     if !is_short {
         pen.draw_text(area.x, y, area.width, &lesson.title, theme.bold(ColorRole::Text));
         y += 2;

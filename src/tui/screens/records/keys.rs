@@ -14,7 +14,7 @@ pub(super) const KEYS: &[KeyBinding] = &[
         .with_requirement(KeyBindingRequirement::Sql)
         .live_only(),
     key_binding("f", "follow the newest", update::follow_newest).with_hint(5, "f", |_| "follow"),
-    key_binding("v", "show as text, JSON, bytes", update::toggle_raw).with_hint(8, "v", |_| "view as"),
+    key_binding("v", "as JSON, text, hex, numbers", update::cycle_format).with_hint(8, "v", |_| "view as"),
     PRODUCE.with_hint(6, "p", |_| "produce"),
     key_binding("r", "edit and send a copy", update::open_resend_form)
         .with_requirement(KeyBindingRequirement::Change)

@@ -1,5 +1,6 @@
 //! The Records screen: the records of one topic. It replaces the Topics screen while it is open.
 
+mod formats;
 mod help;
 mod keys;
 mod state;

@@ -5,8 +5,9 @@
 //!
 //! Not here: keys (`update`), drawing (`view`), and reading, which the cluster does.
 
+use super::formats::RecordFormat;
 use crate::list::ListState;
-use crate::numbers::{format_duration, format_offset, format_time_of_day};
+use crate::numbers::{format_count, format_duration, format_offset, format_time_of_day};
 use crate::widgets::json::StyledJsonLine;
 use kafkarium_command::record_filter::RecordFilter;
 use kafkarium_command::values::parse_duration;
@@ -20,6 +21,8 @@ use tui_input::Input;
 pub const MAX_RECORDS: usize = 2_000;
 /// The records of each partition that are read at first.
 const INITIAL_RECORDS: u32 = 50;
+/// The further records of each partition that are read when the user moves past the oldest one.
+const PAGE_RECORDS: u32 = 100;
 /// The start of a search, unless the user chose another one.
 const ALL_RECORDS_LABEL: &str = "all records";
 /// The most records in one batch.
@@ -47,8 +50,8 @@ pub struct RecordFilterPrompt {
 /// The value of the shown record, in lines. It may be long, so it is broken once and not for every view.
 #[derive(Debug, Clone, Default)]
 pub struct ValueLinesCache {
-    /// The record, the width, and whether the value is raw.
-    pub cache_key: Option<(RecordSortKey, u16, bool)>,
+    /// The record, the width, and the format.
+    pub cache_key: Option<(RecordSortKey, u16, RecordFormat)>,
     /// The lines, each in parts with what they are.
     pub lines: Vec<StyledJsonLine>,
 }
@@ -80,8 +83,11 @@ pub struct RecordsScreen {
     pub is_stopped: bool,
     /// Why there are no records.
     pub error: String,
-    /// Values are shown unchanged, not as JSON.
-    pub is_raw: bool,
+    pub format: RecordFormat,
+    /// The highest offset that was read in each partition.
+    newest_offsets: BTreeMap<i32, i64>,
+    /// The oldest record at the last request for older ones.
+    paged_from: Option<RecordSortKey>,
     /// The record gets the keys, not the list.
     pub is_detail_focused: bool,
     /// The first visible line of the record.
@@ -116,7 +122,9 @@ impl RecordsScreen {
             remaining: 0,
             is_stopped: false,
             error: String::new(),
-            is_raw: false,
+            format: RecordFormat::default(),
+            newest_offsets: BTreeMap::new(),
+            paged_from: None,
             is_detail_focused: false,
             detail_line: 0,
             formatted: ValueLinesCache::default(),
@@ -158,7 +166,8 @@ impl RecordsScreen {
         self.formatted = ValueLinesCache::default();
         (self.list.selected, self.detail_line) = (None, 0);
         (self.read, self.matched, self.skipped, self.remaining) = (0, 0, 0, 0);
-        self.is_stopped = false;
+        (self.is_stopped, self.request.is_paging, self.paged_from) = (false, false, None);
+        self.newest_offsets.clear();
         self.error.clear();
     }
 
@@ -170,10 +179,14 @@ impl RecordsScreen {
         self.remaining = batch.left;
         self.matched += batch.records.len() as u64;
         for record in batch.records {
+            let newest = self.newest_offsets.entry(record.partition).or_default();
+            *newest = record.offset.max(*newest);
             self.records.insert((record.timestamp_ms, record.partition, record.offset), record);
         }
         while self.records.len() > MAX_RECORDS {
-            self.records.pop_first();
+            let newest = self.records.last_key_value().map(|(position, _)| *position);
+            let keeps_oldest = self.request.is_paging && self.list.selected.is_some() && self.list.selected != newest;
+            let _ = if keeps_oldest { self.records.pop_last() } else { self.records.pop_first() };
         }
         if let Some(selected) = self.list.selected.filter(|position| !self.records.contains_key(position)) {
             // It is no longer kept, so the oldest record replaces it.
@@ -291,6 +304,25 @@ impl RecordsScreen {
         self.clear_records();
     }
 
+    /// Extends the request to older records, if the oldest one is selected and there may be more. Returns whether it has.
+    pub fn request_older(&mut self) -> bool {
+        let oldest = self.records.first_key_value().map(|(position, _)| *position);
+        if !self.is_following()
+            || self.until_ms.is_some()
+            || self.selected_index() + 1 < self.records.len()
+            || oldest == self.paged_from
+        {
+            return false;
+        }
+        // The request counts from the end, which has moved since the first one.
+        let distances = self.records.keys().map(|(_, partition, offset)| self.newest_offsets[partition] - offset + 1);
+        let shown = u32::try_from(distances.max().unwrap_or(0)).unwrap_or(u32::MAX);
+        let count = shown.saturating_add(PAGE_RECORDS);
+        (self.request.from, self.request.is_paging, self.paged_from) = (TailStart::Last(count), true, oldest);
+        (self.start_label, self.read) = (format!("last {} of each", format_count(count.into())), 0);
+        true
+    }
+
     /// Whether there is a condition.
     pub fn is_filtered(&self) -> bool {
         self.request.query != RecordFilter::default()
@@ -365,6 +397,19 @@ mod tests {
         assert_eq!(screen.selected_record().map(|record| record.offset), Some(14), "the oldest kept took its place");
         screen.select(0);
         assert_eq!(screen.list.selected, None);
+    }
+
+    #[test]
+    fn moving_to_the_oldest_record_requests_older_ones_once_and_keeps_them() {
+        let mut screen = RecordsScreen::new("orders");
+        screen.add_batch(batch(500..500 + MAX_RECORDS as i64));
+        assert!(!screen.request_older(), "the newest is selected");
+        screen.select(MAX_RECORDS);
+        assert!(screen.request_older() && !screen.request_older());
+        assert_eq!(screen.request.from, TailStart::Last(2_100));
+        screen.add_batch(batch(400..900));
+        assert_eq!(screen.selected_record().map(|record| record.offset), Some(500));
+        assert_eq!(screen.iter_in_list_order().last().map(|(_, record)| record.offset), Some(400));
     }
 
     #[test]

@@ -15,7 +15,7 @@ use crate::overlays::{Dialog, form};
 use crate::screen::Screen;
 use crate::screens::{MouseClick, query};
 use crate::text_input::{edit_input, insert_text};
-use crate::update::actions::{dismiss_notices, show_refusal, show_toast};
+use crate::update::actions::{dismiss_notices, show_toast};
 use crate::update::time;
 use kafkarium_client::dead_letter::{DeadLetterOrigin, is_error_header};
 use kafkarium_command::DisplayRecord;
@@ -24,7 +24,8 @@ use tui_input::Input;
 
 /// Opens a topic's records.
 pub(crate) fn open(model: &mut Model, topic: &str) -> Vec<Cmd> {
-    let screen = RecordsScreen { last_view_ms: model.view.at_ms, ..RecordsScreen::new(topic) };
+    let mut screen = RecordsScreen::new(topic);
+    screen.last_view_ms = model.view.at_ms;
     let read = Cmd::Read(screen.request.clone());
     model.records = Some(screen);
     vec![read]
@@ -43,6 +44,9 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     } else {
         let page = frame.map_or(10, visible_row_count).max(1);
         screen.select(to.apply(screen.selected_index(), screen.listed_count(), page));
+        if screen.request_older() {
+            return vec![Cmd::Read(screen.request.clone())];
+        }
     }
     Vec::new()
 }
@@ -55,10 +59,10 @@ pub(super) fn switch_focus(model: &mut Model) -> Vec<Cmd> {
     Vec::new()
 }
 
-/// Shows values unchanged, or as JSON.
-pub(super) fn toggle_raw(model: &mut Model) -> Vec<Cmd> {
+/// Shows records in the next format.
+pub(super) fn cycle_format(model: &mut Model) -> Vec<Cmd> {
     if let Some(screen) = &mut model.records {
-        screen.is_raw = !screen.is_raw;
+        screen.format = screen.format.next();
     }
     Vec::new()
 }
@@ -127,6 +131,8 @@ pub(super) fn go_back(model: &mut Model) -> Vec<Cmd> {
     }
     if screen.is_detail_focused {
         screen.is_detail_focused = false;
+    } else if screen.request.is_paging && screen.until_ms.is_none() {
+        return follow_newest(model);
     } else if screen.list.selected.is_some() {
         screen.select(0);
     } else {
@@ -147,21 +153,21 @@ pub(super) fn open_resend_form(model: &mut Model) -> Vec<Cmd> {
 /// Opens the form that sends a record of a dead letter topic back to its first topic, without the error headers.
 pub(super) fn open_dead_letter_resend(model: &mut Model) -> Vec<Cmd> {
     let Some(record) = model.records.as_ref().and_then(RecordsScreen::selected_record) else { return Vec::new() };
-    let headers = record.headers.iter().map(|(name, value)| (name.as_str(), value.as_bytes()));
+    let mut bytes = record.to_bytes();
+    let headers = bytes.headers.iter().map(|(name, value)| (name.as_str(), value.as_deref().unwrap_or_default()));
     let Some(origin) = DeadLetterOrigin::from_headers(headers) else {
         let text = "This record does not say where it came from: its headers name no topic.".to_owned();
         show_toast(model, HeadlineSeverity::Notice, text, "r sends one like it.".to_owned());
         return Vec::new();
     };
     let headers = record.headers.iter().filter(|(name, _)| !is_error_header(name)).cloned().collect();
-    let record = DisplayRecord { partition: origin.partition.unwrap_or(-1), headers, ..record.clone() };
+    bytes.headers.retain(|(name, _)| !is_error_header(name));
+    let (partition, original) = (origin.partition.unwrap_or(-1), Some(Box::new(bytes)));
+    let record = DisplayRecord { partition, headers, original, ..record.clone() };
     open_record_form(model, &origin.topic, &record)
 }
 
 fn open_record_form(model: &mut Model, topic: &str, record: &DisplayRecord) -> Vec<Cmd> {
-    if record.is_binary {
-        return show_refusal(model, "This record holds bytes that are no text: it cannot be sent from here.");
-    }
     let form = form::TopicActionForm::for_resend(topic, record, &model.view);
     model.overlays.push(Dialog::Form(Box::new(form)));
     vec![Cmd::RequestTopics(String::new())]

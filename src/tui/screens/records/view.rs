@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  from last 50 of each   partitions all   where key ~ "eu-"   as json             ✓ 412 match of 71,204 read
-//! ╭─ orders ────────────────────── newest first   ● following ─╮ ╭─ orders-0 @ 12,844 ──────── json   v as it came ─╮
+//! ╭─ orders ────────────────────── newest first   ● following ─╮ ╭─ orders-0 @ 12,844 ──────── json   v text ───────╮
 //! │     P   OFFSET  TIME          KEY       VALUE               │ │ key      eu-4412                                │
 //! │ ●   0   12,844  12:04:31.332  eu-4412   {"id":88214,"total" │ │ time     12:04:31.332   3.2 s ago               │
 //! ╰─────────────────────────────────────────────────────────────╯ ╰─────────────────────────────────────────────────╯
@@ -21,7 +21,6 @@ use crate::numbers::{format_cluster_time, format_count, format_duration, format_
 use crate::pen::{Pen, StyledText, styled, to_single_line, truncate_middle, width, wrap};
 use crate::theme::{ColorRole, ThemeBackground};
 use crate::widgets::hints::KeyHintRow;
-use crate::widgets::json;
 use crate::widgets::panel::{draw_panel, has_borders};
 use crate::{glyphs, overlays};
 use kafkarium_command::DisplayRecord;
@@ -117,7 +116,7 @@ fn draw_record_panel(
 ) {
     let theme = pen.theme;
     let title = format!("{}-{} @ {}", screen.topic, record.partition, format_offset(record.offset));
-    let (now, other) = if screen.is_raw { ("as it came   ", " json") } else { ("json   ", " as it came") };
+    let (now, other) = (format!("{}   ", screen.format.name()), format!(" {}", screen.format.next().name()));
     let details = [
         styled(now, theme.fg(ColorRole::Dim)),
         styled("v", theme.bold(ColorRole::Focus)),
@@ -169,7 +168,7 @@ fn draw_query_bar(
         some => some.iter().map(i32::to_string).collect::<Vec<_>>().join(","),
     };
     let condition = if screen.condition.is_empty() { "everything" } else { &screen.condition };
-    let view_as = if screen.is_raw { "text" } else { "json" };
+    let view_as = screen.format.name();
     for (label, value) in
         [("from ", &*screen.start_label), ("partitions ", &*partitions), ("where ", condition), ("as ", view_as)]
     {
@@ -255,9 +254,10 @@ fn draw_list(pen: &mut Pen<'_>, screen: &RecordsScreen, view: &ClusterView, area
         pen.draw_text_right(area.x + 2, area.x + 6, y, &record.partition.to_string(), theme.fg(ColorRole::Dim));
         pen.draw_text_right(area.x + 6, area.x + 18, y, &format_offset(record.offset), theme.bold(ColorRole::Text));
         pen.draw_text(time_at, y, 12, &format_timestamp(view, record.timestamp_ms), theme.fg(ColorRole::Dim));
-        let key = record.key.as_deref().map_or("–".to_owned(), to_single_line);
+        let inline = screen.format.inline(record);
+        let key = inline.key.unwrap_or_else(|| "–".to_owned());
         pen.draw_text(key_at, y, key_cells, &truncate_middle(&key, key_cells), theme.fg(ColorRole::Client));
-        let value = record.value.as_deref().map_or("– tombstone".to_owned(), to_single_line);
+        let value = inline.value.unwrap_or_else(|| "– tombstone".to_owned());
         let style = theme.fg(if record.value.is_some() { ColorRole::Text } else { ColorRole::Dim });
         pen.draw_text(value_at, y, area.right().saturating_sub(value_at), &value, style);
     }
@@ -303,7 +303,8 @@ fn draw_detail(pen: &mut Pen<'_>, screen: &RecordsScreen, record: &DisplayRecord
     let labelled = |label: &str, text: String, style| {
         vec![styled(format!("{label:<9}"), theme.fg(ColorRole::Dim)), styled(text, style)]
     };
-    let key = record.key.as_deref().map_or("– (none)".to_owned(), to_single_line);
+    let inline = screen.format.inline(record);
+    let key = inline.key.unwrap_or_else(|| "– (none)".to_owned());
     lines.push(labelled("key", key, theme.bold(ColorRole::Client)));
     let age = u64::try_from(view.wall_ms.saturating_sub(record.timestamp_ms)).unwrap_or(0);
     let mut time = labelled("time", format_timestamp(view, record.timestamp_ms), theme.fg(ColorRole::Text));
@@ -315,9 +316,10 @@ fn draw_detail(pen: &mut Pen<'_>, screen: &RecordsScreen, record: &DisplayRecord
     lines.push(time);
     if !record.headers.is_empty() {
         let mut headers = vec![styled("headers  ", theme.fg(ColorRole::Dim))];
-        for (name, value) in &record.headers {
+        for ((name, _), value) in record.headers.iter().zip(&inline.headers) {
             headers.push(styled(format!("{} ", to_single_line(name)), theme.fg(ColorRole::Focus)));
-            headers.push(styled(format!("{}   ", to_single_line(value)), theme.fg(ColorRole::Text)));
+            let role = if value.is_some() { ColorRole::Text } else { ColorRole::Dim };
+            headers.push(styled(format!("{}   ", value.as_deref().unwrap_or("∅ null")), theme.fg(role)));
         }
         lines.push(headers);
     }
@@ -357,18 +359,10 @@ fn draw_detail(pen: &mut Pen<'_>, screen: &RecordsScreen, record: &DisplayRecord
 pub(super) fn rewrap_value(screen: &mut RecordsScreen, frame: ScreenLayout) {
     let cells = areas(frame).1.width.saturating_sub(if has_borders(frame) { 4 } else { 2 });
     let Some((position, record)) = screen.selected_entry() else { return };
-    let cache_key = Some((*position, cells, screen.is_raw));
+    let cache_key = Some((*position, cells, screen.format));
     if screen.formatted.cache_key != cache_key {
-        screen.formatted = ValueLinesCache { cache_key, lines: format_value(record, screen.is_raw, cells) };
+        screen.formatted = ValueLinesCache { cache_key, lines: screen.format.value_lines(record, cells) };
     }
-}
-
-fn format_value(record: &DisplayRecord, is_raw: bool, cells: u16) -> Vec<json::StyledJsonLine> {
-    let Some(value) = &record.value else {
-        return vec![vec![(ColorRole::Dim, "∅ tombstone: deletes this key when the topic is compacted".to_owned())]];
-    };
-    let unfolded = if is_raw { None } else { json::pretty_lines(value) };
-    unfolded.unwrap_or_else(|| wrap(value, cells).into_iter().map(|line| vec![(ColorRole::Text, line)]).collect())
 }
 
 /// The brokers that have the record.

@@ -16,6 +16,8 @@ pub(super) const KEYS: &[KeyBinding] = &[
         .with_requirement(KeyBindingRequirement::Cluster)
         .live_only()
         .with_hint(3, "b", |model| hint_by_pane(model, "browse", "")),
+    key_binding("f", "its producers and consumers", update::open_pipeline)
+        .with_hint(4, "f", |model| hint_by_pane(model, "flow", "")),
     key_binding("S", "query it with SQL", update::open_sql_editor)
         .with_requirement(KeyBindingRequirement::Sql)
         .live_only()

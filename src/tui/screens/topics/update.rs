@@ -10,6 +10,7 @@ use crate::model::Model;
 use crate::msg::Cmd;
 use crate::overlays::{Dialog, form};
 use crate::screen::Screen;
+use crate::screens::pipelines::PipelineNode;
 use crate::screens::{MouseClick, cluster, query, records};
 use crate::update::actions::{dismiss_notices, open_new_topic_form, reject_if_read_only};
 use crate::update::changes;
@@ -90,6 +91,13 @@ pub(super) fn browse_records(model: &mut Model) -> Vec<Cmd> {
     selected_topic(model).map_or_else(Vec::new, |topic| records::open(model, &topic))
 }
 
+/// Opens the Pipelines screen on the selected topic.
+pub(super) fn open_pipeline(model: &mut Model) -> Vec<Cmd> {
+    let Some(topic) = selected_topic(model) else { return Vec::new() };
+    model.pipelines.chosen = Some(PipelineNode::Topic(topic.into()));
+    vec![Cmd::Open(Screen::Pipelines)]
+}
+
 pub(super) fn open_sql_editor(model: &mut Model) -> Vec<Cmd> {
     let topic = selected_topic(model);
     query::open(model, topic.as_deref().unwrap_or_default())
@@ -97,7 +105,7 @@ pub(super) fn open_sql_editor(model: &mut Model) -> Vec<Cmd> {
 
 /// Deletes the selected topic, after a confirmation.
 pub(super) fn delete_topic(model: &mut Model) -> Vec<Cmd> {
-    selected_topic(model).map(|name| Cmd::Run(format!("topic delete {name}"))).into_iter().collect()
+    selected_topic(model).map(|name| Cmd::Run(changes::delete_topic_line(&name))).into_iter().collect()
 }
 
 /// Shows Kafka's own topics, or hides them.
@@ -185,7 +193,7 @@ pub(super) fn open_actions(model: &mut Model) -> Vec<Cmd> {
     if model.view.brokers.len() > 1 {
         items.push(changes::new_menu_item('m', "spread", "equal shares for all brokers", format!("spread {name}")));
     }
-    items.push(changes::new_menu_item('D', "delete", "with all its records", format!("topic delete {name}")));
+    items.push(changes::new_menu_item('D', "delete", "with all its records", changes::delete_topic_line(&name)));
     let title = format!("Topic {name}");
     changes::open_menu(model, title, items)
 }

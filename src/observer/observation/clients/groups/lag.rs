@@ -16,6 +16,8 @@ const PARTITION_SAMPLES: usize = 30;
 const COMMITS_SAMPLES: usize = 8;
 /// The lowest lags of two periods with this many samples of the whole group are compared. Each period has a commit.
 const TREND_SAMPLES: usize = 6;
+/// Most groups commit every five seconds, so a shorter delay, in milliseconds, shows nothing.
+pub(crate) const COMMIT_DELAY_MS: u64 = 6_000;
 /// A lag of fewer records does not count as growing.
 const GROWING_LAG_MIN: u64 = 20;
 
@@ -32,6 +34,13 @@ pub(crate) struct PartitionLagTrend {
     pub(crate) committed_per_s: u64,
     /// Whether the position has moved within [`STUCK_AFTER_MS`].
     pub(crate) is_advancing: bool,
+}
+
+impl PartitionLagTrend {
+    /// Whether the group may be further behind than its commits explain.
+    pub(crate) fn is_behind(&self) -> bool {
+        self.behind_ms.is_none_or(|behind_ms| behind_ms >= COMMIT_DELAY_MS)
+    }
 }
 
 /// The position in a sample of lag and high watermark.
@@ -119,7 +128,9 @@ impl ObservedGroup {
             // The samples before the first known lag are zeros.
             let known = self.histories.values().map(|history| history.len()).max().unwrap_or(0).saturating_sub(1);
             let samples = (known * SAMPLES / PARTITION_SAMPLES).next_multiple_of(2);
-            self.is_lag_growing = is_growing(&self.lag_history.newest_samples(samples));
+            let mut trends = self.histories.keys().filter_map(|key| self.lag_trend(key));
+            self.is_lag_growing =
+                is_growing(&self.lag_history.newest_samples(samples)) && trends.any(|trend| trend.is_behind());
         }
     }
 
@@ -222,7 +233,7 @@ mod tests {
 
     #[test]
     fn a_lag_grows_only_if_commits_do_not_bring_it_back() {
-        assert!(is_growing(&lags(14, 5, 0)) && is_growing(&lags(14, 5, 50)) && is_growing(&lags(60, 5, 90)));
+        assert!(is_growing(&lags(14, 5, 0)) && is_growing(&lags(14, 5, 50)) && is_growing(&lags(60, 5, 80)));
         assert!(!is_growing(&lags(11, 5, 0)), "too short to know");
         assert!((12..60).all(|seconds| !is_growing(&lags(seconds, 5, 100))), "it keeps up");
         assert!((31..60).all(|seconds| !is_growing(&lags(seconds, 30, 100))), "it commits rarely");

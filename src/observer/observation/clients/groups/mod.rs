@@ -7,7 +7,7 @@
 
 mod lag;
 
-pub(crate) use lag::PartitionLagTrend;
+pub(crate) use lag::{COMMIT_DELAY_MS, PartitionLagTrend};
 
 use super::shares::SharePartitionLag;
 use crate::meter::TimeSeriesRing;

@@ -164,7 +164,7 @@ fn the_time_lag_counts_from_when_the_offset_was_the_end() {
     }
     let detail = groups.view(&request(), &context).detail.expect("the first one");
     let behind: Vec<_> = detail.partitions.iter().map(|one| (one.lag(), one.behind_ms)).collect();
-    assert_eq!(behind, [(Some(100), Some(18_000)), (Some(150), None)], "the other is not known yet");
+    assert_eq!(behind, [(Some(100), Some(18_000)), (Some(150), Some(28_000))], "the other is extrapolated");
     assert_eq!(detail.partitions[0].lag_history.last(), Some(&90));
 }
 

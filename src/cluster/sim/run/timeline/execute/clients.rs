@@ -171,7 +171,7 @@ impl WorkloadClients for SimWorkloadControl<'_> {
             ..ConsumerOptions::default()
         };
         let inner = AnyConsumer::new(consume, options, || world.rng().uuid().to_string());
-        let reader = OneShotConsumer::new(inner, consume.clone(), now);
+        let reader = OneShotConsumer::new(inner, consume.clone(), now, wall_time(now).0);
         let id = add_client(world, SimClientRole::Command(SimWorkloadClient::Reader(Box::new(reader))));
         let Some(SimWorkloadClient::Reader(reader)) = run_until_done(self.0, id) else {
             return Reply::failed("the reader ended without a result");

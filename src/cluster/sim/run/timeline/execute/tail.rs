@@ -10,6 +10,7 @@ use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::PartitionArg;
 use kafkarium_command::predicate::{PartitionMetric, PredicateValueSource};
 use kafkarium_observer::view::{TailStart, TailUpdate, TopicTailRequest};
+use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::ids::PartitionId;
 use kafkarium_protocol::records;
 use kafkarium_workload::to_display_record;
@@ -72,7 +73,15 @@ impl SimTailReader {
         let next = self.next_offsets.entry(named.partition).or_insert_with(|| match self.request.from {
             TailStart::End => high_watermark,
             TailStart::Start => log.start_offset,
-            TailStart::Last(records) => high_watermark - i64::from(records),
+            TailStart::Last(0) => high_watermark,
+            TailStart::Last(count) => {
+                let is_visible =
+                    |batch: &&Batch| !batch.header.is_control() && batch.header.next_offset() <= high_watermark;
+                let batches = log.batches.iter().rev().filter(is_visible);
+                let mut newest_first =
+                    batches.flat_map(|batch| records::decode(batch).unwrap_or_default().into_iter().rev());
+                newest_first.nth(count as usize - 1).map_or(log.start_offset, |record| record.offset)
+            }
             TailStart::Offset(offset) => offset,
             TailStart::Time(time_ms) => {
                 let batch = log.batches.iter().find(|batch| batch.header.max_timestamp >= time_ms);

@@ -59,6 +59,28 @@ fn records_are_written_and_read_by_hand() {
 }
 
 #[test]
+fn the_last_records_are_counted_without_markers_and_aborted_records() {
+    run_script(
+        1,
+        &format!(
+            "{SETUP}
+            produce orders --value old-%n --count 5
+            produce orders --value aborted --count 30 --open-transaction checkout
+            transaction abort checkout
+            pass 1s
+            consume orders --from -1 => orders-0@34 aborted
+            consume orders --from -2 --read-committed --max 1 => orders-0@3 old-4
+            consume orders --from -9 --read-committed --max 1 => orders-0@0 old-1
+            group reset billing orders --to -2 --execute
+            expect committed billing orders-0 = 3
+            consume orders --where 'value ~ old and offset > 1' --max 1 => orders-0@2 old-3
+            ! consume orders --where 'price > 1' => price
+            produce other --value x => There was no topic other"
+        ),
+    );
+}
+
+#[test]
 fn a_quota_slows_its_client_and_no_other() {
     run_script(
         6,

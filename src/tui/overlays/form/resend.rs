@@ -1,0 +1,115 @@
+//! The record that the produce form sends again.
+//!
+//! Invariant: a key, value or header that the user does not edit is sent with its bytes, also if text cannot show them.
+
+use crate::pen::{escape_unprintable, to_single_line};
+use kafkarium_command::{DisplayRecord, RecordBytes};
+
+/// A header with its name and its value, which may be null.
+type RecordHeader = (String, Option<Vec<u8>>);
+
+/// The key or the value of the record.
+#[derive(Debug, Clone, Default)]
+pub(super) struct ResendField {
+    /// The first text of its field.
+    pub(super) text: String,
+    pub(super) bytes: Option<Vec<u8>>,
+}
+
+impl ResendField {
+    fn new(text: Option<&str>, bytes: Option<Vec<u8>>) -> ResendField {
+        let text = text.unwrap_or_default();
+        let has_only_whitespace_controls = text.split(['\t', '\r']).all(|part| escape_unprintable(part) == part);
+        ResendField {
+            text: if has_only_whitespace_controls { text.to_owned() } else { escape_unprintable(text) },
+            bytes,
+        }
+    }
+
+    pub(super) fn is_unchanged(&self, typed: &str) -> bool {
+        self.text.trim() == typed
+    }
+
+    /// Whether its text is not its bytes, so that an edited text would not be what the user means.
+    pub(super) fn is_binary(&self) -> bool {
+        self.bytes.as_deref().unwrap_or_default() != self.text.as_bytes()
+    }
+}
+
+/// The record, with the text of each part.
+#[derive(Debug, Clone, Default)]
+pub(super) struct ResendRecord {
+    pub(super) key: ResendField,
+    pub(super) value: ResendField,
+    /// Each as `name=value`; a null one is its name alone.
+    headers: Vec<(String, RecordHeader)>,
+}
+
+impl ResendRecord {
+    pub(super) fn new(record: &DisplayRecord) -> ResendRecord {
+        let RecordBytes { key, value, headers } = record.to_bytes();
+        let with_text = |((name, text), header): (&(String, String), RecordHeader)| {
+            let word = if header.1.is_some() { format!("{name}={text}") } else { name.clone() };
+            (to_single_line(word.trim()), header)
+        };
+        ResendRecord {
+            key: ResendField::new(record.key.as_deref(), key),
+            value: ResendField::new(record.value.as_deref(), value),
+            headers: record.headers.iter().zip(headers).map(with_text).collect(),
+        }
+    }
+
+    /// The first text of the field for the headers.
+    pub(super) fn headers_text(&self) -> String {
+        self.headers.iter().map(|(text, _)| text.as_str()).collect::<Vec<_>>().join(" ")
+    }
+
+    /// The headers of a typed text: those of the record that it still has, and new ones.
+    ///
+    /// # Errors
+    /// A word that is no `NAME=VALUE`.
+    pub(super) fn parse_headers<'t>(&self, typed: &'t str) -> Result<Vec<RecordHeader>, &'t str> {
+        let mut unused = self.headers.clone();
+        if typed == self.headers_text().trim() {
+            return Ok(unused.into_iter().map(|(_, header)| header).collect());
+        }
+        let (mut rest, mut headers) = (typed, Vec::new());
+        while let Some(word) = rest.split_whitespace().next() {
+            let is_next =
+                |text: &str| rest.strip_prefix(text).is_some_and(|after| after.is_empty() || after.starts_with(' '));
+            let (length, header) = match unused.iter().position(|(text, _)| is_next(text)) {
+                Some(index) => (unused[index].0.len(), unused.remove(index).1),
+                None => (
+                    word.len(),
+                    word.split_once('=').map(|(name, value)| (name.into(), Some(value.into()))).ok_or(word)?,
+                ),
+            };
+            headers.push(header);
+            rest = rest[length..].trim_start();
+        }
+        Ok(headers)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn headers_keep_their_bytes_when_another_one_is_edited() {
+        let headers: Vec<RecordHeader> = vec![
+            ("trace id".into(), Some(vec![0xff, b' ', 0])),
+            ("none".into(), None),
+            ("try".into(), Some("1".into())),
+        ];
+        let texts =
+            [("trace id", "\\xff \0"), ("none", ""), ("try", "1")].map(|(name, text)| (name.into(), text.into()));
+        let original = Some(Box::new(RecordBytes { headers: headers.clone(), ..RecordBytes::default() }));
+        let resend =
+            ResendRecord::new(&DisplayRecord { headers: texts.to_vec(), original, ..DisplayRecord::default() });
+        assert_eq!(resend.headers_text(), r"trace id=\xff \x00 none try=1");
+        let edited = [&headers[..2], &[("try".into(), Some("2".into()))]].concat();
+        assert_eq!(resend.parse_headers(r"trace id=\xff \x00 none try=2"), Ok(edited));
+        assert_eq!(resend.parse_headers("none other"), Err("other"));
+    }
+}
