@@ -174,13 +174,14 @@ impl ConsumeArgs {
                 _ = &mut interrupted => break,
                 () = driver.step(POLL_TIMEOUT) => {}
             }
-            // Only as many are taken as may be printed: a member commits what it has taken.
-            while let Some(records) =
-                Some(driver.client.take_records(max_records - *read)).filter(|all| !all.is_empty())
-            {
+            loop {
+                let records = driver.client.take_records(self.wanted.fetch_limit(max_records - *read));
+                if records.is_empty() {
+                    break;
+                }
                 last_record = Instant::now();
                 output::clear_progress();
-                for record in records.into_iter().filter(is_selected) {
+                for record in records.into_iter().filter(is_selected).take(max_records - *read) {
                     self.print_record(record, schemas, out)?;
                     *read += 1;
                 }

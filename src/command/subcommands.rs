@@ -687,6 +687,12 @@ impl ConsumeOptions {
         record_filter::parse(self.condition.as_deref().unwrap_or_default(), wall_ms, 0)
     }
 
+    /// How many fetched records to take if `needed` are missing. A member commits what it takes, so it takes no more. Without a
+    /// group the rest would be dropped, and the filter may need it.
+    pub fn fetch_limit(&self, needed: usize) -> usize {
+        if needed > 0 && self.membership.group.is_none() { usize::MAX } else { needed }
+    }
+
     /// What the group itself decides, where it is a share group: an option for it would have no effect.
     ///
     /// # Errors

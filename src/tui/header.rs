@@ -67,7 +67,9 @@ fn needs_address_room(view: &ClusterView, frame: ScreenLayout) -> bool {
 /// The time at the right end.
 fn format_header_time(view: &ClusterView, frame: ScreenLayout) -> String {
     // The address is of more use than the time of day.
-    if is_compact_header(view, frame) || needs_address_room(view, frame) && !view.is_past() {
+    let is_crowded =
+        frame.width == WidthBreakpoint::Narrow && view.host.attached.is_some() || needs_address_room(view, frame);
+    if is_compact_header(view, frame) || is_crowded && !view.is_past() {
         return String::new();
     }
     let decimals = match view.host.attached {
@@ -88,7 +90,7 @@ fn layout_tabs(model: &Model, view: &ClusterView, frame: ScreenLayout) -> Vec<He
     let right = width(&format_header_time(view, frame)) + width(&clock_badge(view).0) + faults + attached;
     let available = frame.area.right().saturating_sub(from + right);
     let is_there = |screen: &Screen| {
-        !is_compact_header(view, frame) || *screen == model.screen || attached::supports_screen(*screen)
+        !(is_narrow && view.host.attached.is_some()) || *screen == model.screen || attached::supports_screen(*screen)
     };
     let screens: Vec<Screen> = Screen::ALL.into_iter().filter(is_there).collect();
     let texts = |named: &[Screen]| -> Vec<String> {
@@ -110,7 +112,7 @@ fn layout_tabs(model: &Model, view: &ClusterView, frame: ScreenLayout) -> Vec<He
         (is_narrow && texts.iter().map(|text| width(text)).sum::<u16>() + reserved <= available).then_some(texts)
     };
     let address = view.host.bootstrap_servers.split(',').next().filter(|_| needs_address_room(view, frame));
-    let address = address.map_or(0, |address| width(address) + 3);
+    let address = address.map_or(0, |address| width(address) + 2);
     let shown = [(3, address), (2, address), (2, 0)].into_iter().find_map(abbreviated);
     let shown = shown.or_else(|| named.iter().copied().chain([&[][..]]).map(texts).find(fits));
     // Then the digits are close together, but the faults are visible.

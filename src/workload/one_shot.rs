@@ -301,7 +301,7 @@ impl OneShotConsumer {
 
     /// Takes as many fetched records as may still be needed; `None` if there are none.
     pub fn take_fetched(&mut self, now: Instant) -> Option<Vec<ConsumerRecord>> {
-        let wanted = self.max_records() - self.records.len();
+        let wanted = self.consume.fetch_limit(self.max_records() - self.records.len());
         let fetched = self.outcome.is_none().then(|| self.reader.take_records(wanted)).filter(|all| !all.is_empty())?;
         self.last_record_at = now;
         Some(fetched)
@@ -309,7 +309,8 @@ impl OneShotConsumer {
 
     /// Adds a record to the result if its text matches the filter.
     pub fn keep_if_matching(&mut self, record: ConsumerRecord, to_text: impl FnOnce(&ConsumerRecord) -> DisplayRecord) {
-        if self.filter.is_match_all() || self.filter.matches(&to_text(&record)) {
+        let is_needed = self.records.len() < self.max_records();
+        if is_needed && (self.filter.is_match_all() || self.filter.matches(&to_text(&record))) {
             self.records.push(record);
         }
     }

@@ -94,6 +94,8 @@ fn build_lines(
             "then".to_owned()
         } else if step.expected {
             format!("in {}", format_duration(step.at_ms - view.at_ms))
+        } else if step.at_ms >= view.at_ms {
+            "now".to_owned()
         } else {
             format!("T−{}", format_duration(view.at_ms.saturating_sub(step.at_ms)))
         };

@@ -97,7 +97,7 @@ impl Observer {
                 member.client
             ))
         });
-        let is_slow = waits > 0 && (busiest.is_some() || between_ms >= PAUSE_MS.min(max_poll_ms));
+        let is_slow = waits > 0 && (busiest.is_some() || between_ms > 0 && between_ms >= PAUSE_MS.min(max_poll_ms));
         let text = busiest.unwrap_or(text);
         is_slow.then_some(CausalExplanationStep {
             at_ms: self.time.at_ms,

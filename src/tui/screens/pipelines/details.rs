@@ -135,20 +135,20 @@ fn application_lines(pipelines: &PipelineGraph, one: &PipelineApplication) -> No
 }
 
 fn topic_lines(view: &ClusterView, pipelines: &PipelineGraph, topic: &PipelineTopic) -> NodeDetailLines {
-    let client_names = |edges: fn(&PipelineApplication) -> &[PipelineEdge]| {
+    let client_names = |edges: fn(&PipelineApplication) -> &[PipelineEdge], unseen: &str| {
         let uses_topic = |one: &&PipelineApplication| edges(one).iter().any(|edge| edge.topic == topic.name);
         let names: Vec<&str> = pipelines.applications.iter().filter(uses_topic).map(|one| &*one.name).collect();
         match (names.is_empty(), view.host.attached.is_some()) {
             (false, _) => names.join(", "),
-            (true, true) => "not seen from outside".to_owned(),
+            (true, true) => unseen.to_owned(),
             (true, false) => "no client in the last minute".to_owned(),
         }
     };
     vec![
         ("partitions", node_summary(pipelines, &PipelineNode::Topic(topic.name.clone())), ColorRole::Text),
         ("takes in", format!("{}/s", format_count(topic.records_per_s)), ColorRole::Text),
-        ("written by", client_names(|one| &one.writes), ColorRole::Text),
-        ("read by", client_names(|one| &one.reads), ColorRole::Text),
+        ("written by", client_names(|one| &one.writes, "Kafka names no producers: 2 shows their ids"), ColorRole::Text),
+        ("read by", client_names(|one| &one.reads, "no group is known"), ColorRole::Text),
     ]
 }
 

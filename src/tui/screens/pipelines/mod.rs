@@ -33,6 +33,7 @@ pub const SPEC: ScreenSpec = ScreenSpec {
     timeline_height: TimelineHeight::Less,
     request: |_, want| want.pipelines = Some(SAMPLES),
     on_cluster_change: |model| model.pipelines = PipelinesScreen::default(),
+    on_view: update::on_view,
     on_key: update::on_key,
     on_paste: |model, text| model.pipelines.search.on_filter_paste(text),
     filter_prompt: update::filter_prompt,

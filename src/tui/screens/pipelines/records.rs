@@ -174,7 +174,7 @@ mod tests {
             (r#"{"total":2}"#, r#"{ "total": 2 }"#, "the same"),
             (r#"{"total":2}"#, r#"{"sum":2,"of":[1]}"#, "{sum: 2, of: [1]}"),
             ("a", "a", "the same"),
-            ("a", "A\n", "A "),
+            ("a", "A\n", r"A\n"),
             (r#"{"total":2}"#, "2", "2"),
         ] {
             assert_eq!(format_output_record(Some(&record(before)), &record(after)), expected, "{before} {after}");

@@ -27,6 +27,8 @@ impl PipelineNode {
 pub struct PipelinesScreen {
     /// The user's selection; the present one is [`PipelinesScreen::selected_node`].
     pub chosen: Option<PipelineNode>,
+    /// Another screen has selected a topic, and no view has shown yet whether the graph has it.
+    pub is_choice_unchecked: bool,
     /// The search, while the user types it.
     pub search: ListState<()>,
     /// Records of the selected application, if they are shown.

@@ -5,6 +5,7 @@
 use super::canvas::GraphNodeGrid;
 use super::layout::{PipelineGraphLayout, PipelineGraphPosition};
 use super::{PipelineNode, PipelineSamplePaneState, PipelineSampleRequest, list, view};
+use crate::headline::sentence::HeadlineSeverity;
 use crate::input::KeyEvent;
 use crate::layout::ScreenLayout;
 use crate::list::SelectionMove;
@@ -13,6 +14,7 @@ use crate::msg::Cmd;
 use crate::screen::Screen;
 use crate::screens::{FilterPrompt, MouseClick, records};
 use crate::search::matches_search;
+use crate::update::actions::show_toast;
 use kafkarium_command::{Command, Reply};
 use std::sync::Arc;
 
@@ -103,6 +105,21 @@ pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
             }
         }
         None => {}
+    }
+    Vec::new()
+}
+
+/// Says if the graph lacks the topic that another screen has selected.
+pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
+    let is_loading = model.view.host.attached.as_ref().is_some_and(|attached| attached.is_loading);
+    if model.view.pipelines.is_some()
+        && !is_loading
+        && std::mem::take(&mut model.pipelines.is_choice_unchecked)
+        && let Some(chosen) =
+            model.pipelines.chosen.clone().filter(|chosen| selected_node(model).as_ref() != Some(chosen))
+    {
+        let text = format!("No client of {} was seen in the last minute.", chosen.name());
+        show_toast(model, HeadlineSeverity::Notice, text, String::new());
     }
     Vec::new()
 }

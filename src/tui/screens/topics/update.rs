@@ -95,6 +95,7 @@ pub(super) fn browse_records(model: &mut Model) -> Vec<Cmd> {
 pub(super) fn open_pipeline(model: &mut Model) -> Vec<Cmd> {
     let Some(topic) = selected_topic(model) else { return Vec::new() };
     model.pipelines.chosen = Some(PipelineNode::Topic(topic.into()));
+    model.pipelines.is_choice_unchecked = true;
     vec![Cmd::Open(Screen::Pipelines)]
 }
 
