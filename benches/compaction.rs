@@ -5,7 +5,7 @@
 #![allow(clippy::disallowed_types, clippy::disallowed_methods)]
 
 use kafkarium_engine::config::TopicConfig;
-use kafkarium_engine::io::{Ctx, LogReader, WriteAndEventCounters};
+use kafkarium_engine::io::{Ctx, LogReader, WriteAndEventSequences};
 use kafkarium_engine::log::{CleaningStepResult, PartitionLog};
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::{self, WallTime};
@@ -21,7 +21,7 @@ const VALUE_BYTES: usize = 1_000;
 struct Bench {
     store: BrokerStore,
     rng: Prng,
-    sequences: WriteAndEventCounters,
+    sequences: WriteAndEventSequences,
 }
 
 impl Bench {
@@ -52,7 +52,7 @@ fn main() {
 fn measure(codec: Compression, megabytes: usize) {
     let directory = tempfile::tempdir().expect("a directory");
     let store = BrokerStore::open(directory.path(), StoreOptions::default(), noop_listener()).expect("opens");
-    let mut bench = Bench { store, rng: Prng::new(1), sequences: WriteAndEventCounters::default() };
+    let mut bench = Bench { store, rng: Prng::new(1), sequences: WriteAndEventSequences::default() };
     let config = TopicConfig { segment_bytes: 16 * 1024 * 1024, cleanup_compact: true, ..TopicConfig::default() };
     let partition = PartitionId::new(TopicId(uuid::Uuid::from_u128(9)), 0);
     let mut log = bench.step(|cx| PartitionLog::create(cx, LogId(1), partition, "bench"));

@@ -12,7 +12,7 @@ use kafka_protocol::messages::produce_response::{PartitionProduceResponse, Topic
 use kafka_protocol::messages::{ProduceRequest, ProduceResponse, TopicName};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_engine::config::TopicConfig;
-use kafkarium_engine::io::{Ctx, LogReader, WriteAndEventCounters};
+use kafkarium_engine::io::{Ctx, LogReader, WriteAndEventSequences};
 use kafkarium_engine::log::PartitionLog;
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::{Instant, WallTime};
@@ -94,7 +94,7 @@ fn run(frame: &Bytes, count: usize, validate: bool) -> f64 {
     let notify = Arc::new(move |note| drop(sender.lock().expect("not poisoned").send(note)));
     let options = StoreOptions { durability: Durability::Process, ..StoreOptions::default() };
     let mut store = BrokerStore::open(directory.path(), options, notify).expect("opens");
-    let (mut random, mut sequences, config) = (Prng::new(1), WriteAndEventCounters::default(), TopicConfig::default());
+    let (mut random, mut sequences, config) = (Prng::new(1), WriteAndEventSequences::default(), TopicConfig::default());
     let mut out = Vec::new();
     let (mut persisted, mut bytes) = (0, 0);
     let start = cpu_seconds();

@@ -154,16 +154,16 @@ fn list(
 
 /// The authorizer's settings that decide access besides the ACLs, as far as the cluster reports them.
 #[derive(Debug, Default)]
-struct AuthorizerConfig {
+struct DescribedAuthorizerConfig {
     settings: BrokerAuthConfig,
     /// What the cluster does not report, a sentence each.
     unreported: Vec<String>,
 }
 
-impl AuthorizerConfig {
+impl DescribedAuthorizerConfig {
     /// Reads the settings of one broker: all brokers need the same.
-    fn fetch_or_default(transport: &mut dyn Transport) -> AuthorizerConfig {
-        let error = match AuthorizerConfig::fetch(transport) {
+    fn fetch_or_default(transport: &mut dyn Transport) -> DescribedAuthorizerConfig {
+        let error = match DescribedAuthorizerConfig::fetch(transport) {
             Ok(standing) => return standing,
             Err(error) => error,
         };
@@ -171,13 +171,13 @@ impl AuthorizerConfig {
             Some(_) => "without the right DescribeConfigs on the cluster".to_owned(),
             None => format!("now: {}", error.reason),
         };
-        AuthorizerConfig {
+        DescribedAuthorizerConfig {
             unreported: vec![format!("{SUPER_USERS} and {ALLOW_EVERYONE} are not known {decision_reason}")],
-            ..AuthorizerConfig::default()
+            ..DescribedAuthorizerConfig::default()
         }
     }
 
-    fn fetch(transport: &mut dyn Transport) -> Result<AuthorizerConfig, AdminError> {
+    fn fetch(transport: &mut dyn Transport) -> Result<DescribedAuthorizerConfig, AdminError> {
         let brokers = match transport.send(RequestTarget::Any, ClientMetadataCache::build_request(Some(&[]), false)) {
             Ok(Response::Metadata(response)) => response.brokers,
             Ok(_) => Vec::new(),
@@ -190,7 +190,7 @@ impl AuthorizerConfig {
             .with_configuration_keys(Some([SUPER_USERS, ALLOW_EVERYONE].map(str_bytes).to_vec()));
         let request = DescribeConfigsRequest::default().with_resources(vec![resource]);
         let response = send_request!(transport, RequestTarget::Broker(BrokerId(broker.0)), DescribeConfigs, request)?;
-        let mut standing = AuthorizerConfig::default();
+        let mut standing = DescribedAuthorizerConfig::default();
         for result in &response.results {
             super::check_error("the settings of brokers", result.error_code, result.error_message.as_ref())?;
             for config in &result.configs {
@@ -254,7 +254,7 @@ fn explain(query: AccessQuery<'_>, transport: &mut dyn Transport) -> Result<Repl
     let AccessQuery { principal, operation, resource, host } = query;
     let filter = AclResourceFilter { kind: Some(resource.kind), name: Some(resource.name.clone()) };
     let found = describe_acls(&filter, None, transport)?;
-    let AuthorizerConfig { settings, mut unreported } = AuthorizerConfig::fetch_or_default(transport);
+    let DescribedAuthorizerConfig { settings, mut unreported } = DescribedAuthorizerConfig::fetch_or_default(transport);
     unreported.extend(found.unknown_acls_note());
     let hosts = found.acls.iter().map(|acl| acl.host.clone()).filter(|named| host.is_none() && named != WILDCARD);
     let hosts: BTreeSet<String> = hosts.collect();

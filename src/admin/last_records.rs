@@ -4,7 +4,7 @@ use crate::{AdminError, Transport};
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::{BrokerId as WireBrokerId, FetchRequest};
 use kafkarium_client::RequestTarget;
-use kafkarium_client::consumer::last_records::{LastRecordsSearch, LastRecordsStep};
+use kafkarium_client::consumer::last_records::{LastRecordsSearch, LastRecordsSearchStep};
 use kafkarium_client::metadata::{TopicPartition, to_topic_name};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::BrokerId;
@@ -26,8 +26,8 @@ pub(crate) fn find_start(
     let mut search = LastRecordsSearch::new(log, count);
     loop {
         let offset = match search.step() {
-            LastRecordsStep::Found(offset) => return Ok(offset),
-            LastRecordsStep::Fetch(offset) => offset,
+            LastRecordsSearchStep::Found(offset) => return Ok(offset),
+            LastRecordsSearchStep::Fetch(offset) => offset,
         };
         let part = FetchPartition::default().with_partition(partition.partition).with_fetch_offset(offset);
         let topic = FetchTopic::default().with_topic(to_topic_name(&partition.topic));

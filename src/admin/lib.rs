@@ -27,7 +27,7 @@ use kafka_protocol::messages as m;
 use kafka_protocol::messages::MetadataResponse;
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::metadata::ClientMetadataCache;
-use kafkarium_client::{RequestError, RequestErrorKind, RequestTarget};
+use kafkarium_client::{ClientRequestError, ClientRequestErrorKind, RequestTarget};
 use kafkarium_command::values::format_counted_noun;
 use kafkarium_command::{
     Command, ConfigCommand, ElectCommand, QuorumCommand, ReassignCommand, Reply, ScramUserCommand, TopicCommand,
@@ -41,10 +41,10 @@ use std::time::Duration;
 /// Sends requests to a cluster and returns the responses.
 pub trait Transport {
     /// Sends a request and waits for the response. An error describes the connection.
-    fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, RequestError>;
+    fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, ClientRequestError>;
 
     /// The same for a response that the command can do without: it does not wait for a broker that is down.
-    fn send_best_effort(&mut self, to: RequestTarget, request: Request) -> Result<Response, RequestError> {
+    fn send_best_effort(&mut self, to: RequestTarget, request: Request) -> Result<Response, ClientRequestError> {
         self.send(to, request)
     }
 
@@ -145,7 +145,7 @@ pub struct AdminError {
     /// Whether a retry may succeed.
     pub is_retriable: bool,
     /// Why there was no response; `None` if there was one.
-    pub no_response: Option<RequestErrorKind>,
+    pub no_response: Option<ClientRequestErrorKind>,
     /// The broker's error code.
     code: Option<ErrorCode>,
 }
@@ -161,7 +161,7 @@ impl AdminError {
     }
 
     /// An error without a response.
-    fn no_response(error: RequestError) -> AdminError {
+    fn no_response(error: ClientRequestError) -> AdminError {
         AdminError { no_response: Some(error.kind), ..AdminError::new(error.message) }
     }
 

@@ -7,7 +7,7 @@
 use super::{Transport, run};
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_client::{
-    Client, ClientRequestResult, ClientStateMachineOutput, OutgoingRequest, RequestError, RequestTarget,
+    Client, ClientRequestError, ClientRequestResult, ClientStateMachineOutput, OutgoingClientRequest, RequestTarget,
 };
 use kafkarium_command::{Command, Reply};
 use kafkarium_protocol::codec::{Request, Response};
@@ -28,7 +28,7 @@ enum CompletedAdminCommandStep {
 
 /// What the command needs next.
 #[derive(Debug, Clone)]
-enum PendingAdminStep {
+enum NextAdminCommandStep {
     Send(RequestTarget, Box<Request>),
     Pause(Duration),
 }
@@ -36,24 +36,24 @@ enum PendingAdminStep {
 /// Replays the past events, and stops after the last one.
 struct AdminReplayTransport<'a> {
     steps: std::slice::Iter<'a, CompletedAdminCommandStep>,
-    next_action: Option<PendingAdminStep>,
+    next_action: Option<NextAdminCommandStep>,
     has_time: bool,
 }
 
 impl Transport for AdminReplayTransport<'_> {
-    fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, RequestError> {
+    fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, ClientRequestError> {
         match self.steps.next() {
             Some(CompletedAdminCommandStep::Response(response)) => return Ok((**response).clone()),
             Some(CompletedAdminCommandStep::Waited) => panic!("the same responses lead to the same requests"),
-            None => _ = self.next_action.get_or_insert(PendingAdminStep::Send(to, Box::new(request))),
+            None => _ = self.next_action.get_or_insert(NextAdminCommandStep::Send(to, Box::new(request))),
         }
-        Err(RequestError::connection_failed("the request is not sent yet"))
+        Err(ClientRequestError::connection_failed("the request is not sent yet"))
     }
 
     fn wait(&mut self, pause: Duration) -> bool {
         let has_waited = self.steps.next().is_some();
         if !has_waited && self.has_time {
-            self.next_action.get_or_insert(PendingAdminStep::Pause(pause));
+            self.next_action.get_or_insert(NextAdminCommandStep::Pause(pause));
         }
         has_waited
     }
@@ -138,13 +138,19 @@ impl<D: AdminOperation> Client for AdminRunner<D> {
         let reply = self.operation.execute(&mut replay);
         match replay.next_action {
             None => self.reply = Some(reply),
-            Some(PendingAdminStep::Send(to, request)) => {
+            Some(NextAdminCommandStep::Send(to, request)) => {
                 self.request_id += 1;
                 self.is_in_flight = true;
                 let (id, timeout_ms) = (self.request_id, REQUEST_TIMEOUT_MS);
-                output.requests.push(OutgoingRequest { id, to, request: *request, timeout_ms, expects_response: true });
+                output.requests.push(OutgoingClientRequest {
+                    id,
+                    to,
+                    request: *request,
+                    timeout_ms,
+                    expects_response: true,
+                });
             }
-            Some(PendingAdminStep::Pause(pause)) => {
+            Some(NextAdminCommandStep::Pause(pause)) => {
                 let pause_ms = u64::try_from(pause.as_millis()).unwrap_or(PAUSE_MS_MIN).max(PAUSE_MS_MIN);
                 self.steps.push(CompletedAdminCommandStep::Waited);
                 self.not_before_ms = now_ms + pause_ms;

@@ -11,7 +11,7 @@ use kafka_protocol::messages::list_offsets_response::{ListOffsetsPartitionRespon
 use kafka_protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
 use kafka_protocol::messages::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
 use kafka_protocol::messages::{BrokerId, *};
-use kafkarium_client::{Client, ClientRequestResult, RequestError};
+use kafkarium_client::{Client, ClientRequestError, ClientRequestResult};
 use kafkarium_command::parse_line;
 use serde_json::{Value, json};
 use std::collections::VecDeque;
@@ -24,9 +24,9 @@ struct ScriptedTransport {
 }
 
 impl Transport for ScriptedTransport {
-    fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, RequestError> {
+    fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, ClientRequestError> {
         self.requests.push((to, request));
-        self.responses.pop_front().ok_or_else(|| RequestError::connection_failed("nobody answers"))
+        self.responses.pop_front().ok_or_else(|| ClientRequestError::connection_failed("nobody answers"))
     }
 
     fn wait(&mut self, _: Duration) -> bool {
@@ -278,7 +278,7 @@ fn a_polled_command_has_the_same_requests_and_output() {
     let mut ends = vec![
         (RequestTarget::Any, respond(orders_metadata(-1))),
         (RequestTarget::Any, respond(orders_metadata(2))),
-        (leader(2), ClientRequestResult::Failed(RequestError::connection_failed("connection reset"))),
+        (leader(2), ClientRequestResult::Failed(ClientRequestError::connection_failed("connection reset"))),
         // Another may lead now: all requests are repeated.
         (RequestTarget::Any, respond(orders_metadata(3))),
         (leader(3), respond(deleted)),

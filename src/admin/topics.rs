@@ -21,7 +21,7 @@ use kafka_protocol::messages::{
 };
 use kafkarium_client::RequestTarget;
 use kafkarium_client::metadata::{ClientMetadataCache, to_topic_name};
-use kafkarium_command::values::{KeyValueArg, ReplicaAssignment};
+use kafkarium_command::values::{KeyValueArg, ReplicaAssignmentArg};
 use kafkarium_command::{ConfigEntity, PartitionArg, Reply};
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
@@ -236,7 +236,7 @@ pub(super) fn create(
     name: &str,
     partitions: Option<i32>,
     replicas: Option<i16>,
-    assignment: Option<&ReplicaAssignment>,
+    assignment: Option<&ReplicaAssignmentArg>,
     config: &[KeyValueArg],
     transport: &mut dyn Transport,
 ) -> Result<Reply, AdminError> {

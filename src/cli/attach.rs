@@ -47,7 +47,7 @@ pub struct AttachArgs {
     #[arg(long, help_heading = "Connection")]
     operate: bool,
     #[command(flatten)]
-    looks: RequestRateArgs,
+    looks: AttachRateLimitArgs,
     /// json prints each event as a line of JSON instead of opening the console
     #[arg(long, value_enum, value_name = "FORMAT", default_value_t = OutputFormat::Text, help_heading = "Output")]
     output: OutputFormat,
@@ -61,7 +61,7 @@ pub struct AttachArgs {
 
 /// How much may be asked of a cluster.
 #[derive(Debug, Clone, Args)]
-pub struct RequestRateArgs {
+pub struct AttachRateLimitArgs {
     /// The highest number of requests per second, on average, to observe the cluster
     #[arg(long, value_name = "N", default_value_t = 20, help_heading = "Connection")]
     #[arg(value_parser = clap::value_parser!(u32).range(1..=10_000))]

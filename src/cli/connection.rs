@@ -32,7 +32,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Clone, Args)]
 #[group(skip)]
-struct RawConnectionArgs {
+struct UnresolvedConnectionArgs {
     /// Bootstrap servers, separated by commas
     #[arg(long = "bootstrap-server", short = 'b', value_name = "HOST:PORT", env = "KAFKARIUM_BOOTSTRAP")]
     #[arg(default_value = "localhost:9092", global = true, help_heading = "Connection")]
@@ -52,7 +52,7 @@ struct RawConnectionArgs {
 /// Which cluster, and how it is reached.
 #[derive(Debug, Clone)]
 pub struct ConnectionArgs {
-    options: RawConnectionArgs,
+    options: UnresolvedConnectionArgs,
     /// The address was typed: it overrides a configuration, which overrides a variable and the default.
     is_explicit: bool,
     /// No cluster is named, not even by a variable.
@@ -72,7 +72,7 @@ struct ResolvedConnectionOptions {
 impl FromArgMatches for ConnectionArgs {
     fn from_arg_matches(matches: &ArgMatches) -> Result<ConnectionArgs, clap::Error> {
         let source = matches.value_source("servers");
-        let options = RawConnectionArgs::from_arg_matches(matches)?;
+        let options = UnresolvedConnectionArgs::from_arg_matches(matches)?;
         let is_named = options.cluster.is_some() || options.command_config.is_some();
         let is_default = source == Some(ValueSource::DefaultValue) && !is_named;
         let is_explicit = source == Some(ValueSource::CommandLine);
@@ -87,11 +87,11 @@ impl FromArgMatches for ConnectionArgs {
 
 impl Args for ConnectionArgs {
     fn augment_args(command: clap::Command) -> clap::Command {
-        RawConnectionArgs::augment_args(command)
+        UnresolvedConnectionArgs::augment_args(command)
     }
 
     fn augment_args_for_update(command: clap::Command) -> clap::Command {
-        RawConnectionArgs::augment_args_for_update(command)
+        UnresolvedConnectionArgs::augment_args_for_update(command)
     }
 }
 
@@ -114,7 +114,7 @@ impl ConnectionArgs {
             return Err(CliError::usage(reason));
         }
         let cluster = (!is_explicit).then(|| target.to_owned());
-        let options = RawConnectionArgs {
+        let options = UnresolvedConnectionArgs {
             servers: target.to_owned(),
             cluster,
             command_config: command_config.cloned(),
@@ -161,7 +161,7 @@ impl ConnectionArgs {
 
     /// The same options for the cluster of a name.
     pub fn with_cluster_name(&self, name: &str) -> ConnectionArgs {
-        let options = RawConnectionArgs { cluster: Some(name.to_owned()), ..self.options.clone() };
+        let options = UnresolvedConnectionArgs { cluster: Some(name.to_owned()), ..self.options.clone() };
         ConnectionArgs { options, is_explicit: self.is_explicit, is_default: false, resolved: OnceLock::new() }
     }
 
@@ -179,7 +179,7 @@ impl ConnectionArgs {
         if let Some(resolved) = self.resolved.get() {
             return Ok(resolved);
         }
-        let RawConnectionArgs { servers, cluster, command_config, insecure } = &self.options;
+        let UnresolvedConnectionArgs { servers, cluster, command_config, insecure } = &self.options;
         let (settings, wrong_exit) = match (cluster, command_config) {
             (Some(name), _) => {
                 let settings = ClustersFile::load_default().map_err(CliError::config)?.settings(name);

@@ -10,7 +10,7 @@ use super::connection::ConnectionArgs;
 use super::exit::{CliError, CliResult};
 use super::new_runtime;
 use super::output::{self, OutputFormat};
-use super::progress::{CliStallNotifier, ProgressPrinter, TERMINAL_INTERVAL, format_rate};
+use super::progress::{CliProgressPrinter, CliStallNotifier, TERMINAL_INTERVAL, format_rate};
 use super::records::{PrintedRecordField, to_json, to_text};
 use super::schemas::RegistryUrlArgs;
 use clap::Args;
@@ -21,7 +21,7 @@ use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord, StartOffset};
 use kafkarium_client::member::GroupMemberClientEvent;
 use kafkarium_client::metadata::INTERACTIVE_MAX_AGE_MS;
 use kafkarium_command::values::{ConsumeStartPosition, unescape};
-use kafkarium_command::{AutoOffsetReset, ConsumeOptions, GroupMemberOptions, GroupProtocol};
+use kafkarium_command::{AutoOffsetReset, ConsumeOptions, GroupMembershipArgs, GroupProtocol};
 use kafkarium_net::{TcpClientDriver, wall_ms};
 use kafkarium_protocol::codec::Request;
 use kafkarium_schemas::cache::SchemaCache;
@@ -90,7 +90,7 @@ impl ConsumeArgs {
             self.cluster.check_writable()?;
         }
         self.cluster.require_topic(&self.wanted.topic, false)?;
-        let GroupMemberOptions { group, protocol, .. } = &self.wanted.membership;
+        let GroupMembershipArgs { group, protocol, .. } = &self.wanted.membership;
         match protocol {
             GroupProtocol::Consumer if group.is_some() => {
                 self.cluster
@@ -164,7 +164,7 @@ impl ConsumeArgs {
         let filter = self.wanted.filter(wall_ms()).map_err(CliError::usage)?;
         let is_selected = |record: &_| filter.is_match_all() || filter.matches(&to_decoded_record(record, schemas));
         let (mut last_record, mut last_assigned) = (Instant::now(), Instant::now());
-        let mut progress = ProgressPrinter::new_terminal_only(TERMINAL_INTERVAL);
+        let mut progress = CliProgressPrinter::new_terminal_only(TERMINAL_INTERVAL);
         let mut stall = CliStallNotifier::new("No broker has answered");
         let interrupted = tokio::signal::ctrl_c();
         tokio::pin!(interrupted);

@@ -9,7 +9,7 @@ use super::output;
 use clap::Args;
 use kafkarium_lessons::course::{COURSES, Course, CourseItem, CourseItemKind};
 use kafkarium_lessons::{GLOSSARY, lessons};
-use kafkarium_observer::lesson_model::{Lesson, LessonLevel};
+use kafkarium_observer::lesson_model::{Lesson, LessonAudience};
 use serde_json::{Value, json};
 use std::fmt::Write;
 use textwrap::{WordSeparator, WordSplitter};
@@ -48,7 +48,7 @@ impl DemosArgs {
             (false, output::OutputFormat::Json) => lessons().iter().try_for_each(|lesson| {
                 output::print_json(&json!({
                     "name": lesson.name, "title": lesson.title, "teaches": lesson.teaches, "brokers": lesson.brokers, "live": lesson.is_live,
-                    "level": lesson.level.map(LessonLevel::name), "minutes": kafkarium_lessons::duration_minutes(lesson),
+                    "level": lesson.level.map(LessonAudience::name), "minutes": kafkarium_lessons::duration_minutes(lesson),
                     "remember": kafkarium_lessons::takeaway(lesson),
                 }))
             }),
@@ -62,7 +62,7 @@ impl DemosArgs {
 fn format_lessons() -> String {
     let mut text = String::new();
     let width = lessons().iter().map(|lesson| lesson.name.len()).max().unwrap_or(0);
-    for level in LessonLevel::ALL {
+    for level in LessonAudience::ALL {
         let of_level = lessons().iter().filter(|lesson| lesson.level == Some(level));
         let minutes: usize = of_level.clone().map(|lesson| kafkarium_lessons::duration_minutes(lesson)).sum();
         writeln!(text, "For {}, {minutes} minutes in all:", level.name()).expect("a string takes everything");

@@ -34,7 +34,7 @@ pub fn confirm(question: &str) -> io::Result<bool> {
 
 /// A whole file of text.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct DecodedInputFile {
+pub struct InputTextFile {
     /// Its lines, each ended by `\n` alone.
     pub text: String,
     encoding: UnicodeEncoding,
@@ -42,20 +42,20 @@ pub struct DecodedInputFile {
     line_ending: &'static str,
 }
 
-impl DecodedInputFile {
+impl InputTextFile {
     /// Reads a file.
     ///
     /// # Errors
     /// If there is none, or it holds no text: then with the line.
-    pub fn read(path: &Path) -> Result<DecodedInputFile, CliError> {
+    pub fn read(path: &Path) -> Result<InputTextFile, CliError> {
         let mut input = BomDecodingReader::new(open(path)?);
         let mut bytes = Vec::new();
         let failed = |exit, reason: String| CliError::at_path(exit, path, reason);
         input.read_to_end(&mut bytes).map_err(|error| failed(ExitStatus::Io, error.to_string()))?;
-        DecodedInputFile::from_bytes(bytes, input.encoding()).map_err(|reason| failed(ExitStatus::Usage, reason))
+        InputTextFile::from_bytes(bytes, input.encoding()).map_err(|reason| failed(ExitStatus::Usage, reason))
     }
 
-    fn from_bytes(bytes: Vec<u8>, encoding: UnicodeEncoding) -> Result<DecodedInputFile, String> {
+    fn from_bytes(bytes: Vec<u8>, encoding: UnicodeEncoding) -> Result<InputTextFile, String> {
         let text = String::from_utf8(bytes).map_err(|error| {
             let before = &error.as_bytes()[..error.utf8_error().valid_up_to()];
             let line = 1 + before.iter().filter(|byte| **byte == b'\n').count();
@@ -68,7 +68,7 @@ impl DecodedInputFile {
             _ => "\n",
         };
         let text = if line_ending == "\r" { text.replace('\r', "\n") } else { text.replace("\r\n", "\n") };
-        Ok(DecodedInputFile { text, encoding, line_ending })
+        Ok(InputTextFile { text, encoding, line_ending })
     }
 
     /// Encodes a text with the encoding and the line endings of this file.
@@ -104,14 +104,14 @@ mod tests {
             utf16("\u{FEFF}a\r\nb\r\n", u16::to_le_bytes),
         ] {
             std::fs::write(&path, &saved).expect("written");
-            let file = DecodedInputFile::read(&path).unwrap_or_else(|failure| panic!("{}", failure.reason));
+            let file = InputTextFile::read(&path).unwrap_or_else(|failure| panic!("{}", failure.reason));
             assert_eq!((file.text.as_str(), file.encode_text("a\nb\n")), ("a\nb\n", saved));
         }
         std::fs::write(&path, b"caf\xC3\xA9\ncaf\xE9\n").expect("written");
-        let failure = DecodedInputFile::read(&path).expect_err("half of it is Latin-1");
+        let failure = InputTextFile::read(&path).expect_err("half of it is Latin-1");
         assert!(failure.reason.ends_with("page: line 2 is not UTF-8 text: save the file as UTF-8"), "{failure:?}");
         assert_eq!(
-            DecodedInputFile::read(&folder.path().join("none")).map_err(|failure| failure.status),
+            InputTextFile::read(&folder.path().join("none")).map_err(|failure| failure.status),
             Err(ExitStatus::NoInput)
         );
     }

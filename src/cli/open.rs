@@ -8,7 +8,7 @@ use super::signals::register_shutdown_flag;
 use clap::Args;
 use kafkarium_cluster::player::LessonBackend;
 use kafkarium_cluster::recorded::PlaybackBackend;
-use kafkarium_observer::observation::file::{Recording, RecordingFileError};
+use kafkarium_observer::observation::file::{ClusterStateRecording, RecordingFileError};
 use kafkarium_tui::terminal::run;
 use std::fs::File;
 use std::io;
@@ -24,7 +24,7 @@ pub struct OpenRecordingArgs {
     console: ConsoleArgs,
 }
 
-fn read_recording(path: &Path) -> Result<Recording, CliError> {
+fn read_recording(path: &Path) -> Result<ClusterStateRecording, CliError> {
     let to_error = |error: RecordingFileError| {
         let exit = match &error {
             RecordingFileError::Io(error) if error.kind() == io::ErrorKind::NotFound => ExitStatus::NoInput,
@@ -33,7 +33,7 @@ fn read_recording(path: &Path) -> Result<Recording, CliError> {
         };
         CliError::at_path(exit, path, error)
     };
-    File::open(path).map_err(RecordingFileError::Io).and_then(Recording::from_reader).map_err(to_error)
+    File::open(path).map_err(RecordingFileError::Io).and_then(ClusterStateRecording::from_reader).map_err(to_error)
 }
 
 impl OpenRecordingArgs {

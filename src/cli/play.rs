@@ -9,10 +9,10 @@ use super::connection::ConnectionArgs;
 use super::console::ConsoleArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::http::{HttpArgs, RegistryServerArgs};
-use super::input::DecodedInputFile;
+use super::input::InputTextFile;
 use super::{attach, output};
 use clap::Args;
-use kafkarium_cluster::attached::{AttachedLessonHost, NodeShellCommand, unplayable_reason};
+use kafkarium_cluster::attached::{AttachedLessonHost, BrokerControlShellCommand, unplayable_reason};
 use kafkarium_cluster::data_dir::DataDir;
 use kafkarium_cluster::live::{LiveBackend, LiveCluster, LiveLesson, LiveLessonHost};
 use kafkarium_cluster::options::{ClusterOptions, DataDirLocation, Durability, ExtraListenerOptions};
@@ -58,7 +58,7 @@ pub struct PlayLessonArgs {
     attached: bool,
     /// With --attached, the shell command that acts on a broker's machine: {verb} is kill, stop, suspend, resume or start, {id} is the broker
     #[arg(long, value_name = "COMMAND", requires = "attached")]
-    node_command: Option<NodeShellCommand>,
+    node_command: Option<BrokerControlShellCommand>,
     #[command(flatten)]
     cluster: ConnectionArgs,
     /// Show the lesson to a class: large letters, and only the presenter's keys
@@ -111,9 +111,9 @@ impl PlayLessonArgs {
         Ok(())
     }
 
-    fn start_cluster(&self, lesson: &Lesson) -> Result<LessonCluster, CliError> {
+    fn start_cluster(&self, lesson: &Lesson) -> Result<LessonClusterHandle, CliError> {
         if !self.live {
-            return Ok(LessonCluster { host: Box::new(initial_timeline(lesson)), cluster: None });
+            return Ok(LessonClusterHandle { host: Box::new(initial_timeline(lesson)), cluster: None });
         }
         if lesson.plan.is_some() {
             return Err(CliError::usage(format!("{}: the run of a seed is only simulated", lesson.file)));
@@ -132,8 +132,10 @@ impl PlayLessonArgs {
         let data = DataDir::open(&options.data_location).map_err(CliError::from)?;
         let cluster =
             LiveCluster::start(options, data).map_err(|error| CliError::new(ExitStatus::Io, error.to_string()))?;
-        let hosted =
-            LessonCluster { host: Box::new(LiveLessonHost::new(cluster.clone())), cluster: Some(cluster.clone()) };
+        let hosted = LessonClusterHandle {
+            host: Box::new(LiveLessonHost::new(cluster.clone())),
+            cluster: Some(cluster.clone()),
+        };
         cluster.wait_ready(READY_TIMEOUT).map_err(CliError::failed)?;
         if lesson.is_secure {
             let ready = cluster.create_users().and_then(|()| cluster.set_workload_user("app"));
@@ -263,12 +265,12 @@ impl PlayLessonArgs {
 }
 
 /// The cluster on which a lesson runs.
-struct LessonCluster {
+struct LessonClusterHandle {
     host: Box<dyn LessonHost>,
     cluster: Option<LiveCluster>,
 }
 
-impl Drop for LessonCluster {
+impl Drop for LessonClusterHandle {
     fn drop(&mut self) {
         if let Some(cluster) = &self.cluster {
             cluster.shut_down();
@@ -313,7 +315,7 @@ fn find_lesson(name: &str) -> Result<Lesson, CliError> {
     if let Some(lesson) = parse_builtin(name).filter(|_| !is_file) {
         return Ok(lesson);
     }
-    let page = DecodedInputFile::read(Path::new(name)).map_err(|failure| match failure.status {
+    let page = InputTextFile::read(Path::new(name)).map_err(|failure| match failure.status {
         ExitStatus::NoInput if !is_file => {
             let hint =
                 kafkarium_lessons::nearest_lesson_name(name).map(|nearest| format!("did you mean `{nearest}`? "));
@@ -352,7 +354,7 @@ fn update_outputs(lesson: Lesson) -> CliResult {
         return output::print_text(&format!("{file}: nothing to change"));
     }
     // As it was saved: an editor that wrote Windows line ends finds them again.
-    let saved = DecodedInputFile::read(Path::new(&file))
+    let saved = InputTextFile::read(Path::new(&file))
         .map_or_else(|_| after.clone().into_bytes(), |page| page.encode_text(&after));
     fs::write(&file, saved).map_err(|error| CliError::new(ExitStatus::Io, format!("{file}: {error}")))?;
     output::print_text(&format!("{file}: answers written"))

@@ -12,7 +12,7 @@
 use super::connection::ConnectionArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::output::{self, OutputFormat};
-use super::progress::{ProgressPrinter, TERMINAL_INTERVAL, format_rate};
+use super::progress::{CliProgressPrinter, TERMINAL_INTERVAL, format_rate};
 use super::records::{InputRecordParser, KeyValueSerializers, ProduceInputFormat, expand_template};
 use super::schemas::RegistryUrlArgs;
 use super::send_window::ProduceInFlightLimit;
@@ -357,7 +357,7 @@ impl ProduceArgs {
         let mut driver =
             TcpClientDriver::from_config(Producer::new(self.producer_options()), self.cluster.connection_config()?);
         let mut stats = ProduceCommandProgress::default();
-        let (started_at, mut progress) = (Instant::now(), ProgressPrinter::new_terminal_only(TERMINAL_INTERVAL));
+        let (started_at, mut progress) = (Instant::now(), CliProgressPrinter::new_terminal_only(TERMINAL_INTERVAL));
         // The progress line would erase what a person types.
         let is_typed =
             matches!(source, ProduceInputSource::Lines(_)) && self.input_file().is_none() && io::stdin().is_terminal();

@@ -18,21 +18,21 @@ pub fn reporting_interval() -> Duration {
 }
 
 /// Prints the progress at intervals.
-pub struct ProgressPrinter {
+pub struct CliProgressPrinter {
     began: Instant,
     shown_at: Instant,
     interval: Duration,
 }
 
-impl ProgressPrinter {
+impl CliProgressPrinter {
     /// Reports at this interval, also to pipes and files.
-    pub fn new(interval: Duration) -> ProgressPrinter {
-        ProgressPrinter { began: Instant::now(), shown_at: Instant::now(), interval }
+    pub fn new(interval: Duration) -> CliProgressPrinter {
+        CliProgressPrinter { began: Instant::now(), shown_at: Instant::now(), interval }
     }
 
     /// Reports at this interval if standard error is a terminal, and never otherwise.
-    pub fn new_terminal_only(interval: Duration) -> ProgressPrinter {
-        ProgressPrinter::new(if io::stderr().is_terminal() { interval } else { Duration::MAX })
+    pub fn new_terminal_only(interval: Duration) -> CliProgressPrinter {
+        CliProgressPrinter::new(if io::stderr().is_terminal() { interval } else { Duration::MAX })
     }
 
     /// Prints a line if one is due. `line` gets the time since the start.

@@ -16,7 +16,7 @@ use kafkarium_admin::topic_copy::{self, OffsetSpec};
 use kafkarium_client::dead_letter::ProcessedOffsets;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_command::record_filter;
-use kafkarium_net::topic_lock::{TopicLock, TopicLockError};
+use kafkarium_net::topic_lock::{GroupMembershipTopicLock, TopicLockAcquireError};
 use kafkarium_net::wall_ms;
 use kafkarium_workload::transfer::resend::{
     self, DeadLetterResendOptions, DeadLetterResendProgress, DeadLetterResendStats, ResentDeadLetter,
@@ -140,19 +140,21 @@ impl DeadLetterResendArgs {
     }
 
     /// A lock, so that no other process sends dead letters of the topic.
-    fn acquire_lock(&self) -> Result<TopicLock, CliError> {
+    fn acquire_lock(&self) -> Result<GroupMembershipTopicLock, CliError> {
         let starts = topic_copy::list_offsets(
             std::slice::from_ref(&self.topic),
             OffsetSpec::Earliest,
             &mut self.cluster.open_transport()?,
         );
         let partitions: Vec<TopicPartition> = starts.map_err(CliError::failed)?.into_keys().collect();
-        TopicLock::acquire(self.cluster.connection_config()?, &self.group, &partitions).map_err(|error| {
-            CliError::failed(match error {
-                TopicLockError::HeldByOthers => format!("another `resend` is at work on {}", self.topic),
-                TopicLockError::Other(reason) => reason,
-            })
-        })
+        GroupMembershipTopicLock::acquire(self.cluster.connection_config()?, &self.group, &partitions).map_err(
+            |error| {
+                CliError::failed(match error {
+                    TopicLockAcquireError::HeldByOthers => format!("another `resend` is at work on {}", self.topic),
+                    TopicLockAcquireError::Other(reason) => reason,
+                })
+            },
+        )
     }
 
     fn send(
@@ -180,7 +182,7 @@ impl DeadLetterResendArgs {
         let mut lock = None;
         for attempt in 1.. {
             if !self.dry_run {
-                if !lock.as_ref().is_some_and(TopicLock::is_held) {
+                if !lock.as_ref().is_some_and(GroupMembershipTopicLock::is_held) {
                     lock = Some(self.acquire_lock()?);
                 }
                 // An earlier process may still have a transaction open.

@@ -14,7 +14,7 @@ use clap::Args;
 use kafkarium_cluster::control_socket::ControlSocketServer;
 use kafkarium_cluster::data_dir::DataDir;
 use kafkarium_cluster::live::events::{self, JsonEventEncoder};
-use kafkarium_cluster::live::{BrokerHostEvent, ClusterEventKind, ClusterStartError, LiveCluster};
+use kafkarium_cluster::live::{BrokerHostEvent, BrokerOrHostEvent, ClusterStartError, LiveCluster};
 use kafkarium_cluster::options::ClusterOptions;
 use kafkarium_http::HttpServer;
 use kafkarium_observer::cluster_api::ClusterApi;
@@ -251,7 +251,7 @@ impl EventPrinter<'_> {
                 }
             }
             *last_event = event.number;
-            if let ClusterEventKind::Host(BrokerHostEvent::Warning { text }) = &event.kind {
+            if let BrokerOrHostEvent::Host(BrokerHostEvent::Warning { text }) = &event.kind {
                 output::print_notice(&format!("kafkarium: warning: {text}"));
             }
             if let Some(line) = line {

@@ -2,7 +2,7 @@
 //! it.
 
 use crate::cli::exit::{CliError, CliResult, ExitStatus};
-use crate::cli::progress::ProgressPrinter;
+use crate::cli::progress::CliProgressPrinter;
 use crate::cli::world::{SimWorldArgs, read_plan};
 use crate::cli::{mutant_search, output};
 use clap::Args;
@@ -289,7 +289,7 @@ fn run(args: &SimArgs) -> Result<SimSummary, CliError> {
             });
         }
         drop(sender);
-        let mut progress = ProgressPrinter::new_terminal_only(PROGRESS_INTERVAL);
+        let mut progress = CliProgressPrinter::new_terminal_only(PROGRESS_INTERVAL);
         for (report, is_deterministic) in sort_by_seed(first, reports) {
             if args.hashes || args.log || !is_deterministic || report.failure.is_some() {
                 output::clear_progress();

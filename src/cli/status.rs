@@ -2,7 +2,7 @@
 //!
 //! Not here: what counts as healthy (`cluster/attached`).
 
-use super::attach::{self, RequestRateArgs};
+use super::attach::{self, AttachRateLimitArgs};
 use super::connection::ConnectionArgs;
 use super::exit::{CliError, CliResult, ExitStatus};
 use super::output::{self, OutputFormat};
@@ -17,7 +17,7 @@ pub struct StatusArgs {
     #[command(flatten)]
     cluster: ConnectionArgs,
     #[command(flatten)]
-    looks: RequestRateArgs,
+    looks: AttachRateLimitArgs,
     /// The timeout for the brokers' responses
     #[arg(long, value_name = "DURATION", default_value = "5s", help_heading = "Connection")]
     #[arg(value_parser = kafkarium_command::values::parse_duration)]

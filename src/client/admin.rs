@@ -1,6 +1,8 @@
 //! One admin request and its response, repeated while the error is retriable.
 
-use crate::{Client, ClientRequestResult, ClientStateMachineOutput, OutgoingRequest, RequestError, RequestTarget};
+use crate::{
+    Client, ClientRequestError, ClientRequestResult, ClientStateMachineOutput, OutgoingClientRequest, RequestTarget,
+};
 use kafkarium_protocol::codec::{Request, Response};
 
 /// Wait before a repetition, in milliseconds.
@@ -18,7 +20,7 @@ pub struct RetryingAdminRequest {
     call: u64,
     is_in_flight: bool,
     /// How it ended, once it has.
-    pub outcome: Option<Result<Response, RequestError>>,
+    pub outcome: Option<Result<Response, ClientRequestError>>,
 }
 
 impl RetryingAdminRequest {
@@ -40,7 +42,7 @@ impl Client for RetryingAdminRequest {
         }
         self.call += 1;
         self.is_in_flight = true;
-        output.requests.push(OutgoingRequest {
+        output.requests.push(OutgoingClientRequest {
             id: self.call,
             to: self.to,
             request: self.request.clone(),

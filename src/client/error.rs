@@ -6,14 +6,14 @@ use std::fmt::Display;
 /// Why a request has no response.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
-pub struct RequestError {
-    pub kind: RequestErrorKind,
+pub struct ClientRequestError {
+    pub kind: ClientRequestErrorKind,
     pub message: String,
 }
 
-/// The cause of a [`RequestError`].
+/// The cause of a [`ClientRequestError`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum RequestErrorKind {
+pub enum ClientRequestErrorKind {
     /// The connection was refused, reset or timed out, or the response was unreadable. A retry may succeed.
     Connection,
     /// The broker refused the login.
@@ -26,14 +26,14 @@ pub enum RequestErrorKind {
     ReadOnly,
 }
 
-impl RequestError {
-    pub fn new(kind: RequestErrorKind, message: impl Into<String>) -> RequestError {
-        RequestError { kind, message: message.into() }
+impl ClientRequestError {
+    pub fn new(kind: ClientRequestErrorKind, message: impl Into<String>) -> ClientRequestError {
+        ClientRequestError { kind, message: message.into() }
     }
 
-    /// An error of the kind [`RequestErrorKind::Connection`].
-    pub fn connection_failed(message: impl Into<String>) -> RequestError {
-        RequestError::new(RequestErrorKind::Connection, message)
+    /// An error of the kind [`ClientRequestErrorKind::Connection`].
+    pub fn connection_failed(message: impl Into<String>) -> ClientRequestError {
+        ClientRequestError::new(ClientRequestErrorKind::Connection, message)
     }
 }
 
@@ -73,8 +73,8 @@ impl ConsumerError {
     }
 }
 
-impl From<RequestError> for String {
-    fn from(error: RequestError) -> String {
+impl From<ClientRequestError> for String {
+    fn from(error: ClientRequestError) -> String {
         error.message
     }
 }

@@ -8,7 +8,7 @@
 //! Not here: the group protocol (`member`) and reading (`consumer`).
 
 use crate::consumer::{Consumer, ConsumerOptions, ConsumerRecord, OffsetResetStrategy, StartOffset};
-use crate::member::{GroupMember, GroupMemberClientEvent, GroupMembershipOptions, OffsetAndEpoch};
+use crate::member::{GroupMember, GroupMemberClientEvent, GroupMemberClientOptions, OffsetAndEpoch};
 use crate::metadata::TopicPartition;
 use crate::{Client, ClientRequestResult, ClientStateMachineOutput, ConsumerError};
 use std::collections::{BTreeMap, VecDeque};
@@ -30,7 +30,7 @@ pub struct GroupConsumer {
 
 impl GroupConsumer {
     /// A member of a group that reads with these options; `options.start` and `options.partitions` do not count.
-    pub fn new(member: GroupMembershipOptions, options: ConsumerOptions) -> GroupConsumer {
+    pub fn new(member: GroupMemberClientOptions, options: ConsumerOptions) -> GroupConsumer {
         GroupConsumer {
             reset: options.reset,
             member: GroupMember::new(member),

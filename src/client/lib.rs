@@ -22,7 +22,7 @@ pub mod share;
 pub mod throttle;
 pub mod transaction;
 
-pub use error::{ConsumerError, ConsumerErrorKind, RequestError, RequestErrorKind};
+pub use error::{ClientRequestError, ClientRequestErrorKind, ConsumerError, ConsumerErrorKind};
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::ids::BrokerId;
@@ -42,7 +42,7 @@ pub enum RequestTarget {
 
 /// A request that a state machine sends.
 #[derive(Debug, Clone, PartialEq)]
-pub struct OutgoingRequest {
+pub struct OutgoingClientRequest {
     /// Its id, which the state machine never repeats.
     pub id: u64,
     /// The receiver.
@@ -60,14 +60,14 @@ pub enum ClientRequestResult {
     /// With a response.
     Response(Box<Response>),
     /// Without a response (refused, reset or timed out), with the reason.
-    Failed(RequestError),
+    Failed(ClientRequestError),
 }
 
 /// The output of [`Client::poll`].
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct ClientStateMachineOutput {
     /// Requests to send.
-    pub requests: Vec<OutgoingRequest>,
+    pub requests: Vec<OutgoingClientRequest>,
     /// When its next timer expires, in milliseconds of the driver's clock.
     pub wake_at_ms: Option<u64>,
     /// Brokers with new addresses, for [`RequestTarget::Broker`].
@@ -106,7 +106,7 @@ impl<P> InFlightRequests<P> {
         self.last_id += 1;
         let (id, expects_response) = (self.last_id, purpose.is_some());
         self.pending.extend(purpose.map(|purpose| (id, purpose)));
-        output.requests.push(OutgoingRequest { id, to, request, timeout_ms, expects_response });
+        output.requests.push(OutgoingClientRequest { id, to, request, timeout_ms, expects_response });
     }
 
     fn any(&self, matches: impl Fn(&P) -> bool) -> bool {

@@ -9,11 +9,11 @@ use kafkarium_command::{
     Command, CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceFormInput, command_docs, complete,
 };
 use kafkarium_observer::observation::Observer;
-use kafkarium_observer::observation::file::Recording;
+use kafkarium_observer::observation::file::ClusterStateRecording;
 use kafkarium_observer::observation::recorder::ClusterStateRecorder;
 use kafkarium_observer::view::{
-    ClusterView, ConsoleBackend, ConsoleCommandId, ConsoleCommandReply, HostCapabilities, PredictedEffect, TailId,
-    TailUpdate, TopicSummary, TopicTailRequest, ViewRequest, ViewTimeMode, ViewUpdateKind,
+    ClusterView, ConsoleBackend, ConsoleCommandId, ConsoleCommandReply, HostCapabilities, PredictedCommandEffect,
+    TailId, TailUpdate, TopicSummary, TopicTailRequest, ViewRequest, ViewTimeMode, ViewUpdateKind,
 };
 use std::sync::Arc;
 
@@ -32,7 +32,7 @@ pub struct PlaybackBackend {
 
 impl PlaybackBackend {
     /// Shows a recording; `name` says where it is from.
-    pub fn open(recording: Recording, name: &str) -> PlaybackBackend {
+    pub fn open(recording: ClusterStateRecording, name: &str) -> PlaybackBackend {
         let (recorder, mut present) = recording.into_parts();
         present.adapt_for_replay(name, HostCapabilities { recall: true, ..HostCapabilities::default() });
         // Commands of the console itself need no cluster.
@@ -73,7 +73,7 @@ impl ConsoleBackend for PlaybackBackend {
         std::mem::take(&mut self.replies)
     }
 
-    fn predict_effect(&self, _line: &str) -> Option<PredictedEffect> {
+    fn predict_effect(&self, _line: &str) -> Option<PredictedCommandEffect> {
         None
     }
 

@@ -6,7 +6,7 @@
 //! Not here: the broker at this moment, which the host finds when the command runs.
 
 use super::values::{PartitionArg, join_ids, parse_broker_id};
-use super::{BrokerCommand, ClockSkewCommand, Command, DiskCommand};
+use super::{BrokerCommand, ClockSkewCommand, Command, DiskFaultCommand};
 use kafkarium_protocol::ids::BrokerId;
 use std::fmt;
 use std::str::FromStr;
@@ -83,11 +83,11 @@ fn selector_mut(command: &mut Command) -> Option<&mut BrokerSelector> {
         | Command::Drain { who: selector, .. }
         | Command::Broker(BrokerCommand::Remove { who: selector })
         | Command::Disk(
-            DiskCommand::Slow { who: selector, .. }
-            | DiskCommand::Full { who: selector }
-            | DiskCommand::Fail { who: selector }
-            | DiskCommand::Corrupt { who: selector, .. }
-            | DiskCommand::Heal { who: selector },
+            DiskFaultCommand::Slow { who: selector, .. }
+            | DiskFaultCommand::Full { who: selector }
+            | DiskFaultCommand::Fail { who: selector }
+            | DiskFaultCommand::Corrupt { who: selector, .. }
+            | DiskFaultCommand::Heal { who: selector },
         ) => Some(selector),
         Command::Clock(ClockSkewCommand::Skew(skew)) => Some(&mut skew.brokers),
         Command::Cert(cert) => cert.selector_mut(),

@@ -5,8 +5,8 @@
 //! Not here: the format of values (`values.rs`, `broker_selector.rs`, `predicate.rs`).
 
 use super::subcommands::{
-    AutoOffsetReset, BrokerCommand, ClockSkewArgs, ClockSkewCommand, ConfigCommand, ConsumeOptions, DiskCommand,
-    DropMessageCommand, ElectCommand, GroupCommand, GroupMemberOptions, GroupProtocol, InFlightMessageCommand,
+    AutoOffsetReset, BrokerCommand, ClockSkewArgs, ClockSkewCommand, ConfigCommand, ConsumeOptions, DiskFaultCommand,
+    DropMessageCommand, ElectCommand, GroupCommand, GroupMembershipArgs, GroupProtocol, InFlightMessageCommand,
     LinkFaultCommand, OnOff, ProduceCommand, ProduceCommandArgs, QuorumCommand, ReassignCommand, ReassignOptions,
     TopicCommand, TransactionCommand,
 };
@@ -251,18 +251,18 @@ fn format_link_command(command: &LinkFaultCommand) -> CommandLine {
     }
 }
 
-fn format_disk_command(command: &DiskCommand) -> CommandLine {
+fn format_disk_command(command: &DiskFaultCommand) -> CommandLine {
     match command {
-        DiskCommand::Slow { who, by } => {
+        DiskFaultCommand::Slow { who, by } => {
             CommandLine::new("disk slow").with_words(who).with_words(format_duration_arg(*by))
         }
-        DiskCommand::Full { who } => CommandLine::new("disk full").with_words(who),
-        DiskCommand::Fail { who } => CommandLine::new("disk fail").with_words(who),
-        DiskCommand::Corrupt { who, partition, offset } => CommandLine::new("disk corrupt")
+        DiskFaultCommand::Full { who } => CommandLine::new("disk full").with_words(who),
+        DiskFaultCommand::Fail { who } => CommandLine::new("disk fail").with_words(who),
+        DiskFaultCommand::Corrupt { who, partition, offset } => CommandLine::new("disk corrupt")
             .with_words(who)
             .optional_flag("--partition", partition.as_ref())
             .optional_flag("--offset", *offset),
-        DiskCommand::Heal { who } => CommandLine::new("disk heal").with_words(who),
+        DiskFaultCommand::Heal { who } => CommandLine::new("disk heal").with_words(who),
     }
 }
 
@@ -375,7 +375,7 @@ pub(super) fn format_consume_command(command: &ConsumeOptions) -> CommandLine {
         .flag_if("--follow", *follow)
         .flag_if("--read-committed", *read_committed)
         .optional_flag("--rack", rack.as_ref());
-    let GroupMemberOptions { group: Some(group), reset, instance_id, session_timeout, protocol } = membership else {
+    let GroupMembershipArgs { group: Some(group), reset, instance_id, session_timeout, protocol } = membership else {
         return line;
     };
     let reset = match reset {
@@ -389,7 +389,7 @@ pub(super) fn format_consume_command(command: &ConsumeOptions) -> CommandLine {
         GroupProtocol::Consumer => Some("consumer"),
         GroupProtocol::Share => Some("share"),
     };
-    let session_timeout = (*session_timeout != GroupMemberOptions::SESSION_TIMEOUT)
+    let session_timeout = (*session_timeout != GroupMembershipArgs::SESSION_TIMEOUT)
         .then(|| values::format_duration_arg(*session_timeout));
     line.flag("--group", group)
         .optional_flag("--reset", reset)

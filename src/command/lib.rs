@@ -50,15 +50,15 @@ pub use json_reply::{CommandReplyJson, execute_line};
 pub use parser::{CommandParseError, parse_line, parse_words, redact_line, split_words};
 pub use pipeline_records::PipelineRecordsArgs;
 pub use predicate::ClusterPredicate;
-pub use records::{Acks, DisplayRecord, NULL_ESCAPE, ProduceFormInput, RecordBytes, decode_byte_escapes};
+pub use records::{Acks, DisplayRecord, NULL_ESCAPE, ProduceFormInput, RawRecordFields, decode_byte_escapes};
 pub use reply::{ConsoleCommandOutcome, Reply};
 pub use security::{CertCommand, UserAccountCommand};
 pub use subcommands::{
-    ApiMessageSelector, AutoOffsetReset, BrokerCommand, ClockRunLimit, ClockSkewArgs, ClockSkewCommand, ConfigCommand,
-    ConfigEntity, ConsumeOptions, DiskCommand, DropMessageCommand, ElectCommand, GroupCommand, GroupMemberOptions,
+    ApiMessageSelector, AutoOffsetReset, BrokerCommand, ClockSkewArgs, ClockSkewCommand, ConfigCommand, ConfigEntity,
+    ConsumeOptions, DiskFaultCommand, DropMessageCommand, ElectCommand, GroupCommand, GroupMembershipArgs,
     GroupProtocol, InFlightMessageCommand, LinkFaultCommand, OnOff, ProduceCommand, ProduceCommandArgs,
-    ProduceLoadOptions, QuorumCommand, ReassignCommand, ReassignOptions, RequestOrResponse, TopicCommand,
-    TransactionCommand, parse_acks,
+    ProduceLoadOptions, QuorumCommand, ReassignCommand, ReassignOptions, RequestOrResponse, RunCommandDuration,
+    TopicCommand, TransactionCommand, parse_acks,
 };
 pub use values::PartitionArg;
 
@@ -130,7 +130,7 @@ pub enum Command {
     /// Continue a paused cluster, until a time or condition in a simulated one
     Run {
         #[command(flatten)]
-        far: ClockRunLimit,
+        far: RunCommandDuration,
     },
     /// Step a simulated cluster forward or back, one event at a time
     Step {
@@ -187,7 +187,7 @@ pub enum Command {
     },
     /// Make disks slow, full or corrupt
     #[command(subcommand, visible_alias = "disks")]
-    Disk(DiskCommand),
+    Disk(DiskFaultCommand),
     /// Set a broker's clock ahead or behind
     #[command(subcommand, visible_alias = "clocks")]
     Clock(ClockSkewCommand),
@@ -393,7 +393,7 @@ impl Command {
         match self {
             Command::Powerloss { .. } | Command::Wipe { .. } => true,
             Command::Broker(broker) => matches!(broker, BrokerCommand::Remove { .. }),
-            Command::Disk(disk) => matches!(disk, DiskCommand::Corrupt { .. }),
+            Command::Disk(disk) => matches!(disk, DiskFaultCommand::Corrupt { .. }),
             Command::Topic(topic) => matches!(topic, TopicCommand::Delete { .. } | TopicCommand::DeleteRecords { .. }),
             Command::Elect(elect) => matches!(elect, ElectCommand::Unclean { .. }),
             Command::Group(group) => group.is_mutating(),
@@ -476,8 +476,8 @@ impl Command {
             Command::Resume { who: brokers @ BrokerSelector::Ids(_) } => {
                 Some(Command::Suspend { who: brokers.clone() })
             }
-            Command::Pause => Some(Command::Run { far: ClockRunLimit::Unlimited }),
-            Command::Run { far: ClockRunLimit::Unlimited } => Some(Command::Pause),
+            Command::Pause => Some(Command::Run { far: RunCommandDuration::Unlimited }),
+            Command::Run { far: RunCommandDuration::Unlimited } => Some(Command::Pause),
             Command::Link(link) => match link {
                 LinkFaultCommand::Heal { .. } => None,
                 LinkFaultCommand::Hold { link } => {
@@ -486,10 +486,10 @@ impl Command {
                 other => Some(Command::Link(LinkFaultCommand::Heal { link: other.link_selector().clone() })),
             },
             Command::Disk(
-                DiskCommand::Slow { who: brokers, .. }
-                | DiskCommand::Full { who: brokers }
-                | DiskCommand::Fail { who: brokers },
-            ) => Some(Command::Disk(DiskCommand::Heal { who: brokers.clone() })),
+                DiskFaultCommand::Slow { who: brokers, .. }
+                | DiskFaultCommand::Full { who: brokers }
+                | DiskFaultCommand::Fail { who: brokers },
+            ) => Some(Command::Disk(DiskFaultCommand::Heal { who: brokers.clone() })),
             Command::Clock(ClockSkewCommand::Skew(ClockSkewArgs { brokers, .. })) => {
                 let skew = values::SkewMillis { millis: 0 };
                 Some(Command::Clock(ClockSkewCommand::Skew(ClockSkewArgs { brokers: brokers.clone(), skew })))

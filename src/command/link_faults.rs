@@ -101,7 +101,7 @@ pub struct MessageDropRule {
 
 /// The faults of one link, the messages that it holds, and the earliest arrival of the next one.
 #[derive(Debug, Clone, Default)]
-struct LinkQueue {
+struct NetworkLinkQueue {
     faults: LinkFaults,
     held: VecDeque<PeerMessage>,
     /// No message arrives before this moment, so that the order is kept.
@@ -115,7 +115,7 @@ struct LinkQueue {
 /// The faults of all links of a cluster. It decides when each message arrives.
 #[derive(Debug, Clone, Default)]
 pub struct LinkFaultTable {
-    states: BTreeMap<Link, LinkQueue>,
+    states: BTreeMap<Link, NetworkLinkQueue>,
     drop_rules: Vec<MessageDropRule>,
 }
 
@@ -254,7 +254,7 @@ impl LinkFaultTable {
     }
 }
 
-impl LinkQueue {
+impl NetworkLinkQueue {
     /// When a message arrives that is not lost, without regard to the order.
     fn reserve_arrival(&mut self, bytes: u64, now: Instant, rng: &mut Prng) -> Instant {
         let mut at = now + self.faults.delay;

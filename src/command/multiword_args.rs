@@ -9,8 +9,8 @@ use super::access::{AclResource, AclResourceFilter};
 use super::broker_selector::BrokerSelector;
 use super::predicate::ClusterPredicate;
 use super::subcommands::{
-    ApiMessageSelector, ClockRunLimit, ClockSkewArgs, ConfigEntity, ProduceCommand, ProduceCommandArgs,
-    RequestOrResponse,
+    ApiMessageSelector, ClockSkewArgs, ConfigEntity, ProduceCommand, ProduceCommandArgs, RequestOrResponse,
+    RunCommandDuration,
 };
 use super::values::{ApiKeyArg, LinkSelector, SkewMillis, format_duration_arg, parse_broker_id, parse_duration};
 use clap::error::ErrorKind;
@@ -81,30 +81,30 @@ impl_multiword_arg!(
 );
 
 impl_multiword_arg!(
-    ClockRunLimit,
+    RunCommandDuration,
     "far",
     "UNTIL",
     "5s or until leader orders-0 != 1; the default is until `pause`",
     false
 );
 
-impl FromStr for ClockRunLimit {
+impl FromStr for RunCommandDuration {
     type Err = String;
-    fn from_str(text: &str) -> Result<ClockRunLimit, String> {
+    fn from_str(text: &str) -> Result<RunCommandDuration, String> {
         match text.split_once(' ') {
-            _ if text.is_empty() => Ok(ClockRunLimit::Unlimited),
-            Some(("until", predicate)) => predicate.parse().map(ClockRunLimit::Until),
-            _ => parse_duration(text).map(ClockRunLimit::For),
+            _ if text.is_empty() => Ok(RunCommandDuration::Unlimited),
+            Some(("until", predicate)) => predicate.parse().map(RunCommandDuration::Until),
+            _ => parse_duration(text).map(RunCommandDuration::For),
         }
     }
 }
 
-impl fmt::Display for ClockRunLimit {
+impl fmt::Display for RunCommandDuration {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            ClockRunLimit::Unlimited => Ok(()),
-            ClockRunLimit::For(time) => f.write_str(&format_duration_arg(*time)),
-            ClockRunLimit::Until(predicate) => write!(f, "until {predicate}"),
+            RunCommandDuration::Unlimited => Ok(()),
+            RunCommandDuration::For(time) => f.write_str(&format_duration_arg(*time)),
+            RunCommandDuration::Until(predicate) => write!(f, "until {predicate}"),
         }
     }
 }

@@ -16,7 +16,7 @@ pub enum Acks {
 
 /// The key, value and headers of a record, as they are in the log.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct RecordBytes {
+pub struct RawRecordFields {
     /// `None` for no key, which is not the same as an empty one.
     pub key: Option<Vec<u8>>,
     /// `None` for a tombstone.
@@ -31,7 +31,7 @@ pub struct ProduceFormInput {
     pub topic: String,
     /// A partition, or by key and else in turn.
     pub partition: Option<i32>,
-    pub record: RecordBytes,
+    pub record: RawRecordFields,
     /// How many acknowledgements to wait for.
     pub acks: Acks,
     /// How many times to send it.
@@ -53,14 +53,14 @@ pub struct DisplayRecord {
     /// The leader epoch of its batch; −1 if the response has none.
     pub leader_epoch: i32,
     /// Its bytes, if the text above is not the same: it has invalid UTF-8, a null header, or a schema.
-    pub original: Option<Box<RecordBytes>>,
+    pub original: Option<Box<RawRecordFields>>,
 }
 
 impl DisplayRecord {
     /// The bytes that were read.
-    pub fn to_bytes(&self) -> RecordBytes {
+    pub fn to_bytes(&self) -> RawRecordFields {
         let bytes = |text: &String| text.clone().into_bytes();
-        self.original.as_deref().cloned().unwrap_or_else(|| RecordBytes {
+        self.original.as_deref().cloned().unwrap_or_else(|| RawRecordFields {
             key: self.key.as_ref().map(bytes),
             value: self.value.as_ref().map(bytes),
             headers: self.headers.iter().map(|(name, value)| (name.clone(), Some(bytes(value)))).collect(),

@@ -9,11 +9,11 @@ use super::broker_selector::BrokerSelector;
 use super::predicate::ClusterPredicate;
 use super::values::{
     ApiKeyArg, ByteRate, ByteSize, ConsumeStartPosition, KeyValueArg, LinkSelector, PartitionArg, Percentage,
-    RecordRate, ReplicaAssignment, SkewMillis, parse_broker_id, parse_duration,
+    RecordRate, ReplicaAssignmentArg, SkewMillis, parse_broker_id, parse_duration,
 };
 use crate::link_faults::LinkFaults;
 use crate::record_filter::{self, RecordFilter};
-use crate::records::{NULL_ESCAPE, RecordBytes, encode_byte_escapes};
+use crate::records::{NULL_ESCAPE, RawRecordFields, encode_byte_escapes};
 use crate::{Acks, ProduceFormInput};
 use clap::{Args, Subcommand, ValueEnum};
 use kafkarium_protocol::ids::BrokerId;
@@ -37,7 +37,7 @@ pub enum BrokerCommand {
 
 /// How long `run` lets the cluster's clock run.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum ClockRunLimit {
+pub enum RunCommandDuration {
     /// Until `pause`.
     Unlimited,
     /// For this duration; then the cluster pauses.
@@ -201,7 +201,7 @@ pub enum InFlightMessageCommand {
 
 /// Verbs about disks.
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
-pub enum DiskCommand {
+pub enum DiskFaultCommand {
     /// Delay every write to a disk
     Slow {
         /// Which brokers.
@@ -362,7 +362,7 @@ pub enum TopicCommand {
         replicas: Option<i16>,
         /// Replica assignment, partition by partition: 1:2:3,2:3:1
         #[arg(long, value_name = "IDS", conflicts_with_all = ["partitions", "replicas"])]
-        assignment: Option<ReplicaAssignment>,
+        assignment: Option<ReplicaAssignmentArg>,
         /// A topic setting; repeat the option for more
         #[arg(long, value_name = "KEY=VALUE")]
         config: Vec<KeyValueArg>,
@@ -590,7 +590,7 @@ pub struct ProduceCommandArgs {
 impl ProduceCommandArgs {
     /// The options for the records of the console's produce form.
     pub fn from_form(draft: &ProduceFormInput) -> ProduceCommandArgs {
-        let RecordBytes { key, value, headers } = &draft.record;
+        let RawRecordFields { key, value, headers } = &draft.record;
         let is_literal = |bytes: &Vec<u8>| std::str::from_utf8(bytes).is_ok_and(|text| !text.contains("%n"));
         let escapes = !key.iter().chain(value).all(is_literal)
             || headers.iter().any(|(name, value)| name.contains('=') || !value.as_ref().is_some_and(is_literal));
@@ -675,7 +675,7 @@ pub struct ConsumeOptions {
     pub rack: Option<String>,
     /// Whether as a member of a group.
     #[command(flatten)]
-    pub membership: GroupMemberOptions,
+    pub membership: GroupMembershipArgs,
 }
 
 impl ConsumeOptions {
@@ -699,7 +699,7 @@ impl ConsumeOptions {
     /// If such an option is set, or the condition is invalid.
     pub fn validate(&self) -> Result<(), String> {
         self.filter(0)?;
-        let GroupMemberOptions { group: Some(group), reset, instance_id, protocol: GroupProtocol::Share, .. } =
+        let GroupMembershipArgs { group: Some(group), reset, instance_id, protocol: GroupProtocol::Share, .. } =
             &self.membership
         else {
             return Ok(());
@@ -723,7 +723,7 @@ impl ConsumeOptions {
 /// How a reader is a member of a group.
 #[derive(Debug, Clone, PartialEq, Eq, Args)]
 #[group(skip)]
-pub struct GroupMemberOptions {
+pub struct GroupMembershipArgs {
     /// Join this consumer group: share its partitions, and commit offsets
     #[arg(long, value_name = "GROUP", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     #[arg(conflicts_with_all = ["from", "partition"], help_heading = "Consumer group")]
@@ -746,18 +746,18 @@ pub struct GroupMemberOptions {
     pub protocol: GroupProtocol,
 }
 
-impl GroupMemberOptions {
+impl GroupMembershipArgs {
     /// The default session timeout.
     pub(crate) const SESSION_TIMEOUT: Duration = Duration::from_secs(10);
 }
 
-impl Default for GroupMemberOptions {
-    fn default() -> GroupMemberOptions {
-        GroupMemberOptions {
+impl Default for GroupMembershipArgs {
+    fn default() -> GroupMembershipArgs {
+        GroupMembershipArgs {
             group: None,
             reset: AutoOffsetReset::default(),
             instance_id: None,
-            session_timeout: GroupMemberOptions::SESSION_TIMEOUT,
+            session_timeout: GroupMembershipArgs::SESSION_TIMEOUT,
             protocol: GroupProtocol::default(),
         }
     }

@@ -7,7 +7,7 @@ use super::predicate::{
 };
 use super::values::{
     ApiKeyArg, ByteRate, ByteSize, ConsumeStartPosition, KeyValueArg, LinkSelector, MessageApiName, Percentage,
-    RateTimeUnit, RecordRate, ReplicaAssignment, SkewMillis, SpeedFactor,
+    RateTimeUnit, RecordRate, ReplicaAssignmentArg, SkewMillis, SpeedFactor,
 };
 use super::*;
 use crate::Acks;
@@ -90,7 +90,7 @@ fn faults_take_their_amount_last() {
     };
     assert_eq!(parsed("clock skew 2 +5s"), skew(5_000));
     assert_eq!(parsed("clock skew 2 -500ms"), skew(-500));
-    let slow = DiskCommand::Slow { who: BrokerSelector::LeaderOf(orders(0)), by: Duration::from_millis(50) };
+    let slow = DiskFaultCommand::Slow { who: BrokerSelector::LeaderOf(orders(0)), by: Duration::from_millis(50) };
     assert_eq!(parsed("disk slow leader of orders-0 50ms"), Command::Disk(slow));
     let traffic = ApiMessageSelector { direction: RequestOrResponse::Response, api: ApiKeyArg(ApiKey::Produce) };
     assert_eq!(
@@ -530,7 +530,7 @@ fn any_produce() -> impl Strategy<Value = Command> {
     )
 }
 
-fn any_membership() -> impl Strategy<Value = GroupMemberOptions> {
+fn any_membership() -> impl Strategy<Value = GroupMembershipArgs> {
     let reset =
         prop_oneof![Just(AutoOffsetReset::Earliest), Just(AutoOffsetReset::Latest), Just(AutoOffsetReset::None)];
     let protocol = prop_oneof![
@@ -540,7 +540,7 @@ fn any_membership() -> impl Strategy<Value = GroupMemberOptions> {
         Just(GroupProtocol::Share)
     ];
     (".{1,12}", reset, proptest::option::of(".{1,8}"), any_duration(), protocol).prop_map(
-        |(group, reset, instance_id, session_timeout, protocol)| GroupMemberOptions {
+        |(group, reset, instance_id, session_timeout, protocol)| GroupMembershipArgs {
             group: Some(group),
             reset,
             instance_id,
@@ -561,7 +561,7 @@ fn any_topic_command() -> impl Strategy<Value = TopicCommand> {
             }
         ),
         (any_name(), proptest::collection::vec(any_ids(), 1..4), settings()).prop_map(|(name, replicas, config)| {
-            let assignment = Some(ReplicaAssignment(replicas));
+            let assignment = Some(ReplicaAssignmentArg(replicas));
             TopicCommand::Create { name, partitions: None, replicas: None, assignment, config }
         }),
         (any_name(), 1..i32::MAX, settings()).prop_map(|(name, count, config)| TopicCommand::Alter {
@@ -593,12 +593,12 @@ fn any_fault() -> impl Strategy<Value = Command> {
         any_link().prop_map(|link| LinkFaultCommand::Heal { link }),
     ];
     let disk = prop_oneof![
-        (any_selector(), any_duration()).prop_map(|(selector, by)| DiskCommand::Slow { who: selector, by }),
-        any_selector().prop_map(|selector| DiskCommand::Full { who: selector }),
-        any_selector().prop_map(|selector| DiskCommand::Fail { who: selector }),
+        (any_selector(), any_duration()).prop_map(|(selector, by)| DiskFaultCommand::Slow { who: selector, by }),
+        any_selector().prop_map(|selector| DiskFaultCommand::Full { who: selector }),
+        any_selector().prop_map(|selector| DiskFaultCommand::Fail { who: selector }),
         (any_selector(), any_partition(), proptest::option::of(0..i64::MAX)).prop_map(
             |(selector, partition, offset)| {
-                DiskCommand::Corrupt { who: selector, partition: Some(partition), offset }
+                DiskFaultCommand::Corrupt { who: selector, partition: Some(partition), offset }
             }
         ),
     ];
@@ -715,7 +715,7 @@ fn any_command() -> impl Strategy<Value = Command> {
         any_produce(),
         (any_name(), any_start_position(), partition_numbers, proptest::option::of(1..u64::MAX), any::<[bool; 2]>())
             .prop_map(|(topic, from, partition, max, [follow, read_committed])| {
-                let (membership, rack) = (GroupMemberOptions::default(), follow.then(|| topic.clone()));
+                let (membership, rack) = (GroupMembershipArgs::default(), follow.then(|| topic.clone()));
                 let condition = read_committed.then(|| format!("key = {topic}"));
                 let consume =
                     ConsumeOptions { topic, from, partition, condition, max, follow, read_committed, rack, membership };

@@ -464,21 +464,21 @@ impl fmt::Display for KeyValueArg {
 
 /// Replicas by hand, as Kafka's own tools write them: `1:2:3,2:3:1` is two partitions, the first replica preferred.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ReplicaAssignment(pub Vec<Vec<BrokerId>>);
+pub struct ReplicaAssignmentArg(pub Vec<Vec<BrokerId>>);
 
-impl FromStr for ReplicaAssignment {
+impl FromStr for ReplicaAssignmentArg {
     type Err = String;
-    fn from_str(text: &str) -> Result<ReplicaAssignment, String> {
+    fn from_str(text: &str) -> Result<ReplicaAssignmentArg, String> {
         let replicas = |part: &str| part.split(':').map(|id| parse_broker_id(id.trim())).collect::<Result<Vec<_>, _>>();
         text.split(',')
             .map(replicas)
             .collect::<Result<Vec<_>, _>>()
-            .map(ReplicaAssignment)
+            .map(ReplicaAssignmentArg)
             .map_err(|reason| format!("{reason} (two partitions on three brokers: 1:2:3,2:3:1)"))
     }
 }
 
-impl fmt::Display for ReplicaAssignment {
+impl fmt::Display for ReplicaAssignmentArg {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let part = |ids: &Vec<BrokerId>| ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(":");
         f.write_str(&self.0.iter().map(part).collect::<Vec<_>>().join(","))

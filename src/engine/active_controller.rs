@@ -2,14 +2,14 @@
 //! are committed (Kafka's `ControllerWriteEvent` and its purgatory). It exists only while this broker leads the quorum.
 //! When it stops leading, every waiting response becomes NOT_CONTROLLER, and the sender asks the next controller.
 
-use crate::api::ControllerHandler;
+use crate::api::ControllerRequestHandler;
 use crate::config::{BrokerConfig, ClusterConfig};
 use crate::controller::admin::AdminRequestOrigin;
 use crate::controller::damaged::OrphanLog;
 use crate::controller::image::MetadataImage;
 use crate::controller::record::MetadataRecord;
 use crate::controller::{
-    Controller, ControllerDecision, ControllerDecisionContext, ControllerReply, ControllerRequest,
+    Controller, ControllerDecision, ControllerDecisionContext, ControllerDecisionResponse, ControllerRequest,
 };
 use crate::io::{Ctx, RequestToken, Wake};
 use crate::mutant::Mutant;
@@ -51,29 +51,29 @@ pub enum ControllerRequestOrigin {
 pub struct ReadyControllerReply {
     pub origin: ControllerRequestOrigin,
     /// The response; `None` if this broker is no longer the controller.
-    pub reply: Option<ControllerReply>,
+    pub reply: Option<ControllerDecisionResponse>,
 }
 
 /// Runs the controller while this broker leads the quorum: appends its records to the metadata log, and holds each
 /// response until its records are committed.
 #[derive(Debug, Clone)]
-pub struct ControllerRuntime {
+pub struct ActiveControllerDriver {
     controller: Controller,
     /// By the offset that has to be committed first, in order of arrival.
-    waiting: BTreeMap<(i64, u64), (ControllerRequestOrigin, ControllerReply)>,
+    waiting: BTreeMap<(i64, u64), (ControllerRequestOrigin, ControllerDecisionResponse)>,
     next_sequence: u64,
 }
 
-impl ControllerRuntime {
+impl ActiveControllerDriver {
     /// Starts the controller when this broker leads the quorum and has committed a record of its epoch.
     pub fn activate(
         cx: &mut Ctx,
         quorum: &mut Quorum,
         image: MetadataImage,
         config: &ClusterConfig,
-    ) -> ControllerRuntime {
+    ) -> ActiveControllerDriver {
         let (controller, decision) = Controller::activate(image, &mut build_controller_env(cx, quorum, config));
-        let mut active = ControllerRuntime { controller, waiting: BTreeMap::new(), next_sequence: 0 };
+        let mut active = ActiveControllerDriver { controller, waiting: BTreeMap::new(), next_sequence: 0 };
         active.apply_decision(cx, quorum, decision, None);
         active
     }
@@ -115,7 +115,7 @@ impl ControllerRuntime {
         config: &ClusterConfig,
         origin: ControllerRequestOrigin,
         requester: AdminRequestOrigin,
-        request: &dyn ControllerHandler,
+        request: &dyn ControllerRequestHandler,
     ) {
         let decision =
             self.controller.handle_admin_request(&mut build_controller_env(cx, quorum, config), requester, request);
@@ -161,7 +161,7 @@ impl ControllerRuntime {
     /// Holds the response to a client until the metadata log is committed and applied up to an offset.
     pub(crate) fn defer_response(&mut self, after: i64, origin: ControllerRequestOrigin, response: Response) {
         self.next_sequence += 1;
-        self.waiting.insert((after, self.next_sequence), (origin, ControllerReply::Client(response)));
+        self.waiting.insert((after, self.next_sequence), (origin, ControllerDecisionResponse::Client(response)));
     }
 
     /// The responses whose records are committed and applied.

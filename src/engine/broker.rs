@@ -7,11 +7,11 @@
 use crate::access::BrokerAuthState;
 use crate::access::acl::BrokerAuthConfig;
 use crate::access::login::ANONYMOUS;
-use crate::active_controller::{ControllerRequestOrigin, ControllerRuntime, ReadyControllerReply};
+use crate::active_controller::{ActiveControllerDriver, ControllerRequestOrigin, ReadyControllerReply};
 use crate::api::request_context::RequestContext;
 use crate::config::BrokerConfig;
 use crate::controller::image::{MetadataDelta, MetadataImage};
-use crate::controller::{ControllerReply, ControllerRequest};
+use crate::controller::{ControllerDecisionResponse, ControllerRequest};
 use crate::data_loss::StoreDataLoss;
 use crate::group::snapshot::GroupSnapshot;
 use crate::group::{GroupCoordinators, OFFSETS_TOPIC};
@@ -27,14 +27,14 @@ use crate::replica::{ReplicaEnv, ReplicaManager};
 use crate::rpc::{PeerRequestResult, RpcPurpose, RpcTracker};
 use crate::share::ShareCoordinators;
 use crate::share::leader::SharePartitionManager;
-use crate::share::shard::ShareStateRequester;
+use crate::share::shard::ShareStateRequestOrigin;
 use crate::share::snapshot::SharePartitionSnapshot;
 use crate::share::state_client::ShareStateClient;
 use crate::telemetry::ClientMetricsManager;
 use crate::time::Instant;
 use crate::txn::markers::{PendingMarkerWrites, TxnMarkerRequester};
 use crate::txn::verification::PendingTxnVerifications;
-use crate::txn::{AddPartitionsRequester, TransactionCoordinators};
+use crate::txn::{AddPartitionsRequestOrigin, TransactionCoordinators};
 use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, ConnectionId, PartitionId};
@@ -53,7 +53,7 @@ pub struct Broker {
     pub(crate) rpc: RpcTracker,
     io_meter: BrokerIoMeter,
     pub(crate) quorum: Quorum,
-    pub(crate) controller: Option<ControllerRuntime>,
+    pub(crate) controller: Option<ActiveControllerDriver>,
     pub(crate) lifecycle: BrokerLifecycle,
     pub(crate) replicas: ReplicaManager,
     pub(crate) producer_ids: ProducerIdManager,
@@ -272,7 +272,7 @@ impl Broker {
         [
             self.rpc.next_wake(),
             self.quorum.next_wake(),
-            self.controller.as_ref().and_then(ControllerRuntime::next_wake),
+            self.controller.as_ref().and_then(ActiveControllerDriver::next_wake),
             lifecycle,
             self.replicas.next_wake(),
             self.next_coordinator_wake(),
@@ -294,7 +294,7 @@ impl Broker {
             is_fenced: self.lifecycle.is_fenced(),
             is_shutting_down: self.lifecycle.is_shutting_down(),
             quorum: self.quorum.status(),
-            sessions: self.controller.as_ref().map_or_else(Vec::new, ControllerRuntime::broker_sessions),
+            sessions: self.controller.as_ref().map_or_else(Vec::new, ActiveControllerDriver::broker_sessions),
             image: Arc::clone(&self.image),
             bytes_in: self.replicas.bytes_in(),
             records_in: self.replicas.records_in(),
@@ -498,13 +498,13 @@ impl Broker {
                 self.handle_admin_locally(cx, origin, &forward);
             }
             PeerRequest::AddPartitionsToTxn(request) => {
-                self.add_partitions_to_txn(cx, AddPartitionsRequester::Peer(from, correlation_id), request);
+                self.add_partitions_to_txn(cx, AddPartitionsRequestOrigin::Peer(from, correlation_id), request);
             }
             PeerRequest::WriteTxnMarkers(request) => {
                 self.write_markers(cx, TxnMarkerRequester::Peer(from, correlation_id), request.markers);
             }
             PeerRequest::ShareState(request) => {
-                self.on_share_state_request(cx, ShareStateRequester::Peer(from, correlation_id), &request);
+                self.on_share_state_request(cx, ShareStateRequestOrigin::Peer(from, correlation_id), &request);
             }
             PeerRequest::ReplicaFetch(fetch) => {
                 self.call_replica_manager(cx, |replicas, cx, rpc, env| {
@@ -639,7 +639,7 @@ impl Broker {
         }
         if should_be_active && self.controller.is_none() && self.image.end_offset >= self.quorum.high_watermark() {
             let image = MetadataImage::clone(&self.image);
-            let mut active = ControllerRuntime::activate(cx, &mut self.quorum, image, &self.config.cluster);
+            let mut active = ActiveControllerDriver::activate(cx, &mut self.quorum, image, &self.config.cluster);
             if self.quorum.take_elected_with_loss() {
                 let unknown = self.replicas.orphan_logs(&self.image);
                 active.recreate_orphan_topics(cx, &mut self.quorum, &self.config, &unknown);
@@ -664,31 +664,34 @@ impl Broker {
     /// Sends the controller's response to the origin of the request.
     pub(crate) fn deliver_controller_response(&mut self, cx: &mut Ctx, ready: ReadyControllerReply) {
         match (ready.origin, ready.reply) {
-            (ControllerRequestOrigin::Peer { broker, correlation_id }, Some(ControllerReply::Peer(response))) => {
+            (
+                ControllerRequestOrigin::Peer { broker, correlation_id },
+                Some(ControllerDecisionResponse::Peer(response)),
+            ) => {
                 RpcTracker::send_response(cx, broker, correlation_id, response);
             }
             (ControllerRequestOrigin::PeerForward { broker, correlation_id }, reply) => {
                 let response = match reply {
-                    Some(ControllerReply::Client(response)) => {
+                    Some(ControllerDecisionResponse::Client(response)) => {
                         ForwardResponse { error: ErrorCode::None, response: Some(response) }
                     }
                     _ => ForwardResponse { error: ErrorCode::NotController, response: None },
                 };
                 RpcTracker::send_response(cx, broker, correlation_id, PeerResponse::Forward(response));
             }
-            (ControllerRequestOrigin::Client(token), Some(ControllerReply::Client(response))) => {
+            (ControllerRequestOrigin::Client(token), Some(ControllerDecisionResponse::Client(response))) => {
                 self.forwards.complete(token);
                 cx.respond(token, response);
             }
             (ControllerRequestOrigin::Client(token), _) => self.forwards.schedule_retry(cx.now, token),
             (ControllerRequestOrigin::Lifecycle, reply) => {
-                self.lifecycle.on_response(cx, &self.config, reply.and_then(ControllerReply::into_peer));
+                self.lifecycle.on_response(cx, &self.config, reply.and_then(ControllerDecisionResponse::into_peer));
             }
             (ControllerRequestOrigin::ProducerIds, reply) => {
-                self.on_producer_id_block(cx, reply.and_then(ControllerReply::into_peer))
+                self.on_producer_id_block(cx, reply.and_then(ControllerDecisionResponse::into_peer))
             }
             (ControllerRequestOrigin::AlterPartition, reply) => {
-                let ready = reply.and_then(ControllerReply::into_peer);
+                let ready = reply.and_then(ControllerDecisionResponse::into_peer);
                 self.call_replica_manager(cx, |replicas, cx, rpc, env| {
                     replicas.on_local_isr_response(cx, rpc, env, ready);
                 });

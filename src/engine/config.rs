@@ -71,7 +71,7 @@ impl GroupMigrationPolicy {
 /// The brokers' settings about clients: quotas, telemetry, replica selection and tokens.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct BrokerClientFeatureConfig {
+pub struct BrokerClientHandlingConfig {
     /// `quota.window.num` and `quota.window.size.seconds`.
     pub quota: QuotaWindows,
     /// `controller.quota.window.num` and `controller.quota.window.size.seconds`.
@@ -90,9 +90,9 @@ pub struct BrokerClientFeatureConfig {
     pub random_key: SecureRandomKey,
 }
 
-impl Default for BrokerClientFeatureConfig {
-    fn default() -> BrokerClientFeatureConfig {
-        BrokerClientFeatureConfig {
+impl Default for BrokerClientHandlingConfig {
+    fn default() -> BrokerClientHandlingConfig {
+        BrokerClientHandlingConfig {
             quota: QuotaWindows::default(),
             controller_quota: QuotaWindows::default(),
             telemetry_max_bytes: 1_048_576,
@@ -328,7 +328,7 @@ pub struct ClusterConfig {
     /// Groups of Kafka Streams.
     pub streams: StreamsGroupConfig,
     /// The settings for clients.
-    pub clients: BrokerClientFeatureConfig,
+    pub clients: BrokerClientHandlingConfig,
     /// Settings without a field, by Kafka's name: the brokers' static configuration. DescribeConfigs returns them, and
     /// topics inherit them where the broker's key is a topic key's default.
     pub properties: std::collections::BTreeMap<String, String>,
@@ -412,7 +412,7 @@ impl ClusterConfig {
             transactional_id_expiration_ms: 604_800_000,
             share: ShareGroupConfig::for_timing(timing, brokers),
             streams: StreamsGroupConfig::for_timing(timing),
-            clients: BrokerClientFeatureConfig::default(),
+            clients: BrokerClientHandlingConfig::default(),
             properties: std::collections::BTreeMap::new(),
             has_authorizer: false,
             access: BrokerAuthConfig::default(),

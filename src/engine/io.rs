@@ -292,7 +292,7 @@ pub struct Ctx<'a> {
     pub(crate) mutant: Option<Mutant>,
     store: &'a mut dyn LogStore,
     out: &'a mut Vec<Effect>,
-    seqs: &'a mut WriteAndEventCounters,
+    seqs: &'a mut WriteAndEventSequences,
     has_written: bool,
     sync: bool,
     /// Failed reads of damaged logs in this step, which the broker handles at its end.
@@ -301,7 +301,7 @@ pub struct Ctx<'a> {
 
 /// The counters of a broker's writes and events. The host keeps them outside the broker.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct WriteAndEventCounters {
+pub struct WriteAndEventSequences {
     /// The sequence number of the last [`Effect::Persist`].
     pub persist: u64,
     /// The sequence number of the last event.
@@ -317,7 +317,7 @@ impl<'a> Ctx<'a> {
         cause: Option<CausalEventId>,
         rng: &'a mut Prng,
         store: &'a mut dyn LogStore,
-        seqs: &'a mut WriteAndEventCounters,
+        seqs: &'a mut WriteAndEventSequences,
         out: &'a mut Vec<Effect>,
     ) -> Ctx<'a> {
         Ctx {

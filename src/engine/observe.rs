@@ -268,7 +268,7 @@ pub struct BrokerSnapshot {
     /// Bytes sent to clients since its start.
     pub bytes_out: u64,
     /// Its replicas within the scope.
-    pub replicas: Vec<ReplicaSnapshot>,
+    pub replicas: Vec<ReplicaStateReport>,
     /// The content of the log in [`BrokerSnapshotScope::log_range`], if it has a replica of it.
     pub log_detail: Option<ReplicaLogOutline>,
     /// The groups that it coordinates, within the scope.
@@ -343,7 +343,7 @@ pub enum ReplicaRole {
 
 /// One replica on one broker.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ReplicaSnapshot {
+pub struct ReplicaStateReport {
     pub partition: PartitionId,
     pub log: LogId,
     pub role: ReplicaRole,

@@ -6,7 +6,7 @@
 //!
 //! Not here: files, faults and memory limits, which the hosts' stores have.
 
-use crate::io::{Ctx, Effect, LogReadError, LogReader, LogStore, StorageOp, StoreLogSummary, WriteAndEventCounters};
+use crate::io::{Ctx, Effect, LogReadError, LogReader, LogStore, StorageOp, StoreLogSummary, WriteAndEventSequences};
 use crate::prng::Prng;
 use crate::time::{Instant, WallTime};
 use bytes::Bytes;
@@ -266,7 +266,7 @@ pub struct StepHarness {
     pub rng: Prng,
     pub store: MemoryStore,
     /// The counters.
-    pub sequences: WriteAndEventCounters,
+    pub sequences: WriteAndEventSequences,
     /// The effects since the last [`StepHarness::take_effects`].
     pub effects: Vec<Effect>,
 }
@@ -280,7 +280,7 @@ impl StepHarness {
             wall: WallTime(START_WALL_MS),
             rng: Prng::new(u64::from(broker.unsigned_abs())),
             store: MemoryStore::new(),
-            sequences: WriteAndEventCounters::default(),
+            sequences: WriteAndEventSequences::default(),
             effects: Vec::new(),
         }
     }

@@ -10,7 +10,7 @@ use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt, stream};
 use kafkarium_observer::cluster_api::{ClusterApi, EventPage};
-use kafkarium_observer::event_buffer::{EventBuffer, NumberedEvent};
+use kafkarium_observer::event_buffer::{NumberedEvent, RecentEventBuffer};
 use serde_json::json;
 use std::convert::Infallible;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -57,7 +57,7 @@ impl NumberedEvent for EncodedEvent {
 
 #[derive(Debug, Default)]
 struct EncodedEventRing {
-    events: EventBuffer<EncodedEvent, RING_EVENTS_MAX>,
+    events: RecentEventBuffer<EncodedEvent, RING_EVENTS_MAX>,
     bytes: usize,
 }
 

@@ -95,7 +95,7 @@ pub fn next_lesson(name: &str) -> Option<&'static Lesson> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kafkarium_observer::lesson_model::LessonPart;
+    use kafkarium_observer::lesson_model::LessonSceneElement;
     use std::collections::BTreeSet;
 
     #[test]
@@ -109,8 +109,11 @@ mod tests {
         assert_eq!(files, known);
         for (name, _) in BUILTIN_LESSONS {
             let parsed = parse_builtin(name).expect("it ships");
-            let has_question =
-                parsed.scenes.iter().flat_map(|scene| &scene.parts).any(|part| matches!(part, LessonPart::Question(_)));
+            let has_question = parsed
+                .scenes
+                .iter()
+                .flat_map(|scene| &scene.parts)
+                .any(|part| matches!(part, LessonSceneElement::Question(_)));
             assert!(parsed.name == *name && has_question, "{name} has no question");
         }
     }

@@ -5,7 +5,7 @@
 //! Not here: the presentation (`tui`).
 
 use super::builtin::lesson;
-use kafkarium_observer::lesson_model::{Lesson, LessonPart, QuizQuestion};
+use kafkarium_observer::lesson_model::{Lesson, LessonSceneElement, QuizQuestion};
 
 #[derive(Debug, PartialEq, Eq)]
 pub struct Course {
@@ -99,8 +99,10 @@ impl CourseItem {
         let CourseItemKind::Lesson { name, question, common_answer } = self.content else { return None };
         let found = lesson(name).expect("it ships");
         let mut question_parts = found.scenes.iter().flat_map(|scene| &scene.parts).filter_map(|part| match part {
-            LessonPart::Question(question_parts) => Some(question_parts),
-            LessonPart::Text(_) | LessonPart::Commands(_) | LessonPart::HiddenCommands(_) => None,
+            LessonSceneElement::Question(question_parts) => Some(question_parts),
+            LessonSceneElement::Text(_) | LessonSceneElement::Commands(_) | LessonSceneElement::HiddenCommands(_) => {
+                None
+            }
         });
         Some((found, question_parts.nth(question).expect("the lesson has this question"), common_answer))
     }

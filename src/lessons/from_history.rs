@@ -10,7 +10,7 @@
 use kafkarium_command::values::format_duration_arg;
 use kafkarium_command::{
     BrokerCommand, BrokerSelector, ClockSkewCommand, Command, ConfigCommand, ConfigEntity, ConsumeCommand, DEMO_TOPICS,
-    DiskCommand, PartitionArg, ProduceCommand, TopicCommand, UserAccountCommand, command_docs,
+    DiskFaultCommand, PartitionArg, ProduceCommand, TopicCommand, UserAccountCommand, command_docs,
 };
 use kafkarium_observer::command_history::{ClusterCommandHistory, CommandHistoryEntry};
 use kafkarium_protocol::ids::BrokerId;
@@ -106,7 +106,7 @@ fn command_topics(command: &Command) -> Vec<String> {
         | Command::Wipe { who: BrokerSelector::LeaderOf(partition) }
         | Command::Suspend { who: BrokerSelector::LeaderOf(partition) }
         | Command::Restart { who: BrokerSelector::LeaderOf(partition) }
-        | Command::Disk(DiskCommand::Corrupt { partition: Some(partition), .. })
+        | Command::Disk(DiskFaultCommand::Corrupt { partition: Some(partition), .. })
         | Command::Topic(TopicCommand::DeleteRecords { partition, .. }) => topic(partition),
         Command::Topic(TopicCommand::Alter { name, .. } | TopicCommand::Delete { name })
         | Command::Config(ConfigCommand::Alter { entity: ConfigEntity::Topic(name), .. }) => vec![name.clone()],

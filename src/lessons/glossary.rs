@@ -242,26 +242,26 @@ fn find_word(text: &str, word: &str) -> Option<usize> {
 mod tests {
     use super::*;
     use crate::{lessons, parse_builtin};
-    use kafkarium_observer::lesson_model::{Lesson, LessonPart, LessonTextSpan};
+    use kafkarium_observer::lesson_model::{Lesson, LessonSceneElement, LessonTextSpan};
 
     /// The text of a lesson that readers see, in order. Bold text has `**` around it.
     fn visible_text(lesson: &Lesson) -> String {
         let mut text = String::new();
         for part in lesson.scenes.iter().flat_map(|scene| &scene.parts) {
             match part {
-                LessonPart::Text(paragraph) => {
+                LessonSceneElement::Text(paragraph) => {
                     for span in &paragraph.spans {
                         let mark = if matches!(span, LessonTextSpan::Strong(_)) { "**" } else { "" };
                         text.extend([mark, span.text(), mark]);
                     }
                 }
-                LessonPart::Question(question) => {
+                LessonSceneElement::Question(question) => {
                     text.push_str(&question.text);
                     for choice in &question.choices {
                         text.extend(["\n", &choice.text, "\n", &choice.explanation]);
                     }
                 }
-                LessonPart::Commands(_) | LessonPart::HiddenCommands(_) => {}
+                LessonSceneElement::Commands(_) | LessonSceneElement::HiddenCommands(_) => {}
             }
             text.push('\n');
         }

@@ -16,7 +16,7 @@ use kafkarium_command::{ClusterPredicate, Command, CommandParseError, parse_line
 use kafkarium_engine::config::{ClusterConfig, Timing};
 use kafkarium_engine::controller::static_config::set_static;
 use kafkarium_observer::lesson_model::{
-    ExpectedLessonOutput, Lesson, LessonCommandBlock, LessonFocus, LessonPart, LessonScene, LessonScriptAction,
+    ExpectedLessonOutput, Lesson, LessonCommandBlock, LessonFocus, LessonScene, LessonSceneElement, LessonScriptAction,
     LessonScriptLine, LessonTextSpan, Paragraph, QuizChoice, QuizQuestion,
 };
 use pulldown_cmark::{CodeBlockKind, Event, MetadataBlockKind, Options, Parser, Tag, TagEnd};
@@ -132,7 +132,7 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
                     if is_tight {
                         let line = self.line_of(range.start);
                         let spans = self.parse_spans(MarkdownEndTag::Item)?;
-                        self.push(LessonPart::Text(Paragraph { line, is_item: true, spans }));
+                        self.push(LessonSceneElement::Text(Paragraph { line, is_item: true, spans }));
                         item_depth -= 1;
                     }
                 }
@@ -140,18 +140,18 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
                 Event::End(_) => {}
                 Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(tag))) if tag.as_ref() == COMMAND_BLOCK_TAG => {
                     let block = self.parse_command_block(&range)?;
-                    self.push(LessonPart::Commands(block));
+                    self.push(LessonSceneElement::Commands(block));
                 }
                 Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(tag))) if tag.as_ref() == PLAN_BLOCK_TAG => {
                     self.parse_fault_plan().map_err(|reason| (range.start, format!("in the plan: {reason}")))?;
                 }
                 Event::Start(Tag::HtmlBlock) => {
                     let block = self.parse_hidden_block(&range)?;
-                    self.push(LessonPart::HiddenCommands(block));
+                    self.push(LessonSceneElement::HiddenCommands(block));
                 }
                 Event::Start(Tag::BlockQuote(_)) => {
                     let question = self.parse_question(&range)?;
-                    self.push(LessonPart::Question(question));
+                    self.push(LessonSceneElement::Question(question));
                 }
                 _ => {
                     return Err((
@@ -168,7 +168,7 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
         Ok(())
     }
 
-    fn push(&mut self, part: LessonPart) {
+    fn push(&mut self, part: LessonSceneElement) {
         self.lesson.scenes.last_mut().expect("the first scene was opened").parts.push(part);
     }
 
@@ -215,7 +215,7 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
 
     fn parse_paragraph(&mut self, range: &Range<usize>, is_item: bool) -> Result<(), ParseErrorAtOffset> {
         let spans = self.parse_spans(MarkdownEndTag::Paragraph)?;
-        self.push(LessonPart::Text(Paragraph { line: self.line_of(range.start), is_item, spans }));
+        self.push(LessonSceneElement::Text(Paragraph { line: self.line_of(range.start), is_item, spans }));
         Ok(())
     }
 
@@ -502,17 +502,17 @@ mod tests {
         );
         let titles: Vec<&str> = lesson.scenes.iter().map(|scene| scene.title.as_str()).collect();
         assert_eq!(titles, ["The leader dies", "Again"]);
-        let LessonPart::Text(paragraph) = &lesson.scenes[0].parts[0] else { panic!("text") };
+        let LessonSceneElement::Text(paragraph) = &lesson.scenes[0].parts[0] else { panic!("text") };
         assert_eq!((paragraph.line, paragraph.spans.len()), (8, 5));
         assert!(
             matches!(&paragraph.spans[3], LessonTextSpan::Claim(ClusterPredicate::Leader { .. }, text) if text == "leader orders-0 = 1")
         );
         let lines: Vec<(usize, &str)> = lesson.command_lines().map(|line| (line.number, line.text.as_str())).collect();
         assert_eq!(lines[..2], [(12, "run 2s"), (13, "kill leader of orders-0")]);
-        let LessonPart::Text(item) = &lesson.scenes[1].parts[0] else { panic!("an item") };
+        let LessonSceneElement::Text(item) = &lesson.scenes[1].parts[0] else { panic!("an item") };
         assert!(item.is_item && matches!(&item.spans[1], LessonTextSpan::Code(code) if code == "acks"));
         assert!(
-            matches!(&lesson.scenes[1].parts[1], LessonPart::Text(item) if item.spans == [LessonTextSpan::Strong("two".to_owned())])
+            matches!(&lesson.scenes[1].parts[1], LessonSceneElement::Text(item) if item.spans == [LessonTextSpan::Strong("two".to_owned())])
         );
         let expected = lesson.command_blocks().last().and_then(|block| block.expected.clone()).expect("an answer");
         assert_eq!((expected.text.as_str(), expected.line), ("1 up\n2 up", 23));
@@ -527,7 +527,7 @@ mod tests {
             "> [!PREDICT] What happens\n> to writes?\n> - [ ] They are `lost`.\n>   No: they are\n>   on both.\n\
              > - [x] They are retried.\n\n```kafkarium\nrun 1s\n```\n",
         );
-        let LessonPart::Question(question) = &lesson.scenes[0].parts[0] else { panic!("a question") };
+        let LessonSceneElement::Question(question) = &lesson.scenes[0].parts[0] else { panic!("a question") };
         assert_eq!(question.text, "What happens to writes?");
         assert_eq!(question.choices[0].text, "They are lost.");
         assert_eq!(question.choices[0].explanation, "No: they are on both.");
@@ -541,8 +541,12 @@ mod tests {
              ```kafkarium\nrun 1s\n```\n",
         );
         let parts = &lesson.scenes[0].parts;
-        let [LessonPart::Text(_), LessonPart::HiddenCommands(aside), LessonPart::Text(after), LessonPart::Commands(_)] =
-            &parts[..]
+        let [
+            LessonSceneElement::Text(_),
+            LessonSceneElement::HiddenCommands(aside),
+            LessonSceneElement::Text(after),
+            LessonSceneElement::Commands(_),
+        ] = &parts[..]
         else {
             panic!("{parts:?}")
         };

@@ -1,11 +1,11 @@
 //! Tests for the style of lessons: short sentences, correct times, existing titles.
 
 use super::lessons;
-use kafkarium_client::member::GroupMembershipOptions;
+use kafkarium_client::member::GroupMemberClientOptions;
 use kafkarium_command::timeouts::{format_with_kafka_default, kafka_default_config};
 use kafkarium_command::{Command, ConsumeCommand};
 use kafkarium_engine::config::{ClusterConfig, Timing};
-use kafkarium_observer::lesson_model::{Lesson, LessonPart, LessonScriptAction};
+use kafkarium_observer::lesson_model::{Lesson, LessonSceneElement, LessonScriptAction};
 
 /// The longest sentence.
 const WORDS_MAX: usize = 24;
@@ -17,14 +17,14 @@ fn texts(lesson: &Lesson) -> Vec<String> {
         texts.push(scene.title.clone());
         for part in &scene.parts {
             match part {
-                LessonPart::Text(paragraph) => texts.push(paragraph.text()),
-                LessonPart::Question(question) => {
+                LessonSceneElement::Text(paragraph) => texts.push(paragraph.text()),
+                LessonSceneElement::Question(question) => {
                     texts.push(question.text.clone());
                     texts.extend(
                         question.choices.iter().flat_map(|choice| [choice.text.clone(), choice.explanation.clone()]),
                     );
                 }
-                LessonPart::Commands(_) | LessonPart::HiddenCommands(_) => {}
+                LessonSceneElement::Commands(_) | LessonSceneElement::HiddenCommands(_) => {}
             }
         }
     }
@@ -69,7 +69,7 @@ fn known_times(lesson: &Lesson) -> Vec<String> {
         // A lesson about retention sets its own.
         format_with_kafka_default(here.own_retention_check_interval_ms, kafka.own_retention_check_interval_ms),
     ];
-    let consumers = GroupMembershipOptions::new("", &[]);
+    let consumers = GroupMemberClientOptions::new("", &[]);
     for line in lesson.command_lines() {
         let LessonScriptAction::Command(command) = &line.action else { continue };
         let Command::Consume(ConsumeCommand::Join(join)) = &**command else { continue };

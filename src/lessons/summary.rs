@@ -2,7 +2,7 @@
 //!
 //! Invariant: both are derived from the lesson's text.
 
-use kafkarium_observer::lesson_model::{Lesson, LessonPart, QuizQuestion};
+use kafkarium_observer::lesson_model::{Lesson, LessonSceneElement, QuizQuestion};
 
 /// The reading speed for a new topic, in words per minute.
 const WORDS_PER_MINUTE: usize = 150;
@@ -16,11 +16,11 @@ const TAKEAWAY_PREFIX: &str = "Remember: ";
 /// The duration for a reader to whom the topic is new, in minutes.
 pub fn duration_minutes(lesson: &Lesson) -> usize {
     let parts = || lesson.scenes.iter().flat_map(|scene| &scene.parts);
-    let seconds = |part: &LessonPart| match part {
-        LessonPart::Text(paragraph) => reading_seconds(&paragraph.text()),
-        LessonPart::Question(question) => QUESTION_SECONDS + reading_seconds(&question_text(question)),
-        LessonPart::Commands(_) => BLOCK_SECONDS,
-        LessonPart::HiddenCommands(_) => 0,
+    let seconds = |part: &LessonSceneElement| match part {
+        LessonSceneElement::Text(paragraph) => reading_seconds(&paragraph.text()),
+        LessonSceneElement::Question(question) => QUESTION_SECONDS + reading_seconds(&question_text(question)),
+        LessonSceneElement::Commands(_) => BLOCK_SECONDS,
+        LessonSceneElement::HiddenCommands(_) => 0,
     };
     parts().map(seconds).sum::<usize>().div_ceil(60).max(1)
 }
@@ -28,8 +28,10 @@ pub fn duration_minutes(lesson: &Lesson) -> usize {
 /// The sentence to remember; `None` if the last paragraph has none.
 pub fn takeaway(lesson: &Lesson) -> Option<String> {
     let last = lesson.scenes.last()?.parts.iter().rev().find_map(|part| match part {
-        LessonPart::Text(paragraph) => Some(paragraph.text()),
-        LessonPart::Question(_) | LessonPart::Commands(_) | LessonPart::HiddenCommands(_) => None,
+        LessonSceneElement::Text(paragraph) => Some(paragraph.text()),
+        LessonSceneElement::Question(_) | LessonSceneElement::Commands(_) | LessonSceneElement::HiddenCommands(_) => {
+            None
+        }
     })?;
     let remembered = last.strip_prefix(TAKEAWAY_PREFIX)?;
     let end = remembered.find(". ").map_or(remembered.len(), |at| at + 1);

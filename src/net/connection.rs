@@ -14,7 +14,7 @@ use kafka_protocol::messages::ApiVersionsRequest;
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::consumer::validation;
 use kafkarium_client::login::{LoginError, SaslClientExchange, SaslSessionLifetime};
-use kafkarium_client::{ClientRequestResult, RequestError, RequestErrorKind, max_request_version};
+use kafkarium_client::{ClientRequestError, ClientRequestErrorKind, ClientRequestResult, max_request_version};
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{self, Request, RequestHeader, Response};
 use kafkarium_protocol::ids::BrokerId;
@@ -65,7 +65,7 @@ pub(super) enum ClientTransportEvent {
     Closed {
         destination: ConnectionTarget,
         connection_id: u64,
-        error: RequestError,
+        error: ClientRequestError,
         was_open: bool,
     },
 }
@@ -79,7 +79,7 @@ pub(super) struct UnsentClientRequest {
 
 /// The steps to a response from a broker, in their order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum ConnectStep {
+pub enum ConnectionSetupStep {
     /// Resolve its name.
     Resolve,
     /// Connect to its port.
@@ -95,7 +95,7 @@ pub enum ConnectStep {
 
 /// How a connection ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ConnectErrorKind {
+pub enum ConnectionCloseReason {
     /// The other side closed the connection.
     Closed,
     /// The broker refused our credentials: an immediate retry would only lock the account.
@@ -109,49 +109,50 @@ pub enum ConnectErrorKind {
 /// Which step failed, and why.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConnectError {
-    pub step: ConnectStep,
+    pub step: ConnectionSetupStep,
     /// What kind of end it was.
-    pub kind: ConnectErrorKind,
+    pub kind: ConnectionCloseReason,
     /// Why, in words, without the broker's address.
     pub reason: String,
 }
 
 impl ConnectError {
-    fn new(step: ConnectStep, reason: impl fmt::Display) -> ConnectError {
-        ConnectError { step, kind: ConnectErrorKind::Other, reason: reason.to_string() }
+    fn new(step: ConnectionSetupStep, reason: impl fmt::Display) -> ConnectError {
+        ConnectError { step, kind: ConnectionCloseReason::Other, reason: reason.to_string() }
     }
 
-    fn from_io(step: ConnectStep, error: &io::Error) -> ConnectError {
+    fn from_io(step: ConnectionSetupStep, error: &io::Error) -> ConnectError {
         let kind = if tls::is_client_certificate_rejection(error) {
-            ConnectErrorKind::ClientCertRejected
+            ConnectionCloseReason::ClientCertRejected
         } else {
-            ConnectErrorKind::Other
+            ConnectionCloseReason::Other
         };
         if let Some(cause) = tls::tls_cause(error) {
             let reason = tls::explain_tls_error(cause, "it").unwrap_or_else(|| cause.to_string());
-            return ConnectError { step: ConnectStep::Tls, kind, reason };
+            return ConnectError { step: ConnectionSetupStep::Tls, kind, reason };
         }
         match error.kind() {
-            io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset | io::ErrorKind::BrokenPipe => {
-                ConnectError { kind: ConnectErrorKind::Closed, ..ConnectError::new(step, "it closed the connection") }
-            }
+            io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset | io::ErrorKind::BrokenPipe => ConnectError {
+                kind: ConnectionCloseReason::Closed,
+                ..ConnectError::new(step, "it closed the connection")
+            },
             _ => ConnectError { step, kind, reason: error.to_string() },
         }
     }
 
     fn from_login_error(login_error: &LoginError) -> ConnectError {
         let kind = if matches!(login_error, LoginError::InvalidResponse(_)) {
-            ConnectErrorKind::Other
+            ConnectionCloseReason::Other
         } else {
-            ConnectErrorKind::AuthFailed
+            ConnectionCloseReason::AuthFailed
         };
-        ConnectError { kind, ..ConnectError::new(ConnectStep::Login, login_error) }
+        ConnectError { kind, ..ConnectError::new(ConnectionSetupStep::Login, login_error) }
     }
 
     /// The error as it applies to this configuration: without a client certificate, the broker cannot have rejected one. Before TLS 1.3 Java's
     /// brokers report that all the same.
     pub(crate) fn clarify_cert_error(self, config: &ConnectionConfig) -> ConnectError {
-        if config.has_client_certificate || self.kind != ConnectErrorKind::ClientCertRejected {
+        if config.has_client_certificate || self.kind != ConnectionCloseReason::ClientCertRejected {
             return self;
         }
         ConnectError { reason: "it requires a client certificate: ssl.keystore.location".to_owned(), ..self }
@@ -159,7 +160,11 @@ impl ConnectError {
 
     /// The same error with another reason, if the other side closed the connection.
     fn with_reason_if_closed(self, reason: &str) -> ConnectError {
-        if self.kind == ConnectErrorKind::Closed { ConnectError { reason: reason.to_owned(), ..self } } else { self }
+        if self.kind == ConnectionCloseReason::Closed {
+            ConnectError { reason: reason.to_owned(), ..self }
+        } else {
+            self
+        }
     }
 }
 
@@ -227,10 +232,11 @@ pub async fn resolve(address: &BrokerAddress) -> Result<Vec<SocketAddr>, Connect
     let future = tokio::net::lookup_host((address.host.as_str(), address.port));
     let found = tokio::time::timeout(STEP_TIMEOUT, future).await;
     let found = found.map_err(|_| {
-        ConnectError::new(ConnectStep::Resolve, format!("the name lookup of {} timed out", address.host))
+        ConnectError::new(ConnectionSetupStep::Resolve, format!("the name lookup of {} timed out", address.host))
     })?;
-    let found: Vec<SocketAddr> = found.map_err(|error| ConnectError::new(ConnectStep::Resolve, error))?.collect();
-    if found.is_empty() { Err(ConnectError::new(ConnectStep::Resolve, "it has no address")) } else { Ok(found) }
+    let found: Vec<SocketAddr> =
+        found.map_err(|error| ConnectError::new(ConnectionSetupStep::Resolve, error))?.collect();
+    if found.is_empty() { Err(ConnectError::new(ConnectionSetupStep::Resolve, "it has no address")) } else { Ok(found) }
 }
 
 /// Connects to the first of these addresses that answers.
@@ -239,11 +245,11 @@ pub async fn connect(addresses: &[SocketAddr]) -> Result<TcpStream, ConnectError
     let stream = stream.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
     stream
         .and_then(|stream| stream.set_nodelay(true).map(|()| stream))
-        .map_err(|error| ConnectError::new(ConnectStep::Connect, error))
+        .map_err(|error| ConnectError::new(ConnectionSetupStep::Connect, error))
 }
 
 /// A connection in both directions, encrypted or not.
-pub struct BrokerStream {
+pub struct BrokerSocketStream {
     reader: Box<dyn AsyncRead + Send + Unpin>,
     writer: Box<dyn AsyncWrite + Send + Unpin>,
     tracker: ConnectionActivityTracker,
@@ -252,31 +258,39 @@ pub struct BrokerStream {
 }
 
 /// Limits the time of a step.
-async fn with_step_timeout<T>(step: ConnectStep, work: impl Future<Output = io::Result<T>>) -> Result<T, ConnectError> {
+async fn with_step_timeout<T>(
+    step: ConnectionSetupStep,
+    work: impl Future<Output = io::Result<T>>,
+) -> Result<T, ConnectError> {
     let outcome = tokio::time::timeout(STEP_TIMEOUT, work).await;
     let silent = || ConnectError::new(step, format!("no answer within {} s", STEP_TIMEOUT.as_secs()));
     outcome.map_err(|_| silent())?.map_err(|error| ConnectError::from_io(step, &error))
 }
 
-impl BrokerStream {
+impl BrokerSocketStream {
     /// Wraps a TCP stream, with TLS if the cluster requires it.
     pub async fn from_tcp_stream(
         stream: TcpStream,
         address: &BrokerAddress,
         config: &ConnectionConfig,
         tracker: ConnectionActivityTracker,
-    ) -> Result<BrokerStream, ConnectError> {
+    ) -> Result<BrokerSocketStream, ConnectError> {
         let Some(tls) = &config.tls else {
             let (reader, writer) = stream.into_split();
-            return Ok(BrokerStream { reader: Box::new(reader), writer: Box::new(writer), tracker, encryption: None });
+            return Ok(BrokerSocketStream {
+                reader: Box::new(reader),
+                writer: Box::new(writer),
+                tracker,
+                encryption: None,
+            });
         };
-        let stream = with_step_timeout(ConnectStep::Tls, tls.handshake(stream, &address.host)).await?;
+        let stream = with_step_timeout(ConnectionSetupStep::Tls, tls.handshake(stream, &address.host)).await?;
         let (_, session) = stream.get_ref();
         let version = session.protocol_version().map(|version| format!("{version:?}").replace('_', "."));
         let suite = session.negotiated_cipher_suite().map(|suite| format!("{:?}", suite.suite()));
         let encryption = Some([version, suite].into_iter().flatten().collect::<Vec<_>>().join(", "));
         let (reader, writer) = tokio::io::split(stream);
-        Ok(BrokerStream { reader: Box::new(reader), writer: Box::new(writer), tracker, encryption })
+        Ok(BrokerSocketStream { reader: Box::new(reader), writer: Box::new(writer), tracker, encryption })
     }
 
     /// Sends a frame and returns the response, without its length.
@@ -291,8 +305,8 @@ impl BrokerStream {
         let header = request_header(ApiKey::ApiVersions, 0, 0, client_id);
         let request = Request::ApiVersions(ApiVersionsRequest::default());
         let frame = codec::encode_request(&header, &request)
-            .map_err(|error| ConnectError::new(ConnectStep::ApiVersions, error))?;
-        let result = with_step_timeout(ConnectStep::ApiVersions, self.exchange(&frame.to_bytes())).await;
+            .map_err(|error| ConnectError::new(ConnectionSetupStep::ApiVersions, error))?;
+        let result = with_step_timeout(ConnectionSetupStep::ApiVersions, self.exchange(&frame.to_bytes())).await;
         let frame = match self.encryption {
             Some(_) => result?,
             // As servers do that expect TLS.
@@ -307,13 +321,13 @@ impl BrokerStream {
                 match versions.contains_key(&ApiKey::Metadata.key()) {
                     true => Ok(versions),
                     false => Err(ConnectError::new(
-                        ConnectStep::ApiVersions,
+                        ConnectionSetupStep::ApiVersions,
                         "it serves no clients: this seems to be a controller's port",
                     )),
                 }
             }
-            Ok(_) => Err(ConnectError::new(ConnectStep::ApiVersions, "no ApiVersions")),
-            Err(error) => Err(ConnectError::new(ConnectStep::ApiVersions, error)),
+            Ok(_) => Err(ConnectError::new(ConnectionSetupStep::ApiVersions, "no ApiVersions")),
+            Err(error) => Err(ConnectError::new(ConnectionSetupStep::ApiVersions, error)),
         }
     }
 
@@ -326,7 +340,8 @@ impl BrokerStream {
         let Some(mut login) = begin_login(config, versions).await? else { return Ok(None) };
         for correlation_id in 0.. {
             let frame =
-                with_step_timeout(ConnectStep::Login, self.exchange(&login.next_request(correlation_id))).await?;
+                with_step_timeout(ConnectionSetupStep::Login, self.exchange(&login.next_request(correlation_id)))
+                    .await?;
             match login.on_response(frame) {
                 Ok(None) => {}
                 Ok(session) => {
@@ -343,7 +358,7 @@ impl BrokerStream {
 /// Gets the token for a login before a connection is opened: that can take longer than a broker waits for the login.
 pub async fn prefetch_token(config: &ConnectionConfig) -> Result<(), ConnectError> {
     let Some(account) = &config.account else { return Ok(()) };
-    account.credentials().await.map(drop).map_err(|reason| ConnectError::new(ConnectStep::Login, reason))
+    account.credentials().await.map(drop).map_err(|reason| ConnectError::new(ConnectionSetupStep::Login, reason))
 }
 
 async fn begin_login(
@@ -353,11 +368,12 @@ async fn begin_login(
     let Some(account) = &config.account else { return Ok(None) };
     if let Some(reason) = account.lockout_reason() {
         return Err(ConnectError {
-            kind: ConnectErrorKind::AuthFailed,
-            ..ConnectError::new(ConnectStep::Login, reason)
+            kind: ConnectionCloseReason::AuthFailed,
+            ..ConnectError::new(ConnectionSetupStep::Login, reason)
         });
     }
-    let credentials = account.credentials().await.map_err(|reason| ConnectError::new(ConnectStep::Login, reason))?;
+    let credentials =
+        account.credentials().await.map_err(|reason| ConnectError::new(ConnectionSetupStep::Login, reason))?;
     let newest = versions.get(&SASL_AUTHENTICATE).map_or(0, |(_, newest)| *newest);
     let login =
         SaslClientExchange::new(account.mechanism, &credentials, &account::random_nonce(), &config.client_id, newest);
@@ -366,7 +382,7 @@ async fn begin_login(
 
 async fn on_login_error(config: &ConnectionConfig, login_error: &LoginError) -> ConnectError {
     let failure = ConnectError::from_login_error(login_error);
-    if let Some(account) = config.account.as_ref().filter(|_| failure.kind == ConnectErrorKind::AuthFailed) {
+    if let Some(account) = config.account.as_ref().filter(|_| failure.kind == ConnectionCloseReason::AuthFailed) {
         account.on_login_failure(&failure.reason).await;
     }
     failure
@@ -377,7 +393,7 @@ fn request_header(api: ApiKey, version: i16, correlation_id: i32, client_id: &st
 }
 
 /// What to do with the response to a request.
-enum ClientResponseRecipient {
+enum ClientResponseDestination {
     /// Pass it to the client. An API, its version, and a name that an older version does not repeat.
     Request(u64, ApiKey, i16, Option<StrBytes>),
     /// Continue the renewal of the login.
@@ -385,15 +401,15 @@ enum ClientResponseRecipient {
 }
 
 /// Requests that wait for their response on a connection, in order of correlation id.
-type InFlightRequests = Arc<Mutex<BTreeMap<i32, ClientResponseRecipient>>>;
+type InFlightRequests = Arc<Mutex<BTreeMap<i32, ClientResponseDestination>>>;
 
-fn register_in_flight(in_flight: &InFlightRequests, correlation_id: i32, pending: ClientResponseRecipient) {
+fn register_in_flight(in_flight: &InFlightRequests, correlation_id: i32, pending: ClientResponseDestination) {
     in_flight.lock().unwrap_or_else(PoisonError::into_inner).insert(correlation_id, pending);
 }
 
 /// A connection to a broker that has negotiated versions and logged in.
 pub(super) struct NegotiatedBrokerConnection {
-    broker_stream: BrokerStream,
+    broker_stream: BrokerSocketStream,
     versions: ApiVersionRanges,
     session: Option<SaslSessionLifetime>,
 }
@@ -407,7 +423,7 @@ async fn open(
     let addresses = resolve(address).await?;
     prefetch_token(config).await?;
     let stream = connect(&addresses).await?;
-    let mut broker_stream = BrokerStream::from_tcp_stream(stream, address, config, tracker)
+    let mut broker_stream = BrokerSocketStream::from_tcp_stream(stream, address, config, tracker)
         .await
         .map_err(|failure| failure.clarify_cert_error(config))?;
     let versions =
@@ -424,7 +440,7 @@ impl NegotiatedBrokerConnection {
 
     /// Sends a frame and returns the response, without its length.
     pub(super) async fn exchange(&mut self, frame: &[u8]) -> Result<Bytes, ConnectError> {
-        with_step_timeout(ConnectStep::Requests, self.broker_stream.exchange(frame)).await
+        with_step_timeout(ConnectionSetupStep::Requests, self.broker_stream.exchange(frame)).await
     }
 }
 
@@ -455,7 +471,7 @@ pub(super) async fn open_first_reachable(
             },
         };
         match ended {
-            Some(Ok((address, Err(failure)))) if failure.kind != ConnectErrorKind::AuthFailed => {
+            Some(Ok((address, Err(failure)))) if failure.kind != ConnectionCloseReason::AuthFailed => {
                 first_error.get_or_insert((address, failure));
             }
             Some(Ok(ended)) => return ended,
@@ -479,7 +495,7 @@ pub(super) async fn run_connection(
     // Only responses after the setup count as received.
     tracker.activity.received_bytes.store(0, Ordering::Relaxed);
     let in_flight = InFlightRequests::default();
-    let NegotiatedBrokerConnection { broker_stream: BrokerStream { reader, writer, .. }, versions, session } =
+    let NegotiatedBrokerConnection { broker_stream: BrokerSocketStream { reader, writer, .. }, versions, session } =
         connection;
     let request_writer = ConnectionWriteHalf {
         writer,
@@ -530,10 +546,10 @@ impl ConnectionWriteHalf<'_> {
             if self.reauth_at.is_some_and(|at| Instant::now() >= at) {
                 self.reauthenticate().await?;
             }
-            self.send(queued).await.map_err(|error| ConnectError::from_io(ConnectStep::Requests, &error))?;
+            self.send(queued).await.map_err(|error| ConnectError::from_io(ConnectionSetupStep::Requests, &error))?;
         }
         // An orderly shutdown: the last request arrives before it.
-        self.writer.shutdown().await.map_err(|error| ConnectError::from_io(ConnectStep::Requests, &error))
+        self.writer.shutdown().await.map_err(|error| ConnectError::from_io(ConnectionSetupStep::Requests, &error))
     }
 
     async fn send(&mut self, queued: UnsentClientRequest) -> io::Result<()> {
@@ -548,13 +564,14 @@ impl ConnectionWriteHalf<'_> {
                 let header = request_header(api, version, self.correlation_id, &self.config.client_id);
                 let (older, name) = compat::downgrade_request(&queued.request, version).unzip();
                 let request = older.as_ref().unwrap_or(&queued.request);
-                let frame = codec::encode_request(&header, request)
-                    .map_err(|error| RequestError::new(RequestErrorKind::UnsupportedField, error.to_string()));
+                let frame = codec::encode_request(&header, request).map_err(|error| {
+                    ClientRequestError::new(ClientRequestErrorKind::UnsupportedField, error.to_string())
+                });
                 frame.map(|frame| (version, name, frame))
             }
             None => {
                 let message = format!("the cluster does not serve {} in a version that we know", api.name());
-                Err(RequestError::new(RequestErrorKind::UnsupportedApi, message))
+                Err(ClientRequestError::new(ClientRequestErrorKind::UnsupportedApi, message))
             }
         };
         match encoded {
@@ -563,7 +580,7 @@ impl ConnectionWriteHalf<'_> {
                     register_in_flight(
                         self.in_flight,
                         self.correlation_id,
-                        ClientResponseRecipient::Request(queued.call, api, version, name),
+                        ClientResponseDestination::Request(queued.call, api, version, name),
                     );
                 }
                 self.tracker.record_sent(frame.chunks.iter().map(Bytes::len).sum());
@@ -592,14 +609,14 @@ impl ConnectionWriteHalf<'_> {
         loop {
             self.correlation_id = self.correlation_id.wrapping_add(1);
             let (sender, receiver) = oneshot::channel();
-            register_in_flight(self.in_flight, self.correlation_id, ClientResponseRecipient::Login(sender));
+            register_in_flight(self.in_flight, self.correlation_id, ClientResponseDestination::Login(sender));
             let future = async {
                 self.writer.write_all(&login.next_request(self.correlation_id)).await?;
                 self.writer.flush().await?;
                 receiver.await.map_err(|_| io::ErrorKind::UnexpectedEof.into())
             };
             // No timeout here: a broker may hold an earlier response for minutes.
-            let frame = future.await.map_err(|error| ConnectError::from_io(ConnectStep::Login, &error))?;
+            let frame = future.await.map_err(|error| ConnectError::from_io(ConnectionSetupStep::Login, &error))?;
             match login.on_response(frame) {
                 Ok(None) => {}
                 Ok(session) => {
@@ -619,16 +636,16 @@ async fn read_responses(
     tracker: &ConnectionActivityTracker,
     response_count: &mut u64,
 ) -> Result<(), ConnectError> {
-    let broken = |reason: &str| ConnectError::new(ConnectStep::Requests, reason);
+    let broken = |reason: &str| ConnectError::new(ConnectionSetupStep::Requests, reason);
     loop {
         let frame = read_frame(&mut reader, tracker)
             .await
-            .map_err(|error| ConnectError::from_io(ConnectStep::Requests, &error))?;
+            .map_err(|error| ConnectError::from_io(ConnectionSetupStep::Requests, &error))?;
         let id = codec::response_correlation_id(&frame).ok_or_else(|| broken("an answer that is cut short"))?;
         let pending = in_flight.lock().unwrap_or_else(PoisonError::into_inner).remove(&id);
         let (call, api, version, name) = match pending {
-            Some(ClientResponseRecipient::Request(call, api, version, name)) => (call, api, version, name),
-            Some(ClientResponseRecipient::Login(login)) => {
+            Some(ClientResponseDestination::Request(call, api, version, name)) => (call, api, version, name),
+            Some(ClientResponseDestination::Login(login)) => {
                 let _ = login.send(frame);
                 continue;
             }
@@ -640,7 +657,7 @@ async fn read_responses(
                 Some(name) => compat::upgrade_response(response, name),
                 None => response,
             })),
-            Err(error) => ClientRequestResult::Failed(RequestError::connection_failed(error.to_string())),
+            Err(error) => ClientRequestResult::Failed(ClientRequestError::connection_failed(error.to_string())),
         };
         if events.send(ClientTransportEvent::Completed { call, result }).is_err() {
             return Ok(());

@@ -10,8 +10,8 @@
 use super::address::BrokerAddress;
 use super::config::ConnectionConfig;
 use super::connection::{
-    BrokerStream, ConnectError, ConnectErrorKind, ConnectStep, ConnectionActivityTracker, connect, prefetch_token,
-    resolve,
+    BrokerSocketStream, ConnectError, ConnectionActivityTracker, ConnectionCloseReason, ConnectionSetupStep, connect,
+    prefetch_token, resolve,
 };
 use super::tcp_transport::TcpTransport;
 use kafka_protocol::messages::{ApiVersionsRequest, DescribeClusterRequest};
@@ -82,7 +82,7 @@ pub fn run(config: &ConnectionConfig) -> io::Result<Vec<ConnectionCheckStep>> {
         let (found, cause) = runtime.block_on(check_broker(address, config));
         is_reached |= cause.is_none();
         checks.extend(found);
-        if cause == Some(ConnectErrorKind::AuthFailed) {
+        if cause == Some(ConnectionCloseReason::AuthFailed) {
             return Ok(checks);
         }
     }
@@ -97,7 +97,7 @@ pub fn run(config: &ConnectionConfig) -> io::Result<Vec<ConnectionCheckStep>> {
 async fn check_broker(
     address: &BrokerAddress,
     config: &ConnectionConfig,
-) -> (Vec<ConnectionCheckStep>, Option<ConnectErrorKind>) {
+) -> (Vec<ConnectionCheckStep>, Option<ConnectionCloseReason>) {
     let mut checks = Vec::new();
     let ended = run_steps(address, config, &mut checks).await.err().map(|error| error.clarify_cert_error(config));
     let cause = ended.as_ref().map(|error| error.kind);
@@ -107,13 +107,13 @@ async fn check_broker(
     (checks, cause)
 }
 
-fn step_name(step: ConnectStep) -> &'static str {
+fn step_name(step: ConnectionSetupStep) -> &'static str {
     match step {
-        ConnectStep::Resolve => "name",
-        ConnectStep::Connect => "port",
-        ConnectStep::Tls => "TLS",
-        ConnectStep::ApiVersions | ConnectStep::Requests => "version",
-        ConnectStep::Login => "login",
+        ConnectionSetupStep::Resolve => "name",
+        ConnectionSetupStep::Connect => "port",
+        ConnectionSetupStep::Tls => "TLS",
+        ConnectionSetupStep::ApiVersions | ConnectionSetupStep::Requests => "version",
+        ConnectionSetupStep::Login => "login",
     }
 }
 
@@ -129,16 +129,20 @@ async fn run_steps(
     let mut done = |step, text| checks.push(broker_check_result(step_name(step), address, true, text));
     let found = resolve(address).await?;
     let listed = found.iter().map(|found| found.ip().to_string()).collect::<Vec<_>>().join(", ");
-    done(ConnectStep::Resolve, format!("{} is {listed}", address.host));
+    done(ConnectionSetupStep::Resolve, format!("{} is {listed}", address.host));
     // The login reports an error, after the steps that work.
     let _ = prefetch_token(config).await;
     let started_at = Instant::now();
     let stream = connect(&found).await?;
-    done(ConnectStep::Connect, format!("{} answers after {} ms", address.port, started_at.elapsed().as_millis()));
-    let mut line =
-        BrokerStream::from_tcp_stream(stream, address, config, ConnectionActivityTracker::without_driver()).await?;
     done(
-        ConnectStep::Tls,
+        ConnectionSetupStep::Connect,
+        format!("{} answers after {} ms", address.port, started_at.elapsed().as_millis()),
+    );
+    let mut line =
+        BrokerSocketStream::from_tcp_stream(stream, address, config, ConnectionActivityTracker::without_driver())
+            .await?;
+    done(
+        ConnectionSetupStep::Tls,
         match &line.encryption {
             Some(encryption) if config.skips_certificate_check() => {
                 format!("{encryption}; the certificate was not checked")
@@ -153,7 +157,7 @@ async fn run_steps(
         .and_then(|session| session.lifetime_ms)
         .map(|ms| format!("; it is good for {} s, and renewed before", ms / 1_000));
     done(
-        ConnectStep::Login,
+        ConnectionSetupStep::Login,
         match &config.account {
             Some(account) => format!("{}{}", account.display_name(), ends.unwrap_or_default()),
             None => "not asked for".to_owned(),

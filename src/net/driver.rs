@@ -7,11 +7,13 @@
 use crate::address::BrokerAddress;
 use crate::config::{self, ConnectionConfig};
 use crate::connection::{
-    self, ClientTransportEvent, ConnectErrorKind, ConnectStep, ConnectionActivityTracker, ConnectionReceiveActivity,
-    ConnectionTarget, UnsentClientRequest,
+    self, ClientTransportEvent, ConnectionActivityTracker, ConnectionCloseReason, ConnectionReceiveActivity,
+    ConnectionSetupStep, ConnectionTarget, UnsentClientRequest,
 };
 use kafkarium_client::address_rotation::AddressRotation;
-use kafkarium_client::{Client, ClientRequestResult, OutgoingRequest, RequestError, RequestErrorKind, RequestTarget};
+use kafkarium_client::{
+    Client, ClientRequestError, ClientRequestErrorKind, ClientRequestResult, OutgoingClientRequest, RequestTarget,
+};
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -56,7 +58,7 @@ pub struct TcpClientDriver<M> {
     /// The connection that failed last was never open.
     was_unreachable: bool,
     /// No request is sent before this moment, and why.
-    auth_backoff: Option<(Instant, RequestError)>,
+    auth_backoff: Option<(Instant, ClientRequestError)>,
     /// Bytes that came on connections that have ended.
     received_bytes: u64,
 }
@@ -182,7 +184,7 @@ impl<M: Client> TcpClientDriver<M> {
     }
 
     /// Sends a call. False if it has failed at once.
-    fn dispatch(&mut self, call: OutgoingRequest) -> bool {
+    fn dispatch(&mut self, call: OutgoingClientRequest) -> bool {
         self.was_unreachable = false;
         if let Some((_, error)) = self.auth_backoff.as_ref().filter(|(until, _)| Instant::now() < *until) {
             self.fail_request(call.id, error.clone());
@@ -191,7 +193,7 @@ impl<M: Client> TcpClientDriver<M> {
         if self.config.is_read_only && config::is_mutating(&call.request) {
             let api = call.request.api().name();
             let message = format!("the cluster is read-only, says its entry in clusters.toml: {api} was not sent");
-            self.fail_request(call.id, RequestError::new(RequestErrorKind::ReadOnly, message));
+            self.fail_request(call.id, ClientRequestError::new(ClientRequestErrorKind::ReadOnly, message));
             return false;
         }
         let destination = self.resolve_target(call.to);
@@ -208,7 +210,7 @@ impl<M: Client> TcpClientDriver<M> {
             if addresses.is_empty() {
                 self.fail_request(
                     call.id,
-                    RequestError::connection_failed(format!("the address of {destination:?} is not known")),
+                    ClientRequestError::connection_failed(format!("the address of {destination:?} is not known")),
                 );
                 return false;
             }
@@ -240,13 +242,13 @@ impl<M: Client> TcpClientDriver<M> {
                 Ok(opened) => connection::run_connection(opened, &config, receiver, &event_sender, tracker).await,
                 Err(error) => Err(error),
             };
-            let was_open = ended.as_ref().err().is_none_or(|error| error.step == ConnectStep::Requests);
+            let was_open = ended.as_ref().err().is_none_or(|error| error.step == ConnectionSetupStep::Requests);
             let error = match ended {
-                Ok(()) => RequestError::connection_failed(format!("{address}: the connection has ended")),
-                Err(error) if error.kind == ConnectErrorKind::AuthFailed => {
-                    RequestError::new(RequestErrorKind::Authentication, format!("{address}: {error}"))
+                Ok(()) => ClientRequestError::connection_failed(format!("{address}: the connection has ended")),
+                Err(error) if error.kind == ConnectionCloseReason::AuthFailed => {
+                    ClientRequestError::new(ClientRequestErrorKind::Authentication, format!("{address}: {error}"))
                 }
-                Err(error) => RequestError::connection_failed(format!("{address}: {error}")),
+                Err(error) => ClientRequestError::connection_failed(format!("{address}: {error}")),
             };
             let _ = event_sender.send(ClientTransportEvent::Closed { destination: at, connection_id, error, was_open });
         });
@@ -269,7 +271,7 @@ impl<M: Client> TcpClientDriver<M> {
                 }
             }
             ClientTransportEvent::Closed { destination, connection_id, error, was_open } => {
-                if error.kind == RequestErrorKind::Authentication {
+                if error.kind == ClientRequestErrorKind::Authentication {
                     self.auth_backoff = Some((Instant::now() + AUTH_FAILURE_BACKOFF, error.clone()));
                 }
                 if self
@@ -284,7 +286,7 @@ impl<M: Client> TcpClientDriver<M> {
         }
     }
 
-    fn close_connection(&mut self, destination: &ConnectionTarget, error: RequestError) {
+    fn close_connection(&mut self, destination: &ConnectionTarget, error: ClientRequestError) {
         let Some(connection) = self.connections.remove(destination) else { return };
         connection.task.abort();
         self.received_bytes += connection.activity.received_bytes();
@@ -295,7 +297,7 @@ impl<M: Client> TcpClientDriver<M> {
         self.last_failure = Some(error.message);
     }
 
-    fn fail_request(&mut self, call: u64, error: RequestError) {
+    fn fail_request(&mut self, call: u64, error: ClientRequestError) {
         self.deadlines.remove(&call);
         let now_ms = self.now_ms();
         self.client.on_result(now_ms, call, ClientRequestResult::Failed(error));
@@ -315,7 +317,7 @@ impl<M: Client> TcpClientDriver<M> {
             }
         }
         for destination in expired {
-            self.close_connection(&destination, RequestError::connection_failed("no answer in time"));
+            self.close_connection(&destination, ClientRequestError::connection_failed("no answer in time"));
         }
     }
 }

@@ -17,7 +17,7 @@ use kafkarium_admin::permissions::{RequiredAcl, RequiredAclResource};
 use kafkarium_admin::{format_table, str_bytes};
 use kafkarium_client::sasl::SaslMechanism;
 use kafkarium_client::secret::Secret;
-use kafkarium_command::access::CredentialJson;
+use kafkarium_command::access::ScramCredentialJson;
 use kafkarium_command::{Reply, ScramUserCommand};
 use kafkarium_engine::access::scram::{mechanism_code, mechanism_from_code};
 use kafkarium_observer::view::NewScramCredential;
@@ -52,7 +52,7 @@ fn check_error(
 ///
 /// # Errors
 /// Why they are unknown.
-pub fn describe_credentials(connection: &mut BlockingConnection) -> Result<Vec<CredentialJson>, String> {
+pub fn describe_credentials(connection: &mut BlockingConnection) -> Result<Vec<ScramCredentialJson>, String> {
     // An empty list means all users as well. Without a list, Kafka's brokers do not answer at all where the right is missing.
     let all = Some(Vec::new());
     let response = connection.send(&DescribeUserScramCredentialsRequest::default().with_users(all))?;
@@ -60,7 +60,7 @@ pub fn describe_credentials(connection: &mut BlockingConnection) -> Result<Vec<C
     let mut found = Vec::new();
     for result in &response.results {
         check_error(result.error_code, result.error_message.as_ref(), "Describe", connection)?;
-        found.extend(result.credential_infos.iter().map(|info| CredentialJson {
+        found.extend(result.credential_infos.iter().map(|info| ScramCredentialJson {
             user: result.user.to_string(),
             mechanism: mechanism_name(info.mechanism),
             iterations: info.iterations,
@@ -150,7 +150,7 @@ pub(crate) fn run_credential_command(command: &ScramUserCommand, config: Connect
 
 fn list_users(connection: &mut BlockingConnection) -> Result<Reply, String> {
     let known = describe_credentials(connection)?;
-    let row = |one: &CredentialJson| vec![one.user.clone(), one.mechanism.clone(), one.iterations.to_string()];
+    let row = |one: &ScramCredentialJson| vec![one.user.clone(), one.mechanism.clone(), one.iterations.to_string()];
     let text = match known.as_slice() {
         [] => "no users".to_owned(),
         known => format_table(&["USER", "MECHANISM", "ITERATIONS"], &known.iter().map(row).collect::<Vec<_>>()),

@@ -10,8 +10,8 @@ use crate::{TcpClientDriver, scram_users, wall_ms};
 use kafkarium_admin::{AdminError, Transport, permissions};
 use kafkarium_client::metadata::ClientMetadataCache;
 use kafkarium_client::{
-    Client, ClientRequestResult, ClientStateMachineOutput, OutgoingRequest, RequestError, RequestErrorKind,
-    RequestTarget,
+    Client, ClientRequestError, ClientRequestErrorKind, ClientRequestResult, ClientStateMachineOutput,
+    OutgoingClientRequest, RequestTarget,
 };
 use kafkarium_command::{Reply, ScramUserCommand};
 use kafkarium_observer::view::NewScramCredential;
@@ -51,7 +51,7 @@ struct SingleRequestClient {
     /// The timeout of the response.
     timeout_ms: u64,
     not_before_ms: u64,
-    outcome: Option<Result<Response, RequestError>>,
+    outcome: Option<Result<Response, ClientRequestError>>,
     addresses: Vec<(BrokerId, String, u16)>,
     known_brokers: BTreeSet<BrokerId>,
     controller: Option<BrokerId>,
@@ -71,7 +71,7 @@ impl Client for SingleRequestClient {
         self.request_id += 1;
         self.is_in_flight = true;
         let request = request.clone();
-        output.requests.push(OutgoingRequest {
+        output.requests.push(OutgoingClientRequest {
             id: self.request_id,
             to: *to,
             request,
@@ -195,7 +195,7 @@ impl TcpTransport {
         ConnectionConfig { is_read_only: !self.may_change, ..self.driver.config().clone() }
     }
 
-    fn request_with_retries(&mut self, to: RequestTarget, request: Request) -> Result<Response, RequestError> {
+    fn request_with_retries(&mut self, to: RequestTarget, request: Request) -> Result<Response, ClientRequestError> {
         let left = self.timeout.saturating_sub(self.started_at.elapsed()).clamp(RETRY_TIME_MIN, self.timeout);
         // If no broker has ever answered, there is probably none.
         let left = if self.driver.client.known_brokers.is_empty() { BOOTSTRAP_TIMEOUT } else { left };
@@ -209,7 +209,7 @@ impl TcpTransport {
         request: Request,
         retry_time: Duration,
         timeout_ms: u64,
-    ) -> Result<Response, RequestError> {
+    ) -> Result<Response, ClientRequestError> {
         let reads = is_read_only_api(request.api());
         let now_ms = self.driver.now_ms();
         let retry_ms = u64::try_from(retry_time.as_millis()).expect("seconds");
@@ -231,7 +231,7 @@ impl TcpTransport {
     }
 
     /// The broker for a request, once its address is known.
-    fn resolve_target(&mut self, to: RequestTarget, api: ApiKey) -> Result<RequestTarget, RequestError> {
+    fn resolve_target(&mut self, to: RequestTarget, api: ApiKey) -> Result<RequestTarget, ClientRequestError> {
         let changes = to == RequestTarget::Any && !is_read_only_api(api);
         let known = &self.driver.client.known_brokers;
         let found = match to {
@@ -249,7 +249,7 @@ impl TcpTransport {
             RequestTarget::Broker(start_fake_broker) | RequestTarget::Coordinator(start_fake_broker)
                 if !client.known_brokers.contains(&start_fake_broker) =>
             {
-                Err(RequestError::connection_failed(format!(
+                Err(ClientRequestError::connection_failed(format!(
                     "there is no broker {start_fake_broker}, or it is not running"
                 )))
             }
@@ -285,7 +285,10 @@ impl Transport for TcpTransport {
     fn retry_after_timeout(&mut self, error: &AdminError) -> bool {
         // A retry cannot solve these.
         let is_final = self.is_auth_failed()
-            || matches!(error.no_response, Some(RequestErrorKind::UnsupportedApi | RequestErrorKind::ReadOnly));
+            || matches!(
+                error.no_response,
+                Some(ClientRequestErrorKind::UnsupportedApi | ClientRequestErrorKind::ReadOnly)
+            );
         let Some(warn) = self.on_long_wait.filter(|_| !is_final) else { return false };
         if self.started_at.elapsed() > COMMAND_TIMEOUT && !std::mem::replace(&mut self.has_warned, true) {
             warn(&error.reason);
@@ -294,7 +297,7 @@ impl Transport for TcpTransport {
         true
     }
 
-    fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, RequestError> {
+    fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, ClientRequestError> {
         self.last_request = Some(request.clone());
         let changes = to == RequestTarget::Any && !is_read_only_api(request.api());
         loop {
@@ -307,7 +310,7 @@ impl Transport for TcpTransport {
         }
     }
 
-    fn send_best_effort(&mut self, to: RequestTarget, request: Request) -> Result<Response, RequestError> {
+    fn send_best_effort(&mut self, to: RequestTarget, request: Request) -> Result<Response, ClientRequestError> {
         let to = self.resolve_target(to, request.api())?;
         self.request_within(to, request, BEST_EFFORT_RETRY_TIME, BEST_EFFORT_TIMEOUT_MS)
     }

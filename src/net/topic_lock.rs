@@ -1,10 +1,10 @@
-//! [`TopicLock`]: the thread that holds an exclusive lock on topics.
+//! [`GroupMembershipTopicLock`]: the thread that holds an exclusive lock on topics.
 //!
 //! Not here: the protocol of the lock (`admin/groups/topic_lock.rs`).
 
 use crate::config::ConnectionConfig;
 use crate::tcp_transport::TcpTransport;
-use kafkarium_admin::groups::topic_lock::{MemberIdAndGeneration, TopicLockMember, TopicLockStatus};
+use kafkarium_admin::groups::topic_lock::{GroupTopicClaimStatus, MemberIdAndGeneration, TopicLockGroupMember};
 use kafkarium_client::metadata::TopicPartition;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
@@ -17,7 +17,7 @@ const RETRY_BACKOFF: Duration = Duration::from_millis(250);
 /// The state that a lock shares with its heartbeat thread.
 #[derive(Debug)]
 struct TopicLockHeartbeatState {
-    status: TopicLockStatus,
+    status: GroupTopicClaimStatus,
     /// The heartbeat thread has to leave the group.
     is_leaving: bool,
 }
@@ -33,7 +33,7 @@ impl TopicLockCondvar {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn set_status(&self, status: TopicLockStatus) {
+    fn set_status(&self, status: GroupTopicClaimStatus) {
         self.lock_state().status = status;
         self.changed.notify_all();
     }
@@ -47,7 +47,7 @@ impl TopicLockCondvar {
 
 /// Why a lock could not be acquired.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum TopicLockError {
+pub enum TopicLockAcquireError {
     /// Another process works on them.
     HeldByOthers,
     /// Any other reason.
@@ -56,12 +56,12 @@ pub enum TopicLockError {
 
 /// An exclusive lock on topics, held through membership in a group. Dropping it releases the topics.
 #[derive(Debug)]
-pub struct TopicLock {
+pub struct GroupMembershipTopicLock {
     shared: Arc<TopicLockCondvar>,
     thread: Option<JoinHandle<()>>,
 }
 
-impl TopicLock {
+impl GroupMembershipTopicLock {
     /// Locks partitions through a group, and waits for the decision. If a process with some of them has died, this takes some seconds.
     ///
     /// # Errors
@@ -70,40 +70,40 @@ impl TopicLock {
         config: ConnectionConfig,
         group: &str,
         partitions: &[TopicPartition],
-    ) -> Result<TopicLock, TopicLockError> {
-        let state = TopicLockHeartbeatState { status: TopicLockStatus::Pending, is_leaving: false };
+    ) -> Result<GroupMembershipTopicLock, TopicLockAcquireError> {
+        let state = TopicLockHeartbeatState { status: GroupTopicClaimStatus::Pending, is_leaving: false };
         let shared = Arc::new(TopicLockCondvar { state: Mutex::new(state), changed: Condvar::new() });
-        let member = TopicLockMember::new(group, partitions);
+        let member = TopicLockGroupMember::new(group, partitions);
         let thread_shared = Arc::clone(&shared);
         let thread = std::thread::Builder::new().name("claim".to_owned());
         let thread = thread.spawn(move || hold_lock(member, &config, &thread_shared));
-        let thread = thread.map_err(|error| TopicLockError::Other(error.to_string()))?;
-        let lock = TopicLock { shared, thread: Some(thread) };
-        let is_open = |state: &mut TopicLockHeartbeatState| state.status == TopicLockStatus::Pending;
+        let thread = thread.map_err(|error| TopicLockAcquireError::Other(error.to_string()))?;
+        let lock = GroupMembershipTopicLock { shared, thread: Some(thread) };
+        let is_open = |state: &mut TopicLockHeartbeatState| state.status == GroupTopicClaimStatus::Pending;
         let waited = lock.shared.changed.wait_while(lock.shared.lock_state(), is_open);
         let status = waited.unwrap_or_else(PoisonError::into_inner).status.clone();
         match status {
-            TopicLockStatus::Pending | TopicLockStatus::Held(_) => Ok(lock),
-            TopicLockStatus::HeldByOthers => Err(TopicLockError::HeldByOthers),
-            TopicLockStatus::Ended(_, reason) => Err(TopicLockError::Other(reason)),
+            GroupTopicClaimStatus::Pending | GroupTopicClaimStatus::Held(_) => Ok(lock),
+            GroupTopicClaimStatus::HeldByOthers => Err(TopicLockAcquireError::HeldByOthers),
+            GroupTopicClaimStatus::Ended(_, reason) => Err(TopicLockAcquireError::Other(reason)),
         }
     }
 
     /// Whether it is held, as far as is known.
     pub fn is_held(&self) -> bool {
-        matches!(self.shared.lock_state().status, TopicLockStatus::Held(_))
+        matches!(self.shared.lock_state().status, GroupTopicClaimStatus::Held(_))
     }
 
     /// The identity for commits. After the lock is lost, the coordinator refuses it.
     pub fn member_generation(&self) -> MemberIdAndGeneration {
         match &self.shared.lock_state().status {
-            TopicLockStatus::Held(membership) | TopicLockStatus::Ended(membership, _) => membership.clone(),
-            TopicLockStatus::Pending | TopicLockStatus::HeldByOthers => MemberIdAndGeneration::default(),
+            GroupTopicClaimStatus::Held(membership) | GroupTopicClaimStatus::Ended(membership, _) => membership.clone(),
+            GroupTopicClaimStatus::Pending | GroupTopicClaimStatus::HeldByOthers => MemberIdAndGeneration::default(),
         }
     }
 }
 
-impl Drop for TopicLock {
+impl Drop for GroupMembershipTopicLock {
     fn drop(&mut self) {
         self.shared.lock_state().is_leaving = true;
         self.shared.changed.notify_all();
@@ -113,14 +113,14 @@ impl Drop for TopicLock {
 }
 
 /// Joins, and sends heartbeats until it has to leave or is removed.
-fn hold_lock(mut member: TopicLockMember, access: &ConnectionConfig, shared: &TopicLockCondvar) {
+fn hold_lock(mut member: TopicLockGroupMember, access: &ConnectionConfig, shared: &TopicLockCondvar) {
     let began = Instant::now();
     loop {
         let mut transport = match TcpTransport::from_config(access.clone()) {
             Ok(transport) => transport,
-            Err(error) => return shared.set_status(TopicLockStatus::Ended(member.membership, error.to_string())),
+            Err(error) => return shared.set_status(GroupTopicClaimStatus::Ended(member.membership, error.to_string())),
         };
-        let on_held = |membership| shared.set_status(TopicLockStatus::Held(membership));
+        let on_held = |membership| shared.set_status(GroupTopicClaimStatus::Held(membership));
         match member.run_membership(&mut transport, on_held, |pause| shared.wait_for_release(pause)) {
             Ok(end) => return shared.set_status(end),
             // A member with a claim keeps trying: the coordinator may have moved.
@@ -128,7 +128,8 @@ fn hold_lock(mut member: TopicLockMember, access: &ConnectionConfig, shared: &To
             Err(failure)
                 if (failure.is_retriable || failure.no_response.is_some()) && began.elapsed() < ACQUIRE_TIMEOUT => {}
             Err(failure) => {
-                return shared.set_status(TopicLockStatus::Ended(member.membership, failure.into_message(&transport)));
+                return shared
+                    .set_status(GroupTopicClaimStatus::Ended(member.membership, failure.into_message(&transport)));
             }
         }
         if shared.wait_for_release(RETRY_BACKOFF) {

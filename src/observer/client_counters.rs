@@ -104,7 +104,7 @@ pub struct ConnectionTrafficReport {
 
 /// A batch that was sent and has no response yet.
 #[derive(Debug, Clone)]
-struct UnackedBatch {
+struct ObservedUnackedBatch {
     token: RequestToken,
     topic: TopicId,
     records: i32,
@@ -116,7 +116,7 @@ struct UnackedBatch {
 struct ConnectionTrafficCounters {
     identity: Arc<ConnectionIdentity>,
     /// In the order of their requests, and within a request in the order of its partitions.
-    pending: VecDeque<UnackedBatch>,
+    pending: VecDeque<ObservedUnackedBatch>,
     flows: BTreeMap<(TopicId, TopicTrafficDirection), ConnectionTopicTraffic>,
     /// The topics that it fetches.
     reads: BTreeSet<TopicId>,
@@ -309,7 +309,7 @@ impl ConnectionTrafficCounters {
             self.pending.extend(topic.partition_data.iter().map(|partition| {
                 let records = partition.records.as_ref();
                 let header = records.and_then(|records| records.first_chunk::<HEADER_SIZE>()).map(BatchHeader::parse);
-                UnackedBatch {
+                ObservedUnackedBatch {
                     token,
                     topic: id,
                     records: header.map_or(0, |header| header.record_count),

@@ -22,15 +22,15 @@ pub trait NumberedEvent {
 /// The newest `CAPACITY` events, oldest first. A recording stores it as a list.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(transparent)]
-pub struct EventBuffer<T, const CAPACITY: usize>(VecDeque<T>);
+pub struct RecentEventBuffer<T, const CAPACITY: usize>(VecDeque<T>);
 
-impl<T, const CAPACITY: usize> Default for EventBuffer<T, CAPACITY> {
+impl<T, const CAPACITY: usize> Default for RecentEventBuffer<T, CAPACITY> {
     fn default() -> Self {
-        EventBuffer(VecDeque::new())
+        RecentEventBuffer(VecDeque::new())
     }
 }
 
-impl<T, const CAPACITY: usize> Deref for EventBuffer<T, CAPACITY> {
+impl<T, const CAPACITY: usize> Deref for RecentEventBuffer<T, CAPACITY> {
     type Target = VecDeque<T>;
 
     fn deref(&self) -> &VecDeque<T> {
@@ -38,7 +38,7 @@ impl<T, const CAPACITY: usize> Deref for EventBuffer<T, CAPACITY> {
     }
 }
 
-impl<T, const CAPACITY: usize> EventBuffer<T, CAPACITY> {
+impl<T, const CAPACITY: usize> RecentEventBuffer<T, CAPACITY> {
     /// Appends an event. A full buffer drops its oldest event, and returns it.
     pub fn push(&mut self, event: T) -> Option<T> {
         let dropped = if self.0.len() >= CAPACITY { self.pop_oldest() } else { None };
@@ -56,7 +56,7 @@ impl<T, const CAPACITY: usize> EventBuffer<T, CAPACITY> {
     }
 }
 
-impl<T: NumberedEvent, const CAPACITY: usize> EventBuffer<T, CAPACITY> {
+impl<T: NumberedEvent, const CAPACITY: usize> RecentEventBuffer<T, CAPACITY> {
     /// The number of the newest event; 0 if there is none.
     pub fn last_number(&self) -> u64 {
         self.0.back().map_or(0, T::number)
@@ -99,7 +99,7 @@ mod tests {
 
     #[test]
     fn a_reader_gets_the_retained_events_and_the_number_of_missed_ones() {
-        let mut buffer = EventBuffer::<u64, 3>::default();
+        let mut buffer = RecentEventBuffer::<u64, 3>::default();
         assert_eq!((1..=5).filter_map(|number| buffer.push(number)).collect::<Vec<_>>(), [1, 2]);
         let read = |number| (buffer.missed_count_after(number), buffer.after(number).copied().collect::<Vec<_>>());
         assert_eq!([read(0), read(2), read(4)], [(2, vec![3, 4, 5]), (0, vec![3, 4, 5]), (0, vec![5])]);

@@ -23,7 +23,7 @@ pub struct Lesson {
     /// What the reader learns, in a few words.
     pub teaches: String,
     /// Its audience; `None` if the file does not name one.
-    pub level: Option<LessonLevel>,
+    pub level: Option<LessonAudience>,
     /// How many brokers its cluster has.
     pub brokers: u8,
     /// Settings of its brokers that differ from Kafka's defaults, by Kafka's names.
@@ -45,7 +45,7 @@ pub struct Lesson {
 
 /// The audience of a lesson, in the order of learning.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum LessonLevel {
+pub enum LessonAudience {
     /// Developers of programs that use Kafka, and people new to Kafka.
     Beginners,
     /// Operators of clusters.
@@ -54,25 +54,26 @@ pub enum LessonLevel {
     Experts,
 }
 
-impl LessonLevel {
+impl LessonAudience {
     /// Every level, the first one first.
-    pub const ALL: [LessonLevel; 3] = [LessonLevel::Beginners, LessonLevel::Operators, LessonLevel::Experts];
+    pub const ALL: [LessonAudience; 3] =
+        [LessonAudience::Beginners, LessonAudience::Operators, LessonAudience::Experts];
 
     /// Its name, in files and after “for”.
     pub fn name(self) -> &'static str {
         match self {
-            LessonLevel::Beginners => "beginners",
-            LessonLevel::Operators => "operators",
-            LessonLevel::Experts => "experts",
+            LessonAudience::Beginners => "beginners",
+            LessonAudience::Operators => "operators",
+            LessonAudience::Experts => "experts",
         }
     }
 }
 
-impl FromStr for LessonLevel {
+impl FromStr for LessonAudience {
     type Err = String;
 
-    fn from_str(text: &str) -> Result<LessonLevel, String> {
-        let found = LessonLevel::ALL.into_iter().find(|level| level.name() == text);
+    fn from_str(text: &str) -> Result<LessonAudience, String> {
+        let found = LessonAudience::ALL.into_iter().find(|level| level.name() == text);
         found.ok_or_else(|| format!("level is beginners, operators or experts, not `{text}`"))
     }
 }
@@ -83,12 +84,12 @@ pub struct LessonScene {
     /// The heading.
     pub title: String,
     /// In order.
-    pub parts: Vec<LessonPart>,
+    pub parts: Vec<LessonSceneElement>,
 }
 
 /// A piece of a scene.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum LessonPart {
+pub enum LessonSceneElement {
     Text(Paragraph),
     /// Commands on the cluster.
     Commands(LessonCommandBlock),
@@ -275,8 +276,10 @@ impl Lesson {
     /// Every block of such commands, in order.
     pub fn command_blocks(&self) -> impl Iterator<Item = &LessonCommandBlock> {
         self.scenes.iter().flat_map(|scene| &scene.parts).filter_map(|part| match part {
-            LessonPart::Commands(block) => Some(block),
-            LessonPart::Text(_) | LessonPart::Question(_) | LessonPart::HiddenCommands(_) => None,
+            LessonSceneElement::Commands(block) => Some(block),
+            LessonSceneElement::Text(_) | LessonSceneElement::Question(_) | LessonSceneElement::HiddenCommands(_) => {
+                None
+            }
         })
     }
 }

@@ -13,7 +13,7 @@ use std::ops::Range;
 #[derive(Debug, Clone, PartialEq)]
 pub struct FrameFieldTree {
     /// Each field, parents before their children.
-    pub nodes: Vec<FrameField>,
+    pub nodes: Vec<DecodedKafkaMessageField>,
     /// How many fields were omitted because of the limit.
     pub omitted: usize,
     /// Why the walk ended before the frame's end.
@@ -21,7 +21,7 @@ pub struct FrameFieldTree {
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub struct FrameField {
+pub struct DecodedKafkaMessageField {
     /// Kafka's name.
     pub name: &'static str,
     /// Its index in an array.
@@ -36,7 +36,7 @@ pub struct FrameField {
     pub content: Option<Range<usize>>,
 }
 
-impl FrameField {
+impl DecodedKafkaMessageField {
     /// The value as text: a number, a string, `null`, or a size for bytes and records; empty for fields with children.
     pub fn format_value(&self, frame: &[u8]) -> String {
         let Some(bytes) = self.content.clone().and_then(|range| frame.get(range)) else { return "null".to_owned() };
@@ -97,7 +97,7 @@ pub fn from_response(
 }
 
 struct FieldTreeBuilder {
-    nodes: Vec<FrameField>,
+    nodes: Vec<DecodedKafkaMessageField>,
     max_nodes: usize,
     omitted: usize,
     /// The indexes of the open fields, unless they were omitted.
@@ -130,7 +130,7 @@ impl FieldTreeBuilder {
             self.omitted += 1;
             return None;
         }
-        self.nodes.push(FrameField { name, index, depth: self.open.len(), kind, range, content });
+        self.nodes.push(DecodedKafkaMessageField { name, index, depth: self.open.len(), kind, range, content });
         Some(self.nodes.len() - 1)
     }
 }

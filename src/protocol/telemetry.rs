@@ -77,17 +77,17 @@ pub fn metric_names() -> impl Iterator<Item = String> {
 /// Why a push cannot be read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("no metrics: {0}")]
-pub struct MetricsDecodeError(String);
+pub struct ClientTelemetryDecodeError(String);
 
 impl ClientMetrics {
     /// Reads a push with a compression codec.
     ///
     /// # Errors
     /// If the codec or Protobuf cannot decode it.
-    pub fn decode(codec: Compression, compressed: &[u8]) -> Result<ClientMetrics, MetricsDecodeError> {
+    pub fn decode(codec: Compression, compressed: &[u8]) -> Result<ClientMetrics, ClientTelemetryDecodeError> {
         let plain = codec
             .decompress_up_to(compressed, MAX_DECOMPRESSED_BYTES)
-            .map_err(|error| MetricsDecodeError(error.to_string()))?;
+            .map_err(|error| ClientTelemetryDecodeError(error.to_string()))?;
         let mut metrics = ClientMetrics::default();
         // MetricsData contains resources, these contain scopes, and these the metrics.
         for_each_message(&plain, 1, &mut |resource| {
@@ -98,9 +98,9 @@ impl ClientMetrics {
         Ok(metrics)
     }
 
-    fn add_metric(&mut self, metric: &[u8]) -> Result<(), MetricsDecodeError> {
+    fn add_metric(&mut self, metric: &[u8]) -> Result<(), ClientTelemetryDecodeError> {
         let (mut name, mut value) = (&[][..], None);
-        let mut fields = ProtobufReader(metric);
+        let mut fields = TelemetryProtobufReader(metric);
         while let Some((number, field)) = fields.next_field()? {
             match (number, field) {
                 (1, TelemetryProtobufFieldValue::Bytes(text)) => name = text,
@@ -154,9 +154,9 @@ impl ClientMetrics {
 }
 
 /// The value of a data point.
-fn data_point_value(point: &[u8]) -> Result<Option<f64>, MetricsDecodeError> {
+fn data_point_value(point: &[u8]) -> Result<Option<f64>, ClientTelemetryDecodeError> {
     let mut value = None;
-    let mut fields = ProtobufReader(point);
+    let mut fields = TelemetryProtobufReader(point);
     while let Some((number, field)) = fields.next_field()? {
         match (number, field) {
             (4, TelemetryProtobufFieldValue::Fixed64(bits)) => value = Some(f64::from_bits(bits)),
@@ -171,9 +171,9 @@ fn data_point_value(point: &[u8]) -> Result<Option<f64>, MetricsDecodeError> {
 fn for_each_message(
     message: &[u8],
     field_number: u64,
-    visit: &mut dyn FnMut(&[u8]) -> Result<(), MetricsDecodeError>,
-) -> Result<(), MetricsDecodeError> {
-    let mut fields = ProtobufReader(message);
+    visit: &mut dyn FnMut(&[u8]) -> Result<(), ClientTelemetryDecodeError>,
+) -> Result<(), ClientTelemetryDecodeError> {
+    let mut fields = TelemetryProtobufReader(message);
     while let Some((number, field)) = fields.next_field()? {
         if let TelemetryProtobufFieldValue::Bytes(inner) = field
             && number == field_number
@@ -192,10 +192,10 @@ enum TelemetryProtobufFieldValue<'a> {
 }
 
 /// The remaining fields of a message.
-struct ProtobufReader<'a>(&'a [u8]);
+struct TelemetryProtobufReader<'a>(&'a [u8]);
 
-impl<'a> ProtobufReader<'a> {
-    fn next_field(&mut self) -> Result<Option<(u64, TelemetryProtobufFieldValue<'a>)>, MetricsDecodeError> {
+impl<'a> TelemetryProtobufReader<'a> {
+    fn next_field(&mut self) -> Result<Option<(u64, TelemetryProtobufFieldValue<'a>)>, ClientTelemetryDecodeError> {
         if self.0.is_empty() {
             return Ok(None);
         }
@@ -210,22 +210,24 @@ impl<'a> ProtobufReader<'a> {
                 TelemetryProtobufFieldValue::Bytes(self.read_bytes(length)?)
             }
             5 => self.read_bytes(4).map(|_| TelemetryProtobufFieldValue::Other)?,
-            other => return Err(MetricsDecodeError(format!("a field of wire type {other}"))),
+            other => return Err(ClientTelemetryDecodeError(format!("a field of wire type {other}"))),
         };
         Ok(Some((tag >> 3, field)))
     }
 
-    fn read_bytes(&mut self, length: usize) -> Result<&'a [u8], MetricsDecodeError> {
-        let (taken, rest) =
-            self.0.split_at_checked(length).ok_or_else(|| MetricsDecodeError("a field is cut off".to_owned()))?;
+    fn read_bytes(&mut self, length: usize) -> Result<&'a [u8], ClientTelemetryDecodeError> {
+        let (taken, rest) = self
+            .0
+            .split_at_checked(length)
+            .ok_or_else(|| ClientTelemetryDecodeError("a field is cut off".to_owned()))?;
         self.0 = rest;
         Ok(taken)
     }
 
-    fn read_varint(&mut self) -> Result<u64, MetricsDecodeError> {
+    fn read_varint(&mut self) -> Result<u64, ClientTelemetryDecodeError> {
         varint::take_u64(&mut self.0, varint::MAX_BYTES_64).map_err(|error| match error {
-            VarintError::Truncated => MetricsDecodeError("a field is cut off".to_owned()),
-            VarintError::TooLong => MetricsDecodeError("a number is too long".to_owned()),
+            VarintError::Truncated => ClientTelemetryDecodeError("a field is cut off".to_owned()),
+            VarintError::TooLong => ClientTelemetryDecodeError("a number is too long".to_owned()),
         })
     }
 }

@@ -138,9 +138,9 @@ fn fill_table(db: &Connection, shared: &SqlContext, topic: &str) -> Result<(), Q
 
 /// The topics that are copied into temporary tables while a statement runs.
 #[derive(Debug, Default)]
-pub(super) struct MaterializedTopics(Vec<String>);
+pub(super) struct SqlTemporaryTopicTables(Vec<String>);
 
-impl MaterializedTopics {
+impl SqlTemporaryTopicTables {
     /// Copies topics into tables if a statement would read them repeatedly.
     ///
     /// # Errors
@@ -150,8 +150,8 @@ impl MaterializedTopics {
         shared: &SqlContext,
         topics: &BTreeSet<String>,
         sql: &str,
-    ) -> Result<MaterializedTopics, QueryError> {
-        let mut materialized = MaterializedTopics::default();
+    ) -> Result<SqlTemporaryTopicTables, QueryError> {
+        let mut materialized = SqlTemporaryTopicTables::default();
         // The user could roll this back with an open transaction.
         if topics.is_empty() || !db.is_autocommit() {
             return Ok(materialized);

@@ -36,7 +36,7 @@ pub use rusqlite::types::ValueRef;
 
 use catalog::TableCatalog;
 use decoding::SqlValueDecoder;
-use joins::MaterializedTopics;
+use joins::SqlTemporaryTopicTables;
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::producer::ProducerRecord;
 use kafkarium_net::config::ConnectionConfig;
@@ -76,7 +76,7 @@ type TopicRecordsOverride = Arc<Vec<(i32, Record)>>;
 
 /// Where inserted records go.
 #[derive(Debug, Default)]
-enum InsertTarget {
+enum SqlInsertDestination {
     /// Nothing was inserted yet.
     #[default]
     Empty,
@@ -88,13 +88,13 @@ enum InsertTarget {
 
 /// The state of the running statement.
 #[derive(Debug, Default)]
-struct StatementState {
+struct RunningSqlStatementState {
     /// Where the partitions of each topic begin and end for the query.
     offset_bounds: BTreeMap<String, PartitionOffsetRanges>,
     spools: BTreeMap<String, Arc<Mutex<SqlJoinTopicCache>>>,
     /// Topics of which a query sees these records alone.
     overrides: BTreeMap<String, TopicRecordsOverride>,
-    insert_target: InsertTarget,
+    insert_target: SqlInsertDestination,
     /// Records that were inserted so far.
     inserted: u64,
 }
@@ -108,7 +108,7 @@ struct SqlContext {
     monitor: Arc<SqlQueryProgressHandle>,
     reads_json: AtomicBool,
     now_ms: AtomicI64,
-    state: Mutex<StatementState>,
+    state: Mutex<RunningSqlStatementState>,
 }
 
 impl SqlContext {
@@ -133,7 +133,7 @@ impl SqlContext {
         self.reads_json.store(reads_json, Ordering::Relaxed);
         let mut state = lock(&self.state);
         state.spools.clear();
-        state.insert_target = InsertTarget::Empty;
+        state.insert_target = SqlInsertDestination::Empty;
     }
 
     fn set_offset_bounds(&self, ends: impl Iterator<Item = (TopicPartition, (i64, i64))>) {
@@ -181,16 +181,16 @@ impl SqlContext {
         let mut state = lock(&self.state);
         writer::assign_partition(&mut record, partitions, state.inserted)?;
         state.inserted += 1;
-        if matches!(state.insert_target, InsertTarget::Empty) {
-            state.insert_target = InsertTarget::Cluster(InsertWriter::open(&self.runtime, self.config.clone()));
+        if matches!(state.insert_target, SqlInsertDestination::Empty) {
+            state.insert_target = SqlInsertDestination::Cluster(InsertWriter::open(&self.runtime, self.config.clone()));
         }
         let is_taken = match &mut state.insert_target {
-            InsertTarget::Cluster(writer) => writer.enqueue(record),
-            InsertTarget::Collected(records) => {
+            SqlInsertDestination::Cluster(writer) => writer.enqueue(record),
+            SqlInsertDestination::Collected(records) => {
                 records.push(record);
                 true
             }
-            InsertTarget::Empty => true,
+            SqlInsertDestination::Empty => true,
         };
         drop(state);
         // A writer that has failed returns the reason.
@@ -200,8 +200,8 @@ impl SqlContext {
     /// Waits until all inserted records are committed, and returns how many there were.
     fn commit_writes(&self) -> Result<Option<u64>, String> {
         match std::mem::take(&mut lock(&self.state).insert_target) {
-            InsertTarget::Empty | InsertTarget::Collected(_) => Ok(None),
-            InsertTarget::Cluster(writer) => writer.finish(&self.runtime).map(Some),
+            SqlInsertDestination::Empty | SqlInsertDestination::Collected(_) => Ok(None),
+            SqlInsertDestination::Cluster(writer) => writer.finish(&self.runtime).map(Some),
         }
     }
 }
@@ -365,7 +365,7 @@ impl SqlSession {
             self.catalog.refresh_offsets().map_err(QueryError::Query)?;
             let text = statement.expanded_sql().unwrap_or_default();
             let mut materialized =
-                MaterializedTopics::for_statement(&self.db, &self.shared, self.catalog.topic_tables(), &text)?;
+                SqlTemporaryTopicTables::for_statement(&self.db, &self.shared, self.catalog.topic_tables(), &text)?;
             let result = execute(statement, rows);
             materialized.restore_virtual_tables(&self.db)?;
             if result.is_err() {

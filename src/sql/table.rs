@@ -50,7 +50,7 @@ unsafe impl Send for TopicVirtualTable {}
 // SAFETY: the struct is `repr(C)` and begins with `sqlite3_vtab`, as the trait wants it.
 unsafe impl VTab for TopicVirtualTable {
     type Aux = AssertUnwindSafe<Arc<SqlContext>>;
-    type Cursor<'a> = TopicTableCursor;
+    type Cursor<'a> = SqlTopicTableCursor;
 
     fn connect(
         _db: &mut VTabConnection,
@@ -113,8 +113,8 @@ unsafe impl VTab for TopicVirtualTable {
         Ok(true)
     }
 
-    fn open(&self) -> Result<TopicTableCursor> {
-        Ok(TopicTableCursor {
+    fn open(&self) -> Result<SqlTopicTableCursor> {
+        Ok(SqlTopicTableCursor {
             base: ffi::sqlite3_vtab_cursor::default(),
             topic: Arc::clone(&self.topic),
             shared: Arc::clone(&self.shared),
@@ -162,7 +162,7 @@ enum TopicRowSource {
 
 /// A cursor over the records of a topic.
 #[repr(C)]
-pub(super) struct TopicTableCursor {
+pub(super) struct SqlTopicTableCursor {
     /// SQLite's own part; it has to be the first.
     base: ffi::sqlite3_vtab_cursor,
     topic: Arc<str>,
@@ -176,7 +176,7 @@ pub(super) struct TopicTableCursor {
     row: Option<SqlRecordRow>,
 }
 
-impl TopicTableCursor {
+impl SqlTopicTableCursor {
     /// The range of the topic that the constraints select, and the key that a join looks up.
     fn parse_constraints(codes: &str, values: &Filters<'_>) -> Result<(TopicScanRange, Option<Value>)> {
         let (mut range, mut key) = (TopicScanRange::default(), None);
@@ -226,10 +226,10 @@ impl TopicTableCursor {
 }
 
 // SAFETY: the struct is `repr(C)` and begins with `sqlite3_vtab_cursor`, as the trait wants it.
-unsafe impl VTabCursor for TopicTableCursor {
+unsafe impl VTabCursor for SqlTopicTableCursor {
     fn filter(&mut self, flags: c_int, codes: Option<&CStr>, values: &Filters<'_>) -> Result<()> {
         let codes = codes.map(CStr::to_str).transpose()?;
-        let (range, key) = TopicTableCursor::parse_constraints(codes.unwrap_or_default(), values)?;
+        let (range, key) = SqlTopicTableCursor::parse_constraints(codes.unwrap_or_default(), values)?;
         self.needs_headers = flags & NEEDS_HEADERS != 0;
         self.scan_count += 1;
         self.rows.clear();

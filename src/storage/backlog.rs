@@ -78,7 +78,7 @@ enum FlushThreadTaskKind {
 
 /// A broker's write-ahead journal: the current segment, the full segments that wait for a flush, and spare files.
 #[derive(Debug)]
-pub struct Journal {
+pub struct WriteAheadJournal {
     directory: PathBuf,
     current: JournalSegment,
     /// The writes in the current segment.
@@ -109,7 +109,7 @@ pub struct Journal {
     last_op: WriteSeq,
 }
 
-impl Journal {
+impl WriteAheadJournal {
     /// A journal that continues in a new segment after those in `full_segments`. `last_op_by_log` has their last write to each log.
     pub fn new(
         directory: PathBuf,
@@ -118,9 +118,9 @@ impl Journal {
         full_segments: VecDeque<SealedJournalSegment>,
         last_op: WriteSeq,
         last_op_by_log: HashMap<LogId, WriteSeq>,
-    ) -> Journal {
+    ) -> WriteAheadJournal {
         let now = Instant::now();
-        Journal {
+        WriteAheadJournal {
             directory,
             current,
             ops: Vec::new(),
@@ -494,7 +494,8 @@ mod tests {
     fn synced_segments_leave_the_page_cache_only_in_a_long_load() {
         let directory = tempfile::tempdir().expect("a folder");
         let first = JournalSegment::create(directory.path(), 1, 1, None).expect("a segment");
-        let mut journal = Journal::new(directory.path().to_owned(), first, 1, VecDeque::new(), 0, HashMap::new());
+        let mut journal =
+            WriteAheadJournal::new(directory.path().to_owned(), first, 1, VecDeque::new(), 0, HashMap::new());
         let limits =
             StoreOptions { flush_bytes: 1, unsynced_bytes: 0, cached_bytes: 25_000, ..StoreOptions::default() };
         let shared = DiskStoreShared::default();

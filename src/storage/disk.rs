@@ -6,7 +6,7 @@
 //!
 //! Not here: the threads (`storage_thread.rs`).
 
-use crate::backlog::{FsyncPolicy, Journal};
+use crate::backlog::{FsyncPolicy, WriteAheadJournal};
 use crate::faults::DiskStoreShared;
 use crate::full_segment::op_batch_size;
 use crate::memory::unknown_log_error;
@@ -52,7 +52,7 @@ pub struct DiskStore {
     was_clean: bool,
     database: Arc<LogDatabase>,
     shared: Arc<DiskStoreShared>,
-    journal: Arc<Mutex<Journal>>,
+    journal: Arc<Mutex<WriteAheadJournal>>,
     jobs: Sender<JournalJob>,
     threads: Vec<JoinHandle<()>>,
     notify: StoreEventCallback,
@@ -76,7 +76,8 @@ impl DiskStore {
         let database = Arc::new(database);
         let written_bytes = waiting.iter().map(|waiting| waiting.bytes).sum();
         shared.journaled_bytes.store(written_bytes, Ordering::Release);
-        let journal = Journal::new(directory.to_owned(), current, generation, waiting, last_op, last_op_by_log);
+        let journal =
+            WriteAheadJournal::new(directory.to_owned(), current, generation, waiting, last_op, last_op_by_log);
         let journal = Arc::new(Mutex::new(journal));
         let (jobs, jobs_receiver) = channel();
         let (tasks, tasks_receiver) = channel();

@@ -7,7 +7,7 @@
 //! Not here: the broker's reaction to a failed store.
 
 use crate::files::DataFile;
-use crate::flush::LogDatabaseEntry;
+use crate::flush::StoredLogMetadata;
 use crate::journal::{JournalIndex, JournalSegment, JournalSegmentHeader, ParsedJournalSegment};
 use crate::recovery::{DATABASE_FILE, segment_paths};
 use crate::redb::LogDatabase;
@@ -221,7 +221,7 @@ fn corrupt_flushed_in_dir(
     let failed = |error| StoreError::Database { path: path.clone(), error };
     let tables = LogDatabase::open(&path, StoreOptions::default().cache_bytes).map_err(failed)?;
     let rows = tables.load_metadata().map_err(failed)?.rows;
-    let is_target = |row: &LogDatabaseEntry| match partition {
+    let is_target = |row: &StoredLogMetadata| match partition {
         Some(partition) => row.partition == partition,
         None => row.partition.topic != TopicId::METADATA,
     };

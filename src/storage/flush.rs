@@ -18,7 +18,7 @@ use std::ops::Range;
 
 /// What the database knows of a log.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LogDatabaseEntry {
+pub struct StoredLogMetadata {
     pub partition: PartitionId,
     /// The topic's name.
     pub topic: String,
@@ -28,7 +28,7 @@ pub struct LogDatabaseEntry {
     pub end_position: u64,
 }
 
-impl LogDatabaseEntry {
+impl StoredLogMetadata {
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut to = Vec::with_capacity(64 + self.topic.len());
         to.put_slice(self.partition.topic.0.as_bytes());
@@ -40,13 +40,13 @@ impl LogDatabaseEntry {
         to
     }
 
-    pub(crate) fn decode(mut from: &[u8]) -> Option<LogDatabaseEntry> {
+    pub(crate) fn decode(mut from: &[u8]) -> Option<StoredLogMetadata> {
         let topic = TopicId(uuid::Uuid::from_slice(from.get(..16)?).ok()?);
         from.advance(16);
         let partition = PartitionId::new(topic, from.try_get_i32_le().ok()?);
         let bounds = LogOffsetBounds { start: from.try_get_i64_le().ok()?, end: from.try_get_i64_le().ok()? };
         let end_position = from.try_get_u64_le().ok()?;
-        Some(LogDatabaseEntry { partition, topic: String::from_utf8(from.to_vec()).ok()?, bounds, end_position })
+        Some(StoredLogMetadata { partition, topic: String::from_utf8(from.to_vec()).ok()?, bounds, end_position })
     }
 }
 
@@ -95,7 +95,7 @@ pub struct CompactedRange {
 
 impl FlushChanges {
     /// Combines writes up to number `last_op` for a database that has `rows`.
-    pub fn from_ops(ops: Vec<StorageOp>, last_op: WriteSeq, rows: &BTreeMap<LogId, LogDatabaseEntry>) -> FlushChanges {
+    pub fn from_ops(ops: Vec<StorageOp>, last_op: WriteSeq, rows: &BTreeMap<LogId, StoredLogMetadata>) -> FlushChanges {
         let mut changes = FlushChanges { last_op, ..FlushChanges::default() };
         for op in ops {
             changes.add(op, rows);
@@ -103,7 +103,7 @@ impl FlushChanges {
         changes
     }
 
-    fn add(&mut self, op: StorageOp, rows: &BTreeMap<LogId, LogDatabaseEntry>) {
+    fn add(&mut self, op: StorageOp, rows: &BTreeMap<LogId, StoredLogMetadata>) {
         match op {
             StorageOp::CreateLog { log, partition, topic } => {
                 self.logs.insert(
@@ -157,7 +157,7 @@ impl FlushChanges {
     fn get_or_insert_change(
         &mut self,
         log: LogId,
-        rows: &BTreeMap<LogId, LogDatabaseEntry>,
+        rows: &BTreeMap<LogId, StoredLogMetadata>,
     ) -> Option<&mut UnflushedLogChanges> {
         match self.logs.entry(log) {
             Entry::Occupied(entry) => Some(entry.into_mut()),

@@ -9,7 +9,7 @@
 //! Not here: the calls of `mark_synced`, and the deletion of old records at the memory limit, which retention does.
 
 use crate::WriteSeq;
-use crate::tail::{CachedLog, LogStoreCache, LogTailBatch, collect_up_to, meta_prefix, visit_headers};
+use crate::tail::{CachedLog, CachedLogBatch, LogStoreCache, collect_up_to, meta_prefix, visit_headers};
 use bytes::Bytes;
 use kafkarium_engine::io::{LogReadError, LogReader, LogStore, StorageOp, StoreLogSummary};
 use kafkarium_protocol::batch::{Batch, BatchHeader};
@@ -35,7 +35,7 @@ enum StorageUndoOp {
     /// The log was this, or did not exist.
     Log(LogId, Option<Box<CachedLog>>),
     /// The batches that others have replaced.
-    Rewrite(LogId, Range<i64>, Vec<LogTailBatch>),
+    Rewrite(LogId, Range<i64>, Vec<CachedLogBatch>),
     /// The value was this, or did not exist.
     Meta(String, Option<Bytes>),
 }

@@ -16,10 +16,10 @@ use std::sync::Mutex;
 
 /// Log start offsets that the database does not have yet. The broker's thread records them for the store's threads.
 #[derive(Debug, Default)]
-pub struct UnflushedLogStartOffsets(Mutex<LogStartState>);
+pub struct UnflushedLogStartOffsets(Mutex<LogStartSyncState>);
 
 #[derive(Debug, Default)]
-struct LogStartState {
+struct LogStartSyncState {
     /// Starts that do not count yet, in the order of their writes.
     unsynced: Vec<(WriteSeq, LogId, i64)>,
     synced_starts: SyncedLogStarts,
@@ -50,7 +50,7 @@ impl UnflushedLogStartOffsets {
 
     /// Counts the starts whose writes are synced. Returns the first write of another one.
     pub fn mark_synced(&self, synced: WriteSeq) -> Option<WriteSeq> {
-        let LogStartState { unsynced, synced_starts, version } = &mut *lock_unpoisoned(&self.0);
+        let LogStartSyncState { unsynced, synced_starts, version } = &mut *lock_unpoisoned(&self.0);
         let count = unsynced.partition_point(|(number, ..)| *number <= synced);
         if count > 0 {
             synced_starts.0.extend(unsynced.drain(..count).map(|(number, log, start)| (log, (number, start))));

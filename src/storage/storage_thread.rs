@@ -7,9 +7,9 @@
 //!
 //! Not here: when a flush is due (`backlog.rs`), recovery (`recovery.rs`), reads (`disk.rs`).
 
-use crate::backlog::{FlushThreadTask, FsyncPolicy, Journal};
+use crate::backlog::{FlushThreadTask, FsyncPolicy, WriteAheadJournal};
 use crate::faults::DiskStoreShared;
-use crate::flush::{FlushChanges, LogDatabaseEntry};
+use crate::flush::{FlushChanges, StoredLogMetadata};
 use crate::full_segment::{JournalFlushBatch, JournalOpsLocation, op_batch_size};
 use crate::journal::JournalSegment;
 use crate::redb::LogDatabase;
@@ -63,7 +63,7 @@ pub struct JournalThread {
     /// To the flush's thread.
     pub tasks: Sender<FlushThreadTask>,
     /// The journal, which the broker's thread may use too while this one has nothing to do.
-    pub journal: Arc<Mutex<Journal>>,
+    pub journal: Arc<Mutex<WriteAheadJournal>>,
     /// What both threads and the store share.
     pub shared: Arc<DiskStoreShared>,
     pub options: StoreOptions,
@@ -102,7 +102,7 @@ impl JournalThread {
         self.lock().next_task_at(&self.options, &self.shared, Instant::now())
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, Journal> {
+    fn lock(&self) -> std::sync::MutexGuard<'_, WriteAheadJournal> {
         lock_unpoisoned(&self.journal)
     }
 
@@ -243,7 +243,7 @@ pub struct FlushThread {
     pub jobs: Sender<JournalJob>,
     pub database: Arc<LogDatabase>,
     /// What the database holds.
-    pub rows: BTreeMap<LogId, LogDatabaseEntry>,
+    pub rows: BTreeMap<LogId, StoredLogMetadata>,
     pub shared: Arc<DiskStoreShared>,
     /// Receives the store's events.
     pub notify: StoreEventCallback,

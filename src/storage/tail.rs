@@ -84,7 +84,7 @@ impl LogOffsetBounds {
 
 /// A batch in memory and the number of the write that brought it.
 #[derive(Debug, Clone)]
-pub struct LogTailBatch {
+pub struct CachedLogBatch {
     pub batch: Batch,
     /// Its write.
     pub op: WriteSeq,
@@ -125,7 +125,7 @@ pub struct CachedLog {
     /// Nothing below this offset is in memory.
     pub hot_start: i64,
     /// The batches in memory, in order.
-    pub hot: VecDeque<LogTailBatch>,
+    pub hot: VecDeque<CachedLogBatch>,
     /// Compacted batches that are neither in memory nor flushed.
     pub overlay: UnflushedCompactedRanges,
 }
@@ -156,7 +156,7 @@ impl CachedLog {
     }
 
     /// The hot batches that begin within an offset range.
-    pub fn cached_in(&self, range: &Range<i64>) -> impl Iterator<Item = &LogTailBatch> {
+    pub fn cached_in(&self, range: &Range<i64>) -> impl Iterator<Item = &CachedLogBatch> {
         self.hot.range(self.cached_indexes(range))
     }
 
@@ -166,7 +166,7 @@ impl CachedLog {
     }
 
     /// Replaces the hot batches within a range.
-    fn replace_cached(&mut self, range: &Range<i64>, batches: Vec<LogTailBatch>) {
+    fn replace_cached(&mut self, range: &Range<i64>, batches: Vec<CachedLogBatch>) {
         let indexes = self.cached_indexes(range);
         let after = self.hot.split_off(indexes.end);
         self.hot.truncate(indexes.start);
@@ -203,7 +203,7 @@ impl CachedLog {
 
     /// The first hot batch leaves the memory.
     fn evict_first(&mut self, flushed: WriteSeq) {
-        let Some(LogTailBatch { batch, op, rewritten, .. }) = self.hot.pop_front() else { return };
+        let Some(CachedLogBatch { batch, op, rewritten, .. }) = self.hot.pop_front() else { return };
         self.hot_start = batch.header.next_offset();
         let until = op.max(rewritten);
         if until <= flushed && self.evicted.is_empty() {
@@ -340,7 +340,7 @@ impl LogStoreCache {
     fn append(&mut self, log: LogId, batch: &Batch, number: WriteSeq) {
         let Some(found) = self.logs.get_mut(&log) else { return };
         found.bounds.append(&batch.header);
-        found.hot.push_back(LogTailBatch { batch: batch.clone(), op: number, rewritten: 0, is_compacted: false });
+        found.hot.push_back(CachedLogBatch { batch: batch.clone(), op: number, rewritten: 0, is_compacted: false });
         self.hot_bytes += batch_size(batch);
         if let Some(order) = &mut self.eviction_order {
             order.push_back((number, log));
@@ -387,7 +387,8 @@ impl LogStoreCache {
         let cold = batches.iter().take_while(is_cold).cloned().collect::<Vec<_>>();
         if let Some(op) = op {
             let hot = batches[cold.len()..].iter();
-            let made = |batch: &Batch| LogTailBatch { batch: batch.clone(), op, rewritten: number, is_compacted: true };
+            let made =
+                |batch: &Batch| CachedLogBatch { batch: batch.clone(), op, rewritten: number, is_compacted: true };
             let hot = hot.map(made).collect();
             found.replace_cached(range, hot);
         }
@@ -403,7 +404,7 @@ impl LogStoreCache {
     }
 
     /// Undoes a rewriting of hot batches.
-    pub fn restore_cached(&mut self, log: LogId, range: Range<i64>, batches: Vec<LogTailBatch>) {
+    pub fn restore_cached(&mut self, log: LogId, range: Range<i64>, batches: Vec<CachedLogBatch>) {
         let Some(found) = self.logs.get_mut(&log) else { return };
         let before = found.size_bytes();
         found.replace_cached(&range, batches);

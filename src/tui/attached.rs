@@ -13,11 +13,11 @@ use crate::layout::{ScreenLayout, WidthBreakpoint};
 use crate::model::Model;
 use crate::numbers::pluralize;
 use crate::overlays::Dialog;
-use crate::overlays::form::TopicActionKind;
+use crate::overlays::form::TopicFormKind;
 use crate::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width, wrap};
 use crate::screen::Screen;
 use crate::theme::{ColorRole, Theme};
-use kafkarium_observer::view::{AttachedClusterStatus, ClusterDataKind, ClusterView, UnavailableClusterData};
+use kafkarium_observer::view::{AttachedClusterDataKind, AttachedClusterStatus, ClusterView, UnavailableClusterData};
 use ratatui::layout::Rect;
 
 /// The most cells of a cluster's name in its chip.
@@ -78,26 +78,32 @@ pub fn draw_refresh_hint(pen: &mut Pen<'_>, view: &ClusterView, from: u16, until
 }
 
 /// The parts of the data that a screen shows, the most important first.
-fn required_data(screen: Screen) -> &'static [ClusterDataKind] {
+fn required_data(screen: Screen) -> &'static [AttachedClusterDataKind] {
     match screen {
         Screen::Cluster => &[
-            ClusterDataKind::Topics,
-            ClusterDataKind::Offsets,
-            ClusterDataKind::FollowerOffsets,
-            ClusterDataKind::Quorum,
-            ClusterDataKind::Sizes,
-            ClusterDataKind::Reassignments,
+            AttachedClusterDataKind::Topics,
+            AttachedClusterDataKind::Offsets,
+            AttachedClusterDataKind::FollowerOffsets,
+            AttachedClusterDataKind::Quorum,
+            AttachedClusterDataKind::Sizes,
+            AttachedClusterDataKind::Reassignments,
         ],
         Screen::Partition => &[
-            ClusterDataKind::Offsets,
-            ClusterDataKind::FollowerOffsets,
-            ClusterDataKind::Producers,
-            ClusterDataKind::Topics,
+            AttachedClusterDataKind::Offsets,
+            AttachedClusterDataKind::FollowerOffsets,
+            AttachedClusterDataKind::Producers,
+            AttachedClusterDataKind::Topics,
         ],
-        Screen::Groups => &[ClusterDataKind::Groups, ClusterDataKind::Offsets, ClusterDataKind::Transactions],
-        Screen::Topics => &[ClusterDataKind::Topics, ClusterDataKind::Settings, ClusterDataKind::Sizes],
-        Screen::Pipelines => &[ClusterDataKind::Groups, ClusterDataKind::Offsets, ClusterDataKind::Topics],
-        Screen::Quorum => &[ClusterDataKind::Quorum],
+        Screen::Groups => {
+            &[AttachedClusterDataKind::Groups, AttachedClusterDataKind::Offsets, AttachedClusterDataKind::Transactions]
+        }
+        Screen::Topics => {
+            &[AttachedClusterDataKind::Topics, AttachedClusterDataKind::Settings, AttachedClusterDataKind::Sizes]
+        }
+        Screen::Pipelines => {
+            &[AttachedClusterDataKind::Groups, AttachedClusterDataKind::Offsets, AttachedClusterDataKind::Topics]
+        }
+        Screen::Quorum => &[AttachedClusterDataKind::Quorum],
         Screen::Wire | Screen::Faults | Screen::Learn | Screen::Access => &[],
     }
 }
@@ -110,8 +116,9 @@ pub fn supports_screen(screen: Screen) -> bool {
 
 /// The missing data, that of this screen first.
 fn missing_data(attached: &AttachedClusterStatus, screen: Screen) -> Vec<&UnavailableClusterData> {
-    let index =
-        |part: ClusterDataKind| required_data(screen).iter().position(|known| *known == part).unwrap_or(usize::MAX);
+    let index = |part: AttachedClusterDataKind| {
+        required_data(screen).iter().position(|known| *known == part).unwrap_or(usize::MAX)
+    };
     let mut all: Vec<&UnavailableClusterData> = attached.missing.iter().collect();
     all.sort_by_key(|missing| index(missing.kind));
     all
@@ -144,7 +151,7 @@ pub fn draw_missing_data(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, f
 pub fn draw_real_cluster_warning(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let may_change = view.host.attached.as_ref().is_some_and(|attached| attached.may_change);
     let can = model.overlays.iter().any(|overlay| match overlay {
-        Dialog::Form(form) => form.kind != TopicActionKind::Consume,
+        Dialog::Form(form) => form.kind != TopicFormKind::Consume,
         Dialog::GroupReset(_) => true,
         Dialog::Fault(form) => form.changes_cluster(),
         Dialog::Confirm(_) | Dialog::Menu(_) | Dialog::Palette(_) => true,
@@ -176,7 +183,7 @@ fn no_data_text(model: &Model, view: &ClusterView, attached: &AttachedClusterSta
         };
         return Some((headline, tried.chain(["r asks again.".to_owned()]).collect()));
     }
-    let lacks = |part: ClusterDataKind| attached.missing.iter().find(|missing| missing.kind == part);
+    let lacks = |part: AttachedClusterDataKind| attached.missing.iter().find(|missing| missing.kind == part);
     let has_groups = view.groups.as_ref().is_some_and(|groups| groups.known > 0);
     let missing = match model.screen {
         Screen::Wire => {
@@ -194,9 +201,9 @@ fn no_data_text(model: &Model, view: &ClusterView, attached: &AttachedClusterSta
                 ],
             ));
         }
-        Screen::Groups if !has_groups => lacks(ClusterDataKind::Groups),
-        Screen::Quorum => lacks(ClusterDataKind::Quorum),
-        Screen::Topics | Screen::Cluster if view.health.no_topics => lacks(ClusterDataKind::Topics),
+        Screen::Groups if !has_groups => lacks(AttachedClusterDataKind::Groups),
+        Screen::Quorum => lacks(AttachedClusterDataKind::Quorum),
+        Screen::Topics | Screen::Cluster if view.health.no_topics => lacks(AttachedClusterDataKind::Topics),
         _ => None,
     }?;
     let remedy = Some(format!("{}.", missing.remedy)).filter(|_| !missing.remedy.is_empty());

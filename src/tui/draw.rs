@@ -21,7 +21,7 @@ use super::overlays::{self, Dialog, toast};
 use super::pen::{Pen, StyledText, styled, styled_width};
 use super::screen::Screen;
 use super::screens::{FilterPrompt, error_pages, learn, records};
-use super::theme::{ColorRole, Theme, ThemeBackground};
+use super::theme::{ColorRole, Theme, ThemeBackgroundRole};
 use super::widgets::hints::KeyHintRow;
 use super::widgets::timeline;
 use super::{attached, glyphs, header};
@@ -33,7 +33,7 @@ use ratatui::layout::Rect;
 pub fn draw(model: &Model, view: &ClusterView, theme: &Theme, area: Rect, buffer: &mut Buffer) {
     let area = area.intersection(buffer.area);
     let mut pen = Pen { buffer, theme };
-    pen.clear(area, ThemeBackground::Canvas);
+    pen.clear(area, ThemeBackgroundRole::Canvas);
     match model.layout_for(area, view) {
         None => error_pages::draw_too_small(&mut pen, area, view.host.can.pause),
         Some(frame) => draw_screen(&mut pen, model, view, frame),
@@ -72,7 +72,7 @@ fn draw_screen(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: Scre
     } else {
         (model.screen_spec().draw)(pen, model, view, frame);
         // A screen may have drawn below its body.
-        pen.clear(frame.timeline, ThemeBackground::Canvas);
+        pen.clear(frame.timeline, ThemeBackgroundRole::Canvas);
         let is_focused = model.screen == Screen::Cluster && model.cluster.pane == ClusterPane::Timeline;
         timeline::draw(pen, &frame, view, model.cluster.event, is_focused);
     }
@@ -240,7 +240,7 @@ fn draw_ledger(pen: &mut Pen<'_>, view: &ClusterView, frame: ScreenLayout, y: u1
 }
 
 fn draw_hints(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
-    pen.clear(Rect { y: frame.hints, height: 1, ..frame.area }, ThemeBackground::Raised);
+    pen.clear(Rect { y: frame.hints, height: 1, ..frame.area }, ThemeBackgroundRole::Raised);
     if let Some(shown) = model.pressed_key.filter(|_| model.pending_confirm.is_none()) {
         return draw_pressed_key(pen, shown, frame);
     }

@@ -13,7 +13,7 @@ use crate::theme::Theme;
 use crate::update::update;
 use crate::{commands, screenshot};
 use kafkarium_observer::view::{
-    ConsoleBackend, LessonAction, SqlQueryState, TailId, ViewRequest, ViewTimeMode, ViewUpdateKind,
+    ConsoleBackend, LessonReaderAction, SqlQueryState, TailId, ViewRequest, ViewTimeMode, ViewUpdateKind,
 };
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
@@ -112,7 +112,7 @@ impl ConsoleModelDriver {
     fn execute(&mut self, backend: &mut impl ConsoleBackend, cmd: Cmd) -> Option<Msg> {
         match &cmd {
             // The tail reads the cluster that the user leaves.
-            Cmd::Lesson(LessonAction::Open(_) | LessonAction::Leave) => self.replace_tail(None, backend),
+            Cmd::Lesson(LessonReaderAction::Open(_) | LessonReaderAction::Leave) => self.replace_tail(None, backend),
             Cmd::Submit(_) => self.outbox.push(cmd.clone()),
             _ => {}
         }
@@ -234,7 +234,7 @@ pub fn execute_on_backend(backend: &mut impl ConsoleBackend, cmd: Cmd) -> CmdDis
             Some(Msg::Completion { line, completion })
         }
         Cmd::Lesson(action) => {
-            let switches_cluster = matches!(action, LessonAction::Open(_) | LessonAction::Leave);
+            let switches_cluster = matches!(action, LessonReaderAction::Open(_) | LessonReaderAction::Leave);
             backend.apply_lesson_action(action);
             switches_cluster.then(|| Msg::ClusterSwitched(commands::palette_commands(backend.command_docs()).into()))
         }

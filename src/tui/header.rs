@@ -12,14 +12,14 @@ use super::model::Model;
 use super::numbers::{format_cluster_time, format_count, pluralize};
 use super::pen::{Pen, StyledText, styled, styled_width, width};
 use super::screen::Screen;
-use super::theme::{ColorRole, Theme, ThemeBackground};
+use super::theme::{ColorRole, Theme, ThemeBackgroundRole};
 use super::{attached, glyphs};
 use kafkarium_observer::view::{ClusterView, LessonView, SimulationInfo, ViewTimeMode};
 use ratatui::layout::Rect;
 
 /// A tab: its screen, its first column, and its text.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct HeaderTab {
+struct ScreenTab {
     screen: Screen,
     x: u16,
     text: String,
@@ -82,7 +82,7 @@ fn format_header_time(view: &ClusterView, frame: ScreenLayout) -> String {
 
 /// The tabs. If the names do not all fit beside the clock and the faults, only the open tab and the lessons have one,
 /// then only the open tab, then none. On a narrow terminal the other tabs have the first letters of their names.
-fn layout_tabs(model: &Model, view: &ClusterView, frame: ScreenLayout) -> Vec<HeaderTab> {
+fn layout_tabs(model: &Model, view: &ClusterView, frame: ScreenLayout) -> Vec<ScreenTab> {
     let is_narrow = frame.width == WidthBreakpoint::Narrow;
     let from = frame.area.x + if is_narrow { 0 } else { 12 };
     let faults = styled_width(&faults_badge(view, &model.theme, false));
@@ -119,7 +119,7 @@ fn layout_tabs(model: &Model, view: &ClusterView, frame: ScreenLayout) -> Vec<He
     let shown = shown.unwrap_or_else(|| screens.iter().map(|screen| format!(" {}", screen.tab_key())).collect());
     let mut x = from;
     let tab = |(screen, text): (Screen, String)| {
-        let tab = HeaderTab { screen, x, text };
+        let tab = ScreenTab { screen, x, text };
         x += width(&tab.text);
         tab
     };
@@ -129,7 +129,7 @@ fn layout_tabs(model: &Model, view: &ClusterView, frame: ScreenLayout) -> Vec<He
 /// The key of the tab at a cell.
 pub fn tab_key_at(model: &Model, view: &ClusterView, frame: ScreenLayout, (x, y): (u16, u16)) -> Option<&'static str> {
     let tabs = layout_tabs(model, view, frame);
-    let is_there = |tab: &&HeaderTab| y == frame.header && (tab.x..tab.x + width(&tab.text)).contains(&x);
+    let is_there = |tab: &&ScreenTab| y == frame.header && (tab.x..tab.x + width(&tab.text)).contains(&x);
     tabs.iter().find(is_there).map(|tab| tab.screen.tab_key())
 }
 
@@ -137,7 +137,7 @@ pub fn tab_key_at(model: &Model, view: &ClusterView, frame: ScreenLayout, (x, y)
 pub fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: ScreenLayout) {
     let theme = pen.theme;
     let (x, y, end) = (frame.area.x, frame.header, frame.area.right());
-    pen.set_background(Rect { y, height: 1, ..frame.area }, ThemeBackground::Raised);
+    pen.set_background(Rect { y, height: 1, ..frame.area }, ThemeBackgroundRole::Raised);
     if frame.width != WidthBreakpoint::Narrow {
         let brand = pen.draw_text(x + 1, y, 5, "kafka", theme.bold(ColorRole::Focus));
         pen.draw_text(brand, y, 4, "rium", theme.bold(ColorRole::Text));

@@ -4,8 +4,8 @@ use crate::input::{KeyEvent, MouseEvent};
 use crate::screen::Screen;
 use kafkarium_command::{CommandDoc, LineCompletion, ProduceFormInput, Reply};
 use kafkarium_observer::view::{
-    ClusterView, ConsoleCommandReply, DeleteCommandPreview, LessonAction, NewScramCredential, PredictedEffect,
-    SqlQueryState, TailStart, TailUpdate, TopicSummary, TopicTailRequest,
+    ClusterView, ConsoleCommandReply, DeleteCommandPreview, LessonReaderAction, NewScramCredential,
+    PredictedCommandEffect, SqlQueryState, TailStart, TailUpdate, TopicSummary, TopicTailRequest,
 };
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -67,7 +67,7 @@ pub(crate) const TOPICS_MAX: usize = 200;
 pub struct CommandEffectPreview {
     /// The line of the request.
     pub line: String,
-    pub effect: Option<PredictedEffect>,
+    pub effect: Option<PredictedCommandEffect>,
     /// The line that undoes it.
     pub undo: Option<String>,
     /// The request that an attached cluster would get.
@@ -117,7 +117,7 @@ pub enum Cmd {
     /// Stop reading, and keep the records.
     StopReading,
     /// An action of the reader of a lesson.
-    Lesson(LessonAction),
+    Lesson(LessonReaderAction),
     /// Put a text on the clipboard (OSC 52).
     Copy(String),
     /// Write the screen to a file, as SVG or as text, by the name of the file.

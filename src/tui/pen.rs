@@ -6,7 +6,7 @@
 
 use super::glyphs::{ENTER, SELECTED};
 use super::numbers::format_count;
-use super::theme::{ColorRole, Theme, ThemeBackground};
+use super::theme::{ColorRole, Theme, ThemeBackgroundRole};
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 use ratatui::style::Style;
@@ -223,7 +223,7 @@ impl Pen<'_> {
     }
 
     /// Highlights row `y` of a list, with the mark of the selection in column `x`.
-    pub(crate) fn draw_selection(&mut self, list: Rect, x: u16, y: u16, background: ThemeBackground) {
+    pub(crate) fn draw_selection(&mut self, list: Rect, x: u16, y: u16, background: ThemeBackgroundRole) {
         self.set_background(Rect { y, height: 1, ..list }, background);
         self.draw_text(x, y, 1, SELECTED, self.theme.fg(ColorRole::Focus));
     }
@@ -238,13 +238,13 @@ impl Pen<'_> {
     }
 
     /// Sets the background of an area, and keeps its text.
-    pub(crate) fn set_background(&mut self, area: Rect, background: ThemeBackground) {
+    pub(crate) fn set_background(&mut self, area: Rect, background: ThemeBackgroundRole) {
         let style = self.theme.bg(background);
         self.buffer.set_style(area.intersection(self.buffer.area), style);
     }
 
     /// Empties an area and sets its background. Under a dialog no old attribute stays visible.
-    pub fn clear(&mut self, area: Rect, background: ThemeBackground) {
+    pub fn clear(&mut self, area: Rect, background: ThemeBackgroundRole) {
         let style = self.theme.bg(background).patch(self.theme.fg(ColorRole::Text));
         for row in area.intersection(self.buffer.area).rows() {
             for position in row.positions() {

@@ -58,7 +58,7 @@ impl ColorRole {
 
 /// A surface to draw on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum ThemeBackground {
+pub enum ThemeBackgroundRole {
     /// The background of everything.
     Canvas,
     /// Bars and dialogs.
@@ -340,18 +340,18 @@ impl Theme {
     }
 
     /// A surface. Sets the background only (the selection is reversed in the mono theme).
-    pub fn bg(&self, background: ThemeBackground) -> Style {
+    pub fn bg(&self, background: ThemeBackgroundRole) -> Style {
         match (self.palette(), background) {
-            (Some(_), ThemeBackground::Canvas) if self.keep_background => Style::new().bg(Color::Reset),
+            (Some(_), ThemeBackgroundRole::Canvas) if self.keep_background => Style::new().bg(Color::Reset),
             (Some(palette), background) => Style::new().bg(rgb(palette.backgrounds[background as usize])),
-            (None, ThemeBackground::Selection) => Style::new().add_modifier(Modifier::REVERSED),
+            (None, ThemeBackgroundRole::Selection) => Style::new().add_modifier(Modifier::REVERSED),
             (None, _) => Style::new(),
         }
     }
 
     /// Greys out everything behind a dialog.
     pub(crate) fn grey_out(&self, buffer: &mut Buffer, area: ratatui::layout::Rect) {
-        let background = self.bg(ThemeBackground::Canvas);
+        let background = self.bg(ThemeBackgroundRole::Canvas);
         let style = match self.palette() {
             Some(palette) => background.fg(rgb(palette.greyed_out)),
             None => Style::new().add_modifier(Modifier::DIM),
@@ -387,7 +387,7 @@ impl Theme {
 
 /// Replaces the colours of the dark theme by those that are readable on any background. The selection is reversed.
 fn use_terminal_colors(buffer: &mut Buffer) {
-    let selection = rgb(DARK.backgrounds[ThemeBackground::Selection as usize]);
+    let selection = rgb(DARK.backgrounds[ThemeBackgroundRole::Selection as usize]);
     for cell in &mut buffer.content {
         if cell.bg == selection {
             cell.fg = Color::Reset;
@@ -523,7 +523,7 @@ mod tests {
         let theme = Theme::new(ThemeName::Dark).with_depth(ColorDepth::Ansi16);
         assert_eq!(to_ansi16(&DARK_ANSI16, theme.fg(ColorRole::Dead).fg.unwrap()), Color::LightRed);
         assert_eq!(to_ansi16(&DARK_ANSI16, theme.fg(ColorRole::DeadLow).fg.unwrap()), Color::Red);
-        assert_eq!(to_ansi16(&DARK_ANSI16, theme.bg(ThemeBackground::Selection).bg.unwrap()), Color::Blue);
+        assert_eq!(to_ansi16(&DARK_ANSI16, theme.bg(ThemeBackgroundRole::Selection).bg.unwrap()), Color::Blue);
         assert_eq!(to_ansi16(&DARK_ANSI16, theme.badge(ColorRole::Sync).fg.unwrap()), Color::Black);
         assert_eq!(to_ansi16(&DARK_ANSI16, Color::Reset), Color::Reset);
     }
@@ -541,7 +541,7 @@ mod tests {
         let colors_of = |name| {
             let theme = Theme::new(name).with_depth(ColorDepth::Ansi16);
             let mut buffer = Buffer::empty(ratatui::layout::Rect::new(0, 0, 14, 1));
-            let style = |role| theme.bg(ThemeBackground::Canvas).patch(theme.fg(role));
+            let style = |role| theme.bg(ThemeBackgroundRole::Canvas).patch(theme.fg(role));
             for (x, role) in (0..).zip(ROLES) {
                 buffer.set_string(x, 0, "x", style(role));
             }
@@ -571,7 +571,7 @@ mod tests {
     fn text_has_the_colour_of_the_terminal_until_its_background_is_known() {
         let theme = select_theme(None, "", "", "xterm", None);
         let mut buffer = Buffer::empty(ratatui::layout::Rect::new(0, 0, 1, 1));
-        buffer.set_string(0, 0, "x", theme.bg(ThemeBackground::Canvas).patch(theme.fg(ColorRole::Text)));
+        buffer.set_string(0, 0, "x", theme.bg(ThemeBackgroundRole::Canvas).patch(theme.fg(ColorRole::Text)));
         theme.reduce_colors(&mut buffer);
         assert_eq!((buffer.content[0].fg, buffer.content[0].bg), (Color::Reset, Color::Reset));
         assert_eq!(theme.with_background(true).name, ThemeName::Light);

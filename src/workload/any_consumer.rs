@@ -8,9 +8,9 @@ use crate::share_member::WorkloadShareConsumer;
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, ConsumerRecord, OffsetResetStrategy};
 use kafkarium_client::group::GroupConsumer;
 use kafkarium_client::member::assignor::ClientSideAssignor;
-use kafkarium_client::member::{GroupMemberClientEvent, GroupMembershipOptions, GroupProtocolChoice};
+use kafkarium_client::member::{GroupMemberClientEvent, GroupMemberClientOptions, GroupProtocolChoice};
 use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput, ConsumerError};
-use kafkarium_command::{AcknowledgeTypeArg, AutoOffsetReset, ConsumeOptions, GroupMemberOptions, GroupProtocol};
+use kafkarium_command::{AcknowledgeTypeArg, AutoOffsetReset, ConsumeOptions, GroupMembershipArgs, GroupProtocol};
 use std::hash::{BuildHasher, Hasher, RandomState};
 
 /// Between two commits of what was read, in milliseconds.
@@ -44,7 +44,7 @@ impl AnyConsumer {
     /// The consumer that a command describes. `options.reset` does not count; `member_id` gives an id that no other member has.
     pub fn new(command: &ConsumeOptions, options: ConsumerOptions, member_id: impl FnOnce() -> String) -> AnyConsumer {
         let topics = [command.topic.clone()];
-        let GroupMemberOptions { group, reset, instance_id, session_timeout, protocol } = &command.membership;
+        let GroupMembershipArgs { group, reset, instance_id, session_timeout, protocol } = &command.membership;
         let Some(group) = group else { return AnyConsumer::Standalone(Box::new(Consumer::new(&topics, options))) };
         if *protocol == GroupProtocol::Share {
             return AnyConsumer::Share(Box::new(WorkloadShareConsumer::new(
@@ -59,7 +59,7 @@ impl AnyConsumer {
             AutoOffsetReset::Latest => OffsetResetStrategy::Latest,
             AutoOffsetReset::None => OffsetResetStrategy::Fail,
         };
-        let defaults = GroupMembershipOptions::new(group, &topics);
+        let defaults = GroupMemberClientOptions::new(group, &topics);
         let assignors = match protocol {
             GroupProtocol::Cooperative => vec![ClientSideAssignor::CooperativeSticky],
             _ => defaults.assignors.clone(),
@@ -69,7 +69,7 @@ impl AnyConsumer {
             _ => GroupProtocolChoice::Consumer { member_id: member_id() },
         };
         let session_timeout_ms = u32::try_from(session_timeout.as_millis()).unwrap_or(u32::MAX);
-        let member = GroupMembershipOptions {
+        let member = GroupMemberClientOptions {
             protocol,
             assignors,
             instance_id: instance_id.clone(),

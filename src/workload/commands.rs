@@ -38,7 +38,7 @@ impl ConsumerControlAction {
 }
 
 /// Clients that commands start, on sockets or in a simulated cluster.
-pub trait WorkloadClients {
+pub trait WorkloadClientControl {
     /// Starts the demo workload; false if it runs already.
     fn start_demo(&mut self) -> bool;
     /// Starts a steady load; false if one of its name runs.
@@ -57,14 +57,14 @@ pub trait WorkloadClients {
     fn consume_until_done(&mut self, consume: &ConsumeOptions) -> Reply;
     /// Continues moves that a command has started.
     fn start_reassigner(&mut self, reassigner: ReassignmentStateMachine);
-    /// Starts no further moves for [`WorkloadClients::start_reassigner`].
+    /// Starts no further moves for [`WorkloadClientControl::start_reassigner`].
     fn stop_reassigners(&mut self);
     /// A topic is about to be deleted: loads that write to it alone end, and its records are no longer followed.
     fn on_topic_deleted(&mut self, topic: &str);
 }
 
 /// Executes `demo`.
-pub fn execute_demo(clients: &mut dyn WorkloadClients) -> Reply {
+pub fn execute_demo(clients: &mut dyn WorkloadClientControl) -> Reply {
     if clients.start_demo() {
         return Reply::done(format!(
             "The demo workload writes orders, payments and clicks; `produce stop {DEMO}` ends it."
@@ -95,7 +95,7 @@ pub fn note_missing_topic(reply: Reply, command: &ProduceCommand) -> Reply {
 }
 
 /// Executes `produce …` and `produce stop`. It does not wait for a load.
-pub fn execute_produce(clients: &mut dyn WorkloadClients, command: &ProduceCommand) -> Reply {
+pub fn execute_produce(clients: &mut dyn WorkloadClientControl, command: &ProduceCommand) -> Reply {
     match command {
         ProduceCommand::Stop { name } => match (name, clients.stop_loads(name.as_deref()).as_slice()) {
             (Some(name), []) => Reply::failed(format!("no load {name} runs")),
@@ -118,7 +118,7 @@ pub fn execute_produce(clients: &mut dyn WorkloadClients, command: &ProduceComma
 }
 
 /// Executes `consume …`, and the commands for background consumers.
-pub fn execute_consume(clients: &mut dyn WorkloadClients, command: &ConsumeCommand) -> Reply {
+pub fn execute_consume(clients: &mut dyn WorkloadClientControl, command: &ConsumeCommand) -> Reply {
     let options = match command {
         ConsumeCommand::Records(consume) => Some(consume),
         ConsumeCommand::Join(join) => Some(&join.consume),

@@ -14,7 +14,7 @@ use kafkarium_command::values::RecordRate;
 use kafkarium_command::{AcknowledgeTypeArg, BackgroundConsumerSpec};
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::ledger::Ledger;
-use kafkarium_observer::ledger::position_tracker::ConsumerPositionTracker;
+use kafkarium_observer::ledger::position_tracker::LedgerConsumerPositionTracker;
 use std::fmt::Arguments;
 use std::time::Duration;
 
@@ -31,7 +31,7 @@ pub struct LedgerConsumer {
     /// Its `client.id`.
     pub client_id: String,
     consumer: Consumer,
-    positions: ConsumerPositionTracker,
+    positions: LedgerConsumerPositionTracker,
 }
 
 impl LedgerConsumer {
@@ -45,7 +45,7 @@ impl LedgerConsumer {
             ..ConsumerOptions::default()
         };
         let reader = Consumer::new(&topics, options);
-        LedgerConsumer { topics, client_id, consumer: reader, positions: ConsumerPositionTracker::default() }
+        LedgerConsumer { topics, client_id, consumer: reader, positions: LedgerConsumerPositionTracker::default() }
     }
 
     /// Reports its records and positions to the ledger, and errors to `log`.

@@ -13,7 +13,7 @@ use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableT
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::consumer::{ConsumerOptions, OffsetResetStrategy};
 use kafkarium_client::group::GroupConsumer;
-use kafkarium_client::member::GroupMembershipOptions;
+use kafkarium_client::member::GroupMemberClientOptions;
 use kafkarium_client::member::assignor::ClientSideAssignor;
 use kafkarium_client::metadata::to_topic_name;
 use kafkarium_client::producer::ProducerRecord;
@@ -54,13 +54,13 @@ pub fn consumer_name(number: usize) -> String {
 
 /// One of its readers. `is_new`: the topics are made for this load, and read from the first record on.
 pub fn new_consumer(session_timeout_ms: u32, is_new: bool) -> AnyConsumer {
-    let member = GroupMembershipOptions {
+    let member = GroupMemberClientOptions {
         assignors: vec![ClientSideAssignor::CooperativeSticky],
         session_timeout_ms,
         heartbeat_interval_ms: HEARTBEAT_INTERVAL_MS,
         rebalance_timeout_ms: REBALANCE_TIMEOUT_MS,
         auto_commit_interval_ms: Some(COMMIT_INTERVAL_MS),
-        ..GroupMembershipOptions::new(GROUP, &topics())
+        ..GroupMemberClientOptions::new(GROUP, &topics())
     };
     let reset = if is_new { OffsetResetStrategy::Earliest } else { OffsetResetStrategy::Latest };
     AnyConsumer::Group(Box::new(GroupConsumer::new(member, ConsumerOptions { reset, ..ConsumerOptions::default() })))

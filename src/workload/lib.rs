@@ -33,7 +33,8 @@ pub use demo::{
 };
 pub use load::LoadProducerStatus;
 pub use one_shot::{
-    OneShotConsumer, OneShotProducer, ProduceJob, records_reply, to_decoded_record, to_display_record, to_start_offset,
+    OneShotConsumer, OneShotProduceSpec, OneShotProducer, records_reply, to_decoded_record, to_display_record,
+    to_start_offset,
 };
 pub use pacer::{ClockSpeed, RecordPacer};
 pub use source::LoadRecordSource;

@@ -16,7 +16,7 @@ use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput};
 use kafkarium_command::record_filter::RecordFilter;
 use kafkarium_command::values::{ConsumeStartPosition, KeyValueArg};
 use kafkarium_command::{Acks, ConsumeOptions, DisplayRecord, ProduceCommandArgs, ProduceFormInput, Reply};
-use kafkarium_command::{NULL_ESCAPE, RecordBytes, decode_byte_escapes};
+use kafkarium_command::{NULL_ESCAPE, RawRecordFields, decode_byte_escapes};
 use kafkarium_engine::time::Instant;
 use kafkarium_schemas::cache::SchemaCache;
 use serde_json::{Value, json};
@@ -59,7 +59,7 @@ pub fn generate_record(produce: &ProduceCommandArgs, number: u64, timestamp_ms: 
 
 /// Records to be written.
 #[derive(Debug, Clone)]
-pub struct ProduceJob {
+pub struct OneShotProduceSpec {
     pub acks: Acks,
     count: u64,
     /// The transactional id of the transaction that they are left in.
@@ -67,15 +67,15 @@ pub struct ProduceJob {
     template: Box<ProduceCommandArgs>,
 }
 
-impl ProduceJob {
-    pub fn from_command(produce: &ProduceCommandArgs) -> ProduceJob {
+impl OneShotProduceSpec {
+    pub fn from_command(produce: &ProduceCommandArgs) -> OneShotProduceSpec {
         let (acks, count) = (produce.acks, produce.load.count.unwrap_or(1));
         let transaction = produce.open_transaction.clone();
-        ProduceJob { acks, count, transaction, template: Box::new(produce.clone()) }
+        OneShotProduceSpec { acks, count, transaction, template: Box::new(produce.clone()) }
     }
 
-    pub fn from_draft(draft: &ProduceFormInput) -> ProduceJob {
-        ProduceJob::from_command(&ProduceCommandArgs::from_form(draft))
+    pub fn from_draft(draft: &ProduceFormInput) -> OneShotProduceSpec {
+        OneShotProduceSpec::from_command(&ProduceCommandArgs::from_form(draft))
     }
 
     fn generate_record(&self, number: u64, timestamp_ms: i64) -> ProducerRecord {
@@ -95,7 +95,7 @@ enum OneShotProducerKind {
 /// A batch that is being written: its producer, and the results.
 #[derive(Debug, Clone)]
 pub struct OneShotProducer {
-    job: ProduceJob,
+    job: OneShotProduceSpec,
     producer: OneShotProducerKind,
     sent: u64,
     summary: ProduceSummary,
@@ -103,7 +103,7 @@ pub struct OneShotProducer {
 
 impl OneShotProducer {
     /// Nothing is written yet.
-    pub fn new(job: ProduceJob) -> OneShotProducer {
+    pub fn new(job: OneShotProduceSpec) -> OneShotProducer {
         let options = ProducerOptions {
             acks: acks_number(job.acks),
             delivery_timeout_ms: u64::try_from(super::COMMAND_TIMEOUT.as_millis()).expect("seconds"),
@@ -400,10 +400,10 @@ pub fn to_decoded_record(read: &ConsumerRecord, schemas: Option<&SchemaCache>) -
 }
 
 /// A copy, because a reference would keep the whole response in memory.
-fn copy_record_bytes(read: &ConsumerRecord) -> RecordBytes {
+fn copy_record_bytes(read: &ConsumerRecord) -> RawRecordFields {
     let copy = |bytes: &Option<Bytes>| bytes.as_deref().map(<[u8]>::to_vec);
     let headers = read.record.headers.iter().map(|(name, value)| (name.clone(), copy(value))).collect();
-    RecordBytes { key: copy(&read.record.key), value: copy(&read.record.value), headers }
+    RawRecordFields { key: copy(&read.record.key), value: copy(&read.record.value), headers }
 }
 
 /// A topic's records as a reply: a line each.
@@ -481,7 +481,7 @@ mod tests {
             let record = Record { offset: 3, timestamp: 9, key, value, headers };
             let read = ConsumerRecord { partition: TopicPartition::new("t", 1), record, leader_epoch: 0 };
             let draft = ProduceFormInput { record: to_display_record(&read).to_bytes(), ..ProduceFormInput::default() };
-            let sent = ProduceJob::from_draft(&draft).generate_record(1, 5);
+            let sent = OneShotProduceSpec::from_draft(&draft).generate_record(1, 5);
             assert_eq!((sent.key, sent.value, sent.headers), (read.record.key, read.record.value, read.record.headers));
         }
     }

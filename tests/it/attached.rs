@@ -8,8 +8,8 @@ use kafkarium_cluster::options::{ClusterOptions, DataDirLocation, Durability};
 use kafkarium_command::{ConsoleCommandOutcome, Reply, parse_line};
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_observer::view::{
-    BrokerState, ClusterView, ConsoleBackend, GroupPartitionView, GroupsViewRequest, PartitionDetailRequest,
-    PartitionName, ReplicaStatus, TimelineEventKind, TopicConfigSourceView, TopicsViewRequest, ViewRequest,
+    BrokerState, ClusterView, ConsoleBackend, GroupPartitionView, GroupsViewParameters, PartitionDetailRequest,
+    PartitionName, ReplicaSyncStatus, TimelineEventKind, TopicConfigSourceView, TopicsViewRequest, ViewRequest,
 };
 use std::io::Write;
 use std::process::{Child, Command, Stdio};
@@ -42,7 +42,11 @@ fn view_request() -> ViewRequest {
     let row_count = 50;
     ViewRequest {
         row_count,
-        groups: Some(GroupsViewRequest { row_count, selected: Some("shop".into()), ..GroupsViewRequest::default() }),
+        groups: Some(GroupsViewParameters {
+            row_count,
+            selected: Some("shop".into()),
+            ..GroupsViewParameters::default()
+        }),
         topics: Some(TopicsViewRequest { row_count, ..TopicsViewRequest::default() }),
         quorum: true,
         ..ViewRequest::default()
@@ -72,7 +76,7 @@ fn summarize(view: &ClusterView) -> Vec<String> {
         ));
         let copy = |copy: &kafkarium_observer::view::ReplicaView| {
             // No client can ask a dead broker for its log end offset: the known one is older.
-            let known = (copy.role != ReplicaStatus::Dead).then_some((copy.log_end, copy.behind));
+            let known = (copy.role != ReplicaSyncStatus::Dead).then_some((copy.log_end, copy.behind));
             format!("  {} {:?} end and behind {known:?}", copy.broker, copy.role)
         };
         lines.extend(row.replicas.iter().map(copy));

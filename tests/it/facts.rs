@@ -15,7 +15,7 @@ use kafkarium_http::HttpServer;
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_observer::cluster_api::ClusterApi;
 use kafkarium_observer::view::{
-    ConsoleBackend, ExplanationSubject, GroupState, GroupsViewRequest, PartitionName, ViewRequest,
+    ConsoleBackend, ExplanationSubject, GroupState, GroupsViewParameters, PartitionName, ViewRequest,
 };
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -188,7 +188,7 @@ impl ClusterUnderTest {
     }
 
     fn by_console(&mut self) -> BTreeMap<String, String> {
-        let groups = Some(GroupsViewRequest { row_count: 50, ..GroupsViewRequest::default() });
+        let groups = Some(GroupsViewParameters { row_count: 50, ..GroupsViewParameters::default() });
         let view = self.backend.view(&ViewRequest { row_count: 500, groups, ..ViewRequest::default() });
         let mut reported = BTreeMap::from([("leaderless".to_owned(), view.totals.no_leader.to_string())]);
         let under_replicated = view.rows.rows.iter().filter(|row| row.is_under_replicated).count();

@@ -2,7 +2,7 @@
 
 use crate::support::{ServerProcess, TIMEOUT, kafkarium_command};
 use kafkarium_cluster::recorded::PlaybackBackend;
-use kafkarium_observer::observation::file::Recording;
+use kafkarium_observer::observation::file::ClusterStateRecording;
 use kafkarium_observer::view::{ClusterView, ConsoleBackend, ViewRequest};
 use std::fs::{self, File};
 use std::io::{Read, Write};
@@ -47,7 +47,7 @@ fn dead_brokers(view: &ClusterView) -> usize {
 
 /// What every recording here is of: `orders` with three partitions, a broker that was killed, and came back.
 fn assert_shows_kill(file: &Path) {
-    let recording = Recording::from_reader(File::open(file).expect("there"));
+    let recording = ClusterStateRecording::from_reader(File::open(file).expect("there"));
     let recording = recording.unwrap_or_else(|error| panic!("{}: {error}", file.display()));
     let mut backend = PlaybackBackend::open(recording, "a test");
     let now = backend.view(&ViewRequest::default());

@@ -57,7 +57,7 @@ impl Default for MemberIdAndGeneration {
 
 /// Whether the lock is held.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum TopicLockStatus {
+pub enum GroupTopicClaimStatus {
     /// Not decided yet.
     Pending,
     Held(MemberIdAndGeneration),
@@ -69,7 +69,7 @@ pub enum TopicLockStatus {
 
 /// A member of the group.
 #[derive(Debug, Clone)]
-pub struct TopicLockMember {
+pub struct TopicLockGroupMember {
     group: String,
     partitions: TopicPartitionList,
     /// Its member id can be known before it is in a generation.
@@ -89,10 +89,10 @@ enum CoordinatorRequestOutcome {
     UnknownMember,
 }
 
-impl TopicLockMember {
+impl TopicLockGroupMember {
     /// A member that has not joined yet.
-    pub fn new(group: &str, partitions: &[TopicPartition]) -> TopicLockMember {
-        TopicLockMember {
+    pub fn new(group: &str, partitions: &[TopicPartition]) -> TopicLockGroupMember {
+        TopicLockGroupMember {
             group: group.to_owned(),
             partitions: partitions.iter().map(|at| (at.topic.clone(), at.partition)).collect(),
             membership: MemberIdAndGeneration::default(),
@@ -111,7 +111,7 @@ impl TopicLockMember {
         transport: &mut dyn Transport,
         on_held: impl Fn(MemberIdAndGeneration),
         wait_for_release: impl Fn(Duration) -> bool,
-    ) -> Result<TopicLockStatus, AdminError> {
+    ) -> Result<GroupTopicClaimStatus, AdminError> {
         let to = find_coordinator(&self.group, transport)?;
         loop {
             let members = match self.join(to, transport)? {
@@ -125,7 +125,7 @@ impl TopicLockMember {
                 Ok(true) => on_held(self.membership.clone()),
                 Ok(false) => {
                     self.leave(to, transport);
-                    return Ok(TopicLockStatus::HeldByOthers);
+                    return Ok(GroupTopicClaimStatus::HeldByOthers);
                 }
                 Err(_) => continue,
             }
@@ -144,8 +144,8 @@ impl TopicLockMember {
         }
     }
 
-    fn session_expired_status(&self) -> TopicLockStatus {
-        TopicLockStatus::Ended(
+    fn session_expired_status(&self) -> GroupTopicClaimStatus {
+        GroupTopicClaimStatus::Ended(
             self.membership.clone(),
             "the coordinator got no heartbeat from this process in time".to_owned(),
         )

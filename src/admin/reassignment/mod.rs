@@ -19,7 +19,9 @@ pub use reassigner::{ReassignmentOutcome, ReassignmentProgress, ReassignmentRunn
 
 use super::{AdminError, Transport, fetch_metadata, format_counted_noun, from_wire_id, partitions, with_retries};
 use kafka_protocol::messages::metadata_response::MetadataResponsePartition;
-use kafkarium_command::placement::{ClusterReplicaPlacement, PartitionPlacement, ReassignmentGoal, ReassignmentPlan};
+use kafkarium_command::placement::{
+    ClusterReplicaPlacement, CurrentPartitionPlacement, ReassignmentGoal, ReassignmentPlan,
+};
 use kafkarium_command::values::join_ids;
 use kafkarium_command::{Command, PartitionArg, ReassignCommand, Reply};
 use kafkarium_protocol::ids::BrokerId;
@@ -60,7 +62,7 @@ pub fn start(command: &Command, transport: &mut dyn Transport) -> Option<Started
                 ReassignmentGoal::Drain { brokers, only_leaders } => {
                     let (layout, moves) = plan_moves(&request, false, transport)?;
                     let plan = ReassignmentPlan::new(moves, moving).detect_obstacles(&layout);
-                    DrainOptions { brokers, only_leaders: *only_leaders, waits: is_plain }
+                    BrokerDrainOptions { brokers, only_leaders: *only_leaders, waits: is_plain }
                         .start(&layout, plan, transport)
                 }
                 _ => {
@@ -124,7 +126,7 @@ fn fetch_placement(transport: &mut dyn Transport) -> Result<ClusterReplicaPlacem
         let replica_ids = part.replica_nodes.into_iter().map(from_wire_id).filter(|replica| !leaves.contains(replica));
         let in_sync = part.isr_nodes.into_iter().map(from_wire_id).filter(|replica| !leaves.contains(replica));
         let leader = Some(from_wire_id(part.leader_id)).filter(|leader| leader.0 >= 0);
-        PartitionPlacement {
+        CurrentPartitionPlacement {
             replicas: replica_ids.collect(),
             in_sync: in_sync.collect(),
             leader,
@@ -132,7 +134,7 @@ fn fetch_placement(transport: &mut dyn Transport) -> Result<ClusterReplicaPlacem
             partition,
         }
     };
-    let mut partitions: Vec<PartitionPlacement> = Vec::new();
+    let mut partitions: Vec<CurrentPartitionPlacement> = Vec::new();
     for topic in found.topics {
         let name = topic.name.map(|name| name.0.to_string()).unwrap_or_default();
         partitions.extend(topic.partitions.into_iter().map(|part| placed(&name, part)));
@@ -193,7 +195,7 @@ pub fn fetch_stale_throttles_note(transport: &mut dyn Transport) -> Option<Strin
 
 /// Elects preferred leaders, so that shares of leaders are equal, also after earlier moves without a reassigner.
 fn elect_preferred_leaders(layout: &ClusterReplicaPlacement, topics: &[String], transport: &mut dyn Transport) {
-    let is_misplaced = |held: &&PartitionPlacement| {
+    let is_misplaced = |held: &&CurrentPartitionPlacement| {
         let preferred = held.replicas.first();
         held.leader.is_some()
             && held.leader.as_ref() != preferred
@@ -252,14 +254,14 @@ fn cancel(named: &[PartitionArg], transport: &mut dyn Transport) -> Result<Start
 }
 
 /// `drain`: removes leaders, and unless `only_leaders` replicas too, from brokers that keep running.
-struct DrainOptions<'a> {
+struct BrokerDrainOptions<'a> {
     brokers: &'a [BrokerId],
     only_leaders: bool,
     /// Whether the reply waits for the replicas too, as long as there is time.
     waits: bool,
 }
 
-impl DrainOptions<'_> {
+impl BrokerDrainOptions<'_> {
     fn start(
         &self,
         layout: &ClusterReplicaPlacement,
@@ -281,7 +283,7 @@ impl DrainOptions<'_> {
             if plan.moves.is_empty() { None } else { Some(ReassignmentStateMachine::new(&plan).try_poll(transport)?) };
         self.move_leaders_away(layout, transport);
         let is_touched =
-            |held: &&PartitionPlacement| held.replicas.iter().any(|replica| self.brokers.contains(replica));
+            |held: &&CurrentPartitionPlacement| held.replicas.iter().any(|replica| self.brokers.contains(replica));
         let touched = layout.partitions.iter().filter(is_touched).count();
         let leaves = |to: &[BrokerId]| !to.iter().any(|replica| self.brokers.contains(replica));
         let moved = plan.moves.iter().filter(|planned| leaves(&planned.to)).count();
@@ -312,7 +314,8 @@ impl DrainOptions<'_> {
         let (drained, (moved, kept)) = (self.brokers, planned);
         let (leads, copies) = loop {
             let held = fetch_placement(transport)?;
-            let is_led = |held: &&PartitionPlacement| held.leader.is_some_and(|leader| drained.contains(&leader));
+            let is_led =
+                |held: &&CurrentPartitionPlacement| held.leader.is_some_and(|leader| drained.contains(&leader));
             let leads = held.partitions.iter().filter(is_led).count();
             let in_progress = partitions::list_reassignments(transport)?;
             let parts = in_progress.iter().flat_map(|topic| &topic.partitions);

@@ -105,7 +105,7 @@ fn fetch_ongoing_reassignments(transport: &mut dyn Transport) -> Result<Vec<Ongo
 }
 
 /// The reply without moves. Any throttles are leftovers.
-fn clean_up_and_reply(stale: &throttle::ClusterThrottles, transport: &mut dyn Transport) -> Reply {
+fn clean_up_and_reply(stale: &throttle::ConfiguredReplicationThrottles, transport: &mut dyn Transport) -> Reply {
     let text = match () {
         () if stale.is_empty() => "no reassignment in progress".to_owned(),
         () if !transport.allows_cleanup() => {

@@ -15,7 +15,7 @@ use kafka_protocol::messages::list_partition_reassignments_response::{
 use kafka_protocol::messages::metadata_response::{MetadataResponseBroker, MetadataResponseTopic};
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::metadata::to_topic_name;
-use kafkarium_client::{RequestError, RequestTarget};
+use kafkarium_client::{ClientRequestError, RequestTarget};
 use kafkarium_command::parse_line;
 use kafkarium_protocol::codec::{Request, Response};
 use kafkarium_protocol::error::ErrorCode;
@@ -186,7 +186,7 @@ impl FakeCluster {
 }
 
 impl Transport for FakeCluster {
-    fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, RequestError> {
+    fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, ClientRequestError> {
         Ok(match &request {
             Request::Metadata(_) => self.metadata(),
             Request::ListPartitionReassignments(_) => self.list_reassignments(),
@@ -196,9 +196,9 @@ impl Transport for FakeCluster {
             Request::ElectLeaders(_) => Response::ElectLeaders(m::ElectLeadersResponse::default()),
             Request::DescribeLogDirs(_) => match to {
                 RequestTarget::Broker(broker) => self.describe_log_dirs(broker.0),
-                _ => return Err(RequestError::connection_failed("only a single broker reports sizes")),
+                _ => return Err(ClientRequestError::connection_failed("only a single broker reports sizes")),
             },
-            other => return Err(RequestError::connection_failed(format!("{other:?}"))),
+            other => return Err(ClientRequestError::connection_failed(format!("{other:?}"))),
         })
     }
 

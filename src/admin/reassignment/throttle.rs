@@ -34,14 +34,14 @@ pub(super) struct ThrottledMove<'a> {
 
 /// Throttles that are set.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct ClusterThrottles {
+pub(super) struct ConfiguredReplicationThrottles {
     pub(super) brokers: Vec<BrokerId>,
     pub(super) topics: Vec<String>,
     /// Topics with a permanent throttle. The rates belong to it, and `brokers` is empty.
     pub(super) permanent: Vec<String>,
 }
 
-impl ClusterThrottles {
+impl ConfiguredReplicationThrottles {
     /// Whether moves have left no throttles.
     pub(super) fn is_empty(&self) -> bool {
         self.brokers.is_empty() && self.topics.is_empty()
@@ -114,7 +114,8 @@ pub(super) fn set(
         ConfigEntity::Topic(topic) => Some(topic.clone()),
         _ => None,
     });
-    let mut found = ClusterThrottles { brokers: Vec::new(), topics: listed.collect(), permanent: Vec::new() };
+    let mut found =
+        ConfiguredReplicationThrottles { brokers: Vec::new(), topics: listed.collect(), permanent: Vec::new() };
     let listed = changes.chunks(TOPICS_PER_REQUEST).try_for_each(|changes| configs::alter_entities(changes, transport));
     let rated = listed.and_then(|()| {
         brokers.iter().try_for_each(|broker| {
@@ -165,7 +166,7 @@ fn fetch_dynamic_configs(
 }
 
 /// The throttles of moves, now or earlier, and the permanent ones.
-pub(super) fn fetch(transport: &mut dyn Transport) -> Result<ClusterThrottles, AdminError> {
+pub(super) fn fetch(transport: &mut dyn Transport) -> Result<ConfiguredReplicationThrottles, AdminError> {
     let cluster = fetch_metadata(None, transport)?;
     let mut brokers = Vec::new();
     for broker in cluster.brokers.iter().map(|broker| BrokerId(broker.node_id.0)) {
@@ -184,7 +185,7 @@ pub(super) fn fetch(transport: &mut dyn Transport) -> Result<ClusterThrottles, A
     } else if !permanent.is_empty() {
         brokers.clear();
     }
-    Ok(ClusterThrottles { brokers, topics, permanent })
+    Ok(ConfiguredReplicationThrottles { brokers, topics, permanent })
 }
 
 /// Topics with a throttle for some replicas, and those with one for all.
@@ -224,7 +225,7 @@ pub(super) fn fetch_stale_throttled_topics(transport: &mut dyn Transport) -> Res
 }
 
 /// Removes throttles.
-pub(super) fn remove(found: &ClusterThrottles, transport: &mut dyn Transport) -> Result<(), AdminError> {
+pub(super) fn remove(found: &ConfiguredReplicationThrottles, transport: &mut dyn Transport) -> Result<(), AdminError> {
     for broker in &found.brokers {
         configs::alter_entity(&ConfigEntity::Broker(*broker), &[], &RATE_CONFIGS.map(str::to_owned), transport)?;
     }

@@ -7,7 +7,7 @@
 //! written.
 
 use super::CopyArgs;
-use super::plan::{CopyPlan, TopicCopyPlan};
+use super::plan::{CrossClusterCopyPlan, TopicCopyPlan};
 use crate::cli::connection::ConnectionArgs;
 use crate::cli::exit::{CliError, CliResult};
 use crate::cli::output;
@@ -62,7 +62,7 @@ impl CopySourceChanges {
     }
 
     /// Records the target topics of a copy that has started, and the flag that stops it.
-    fn on_copy_started(&self, plan: &CopyPlan, shutdown: &Arc<AtomicBool>) {
+    fn on_copy_started(&self, plan: &CrossClusterCopyPlan, shutdown: &Arc<AtomicBool>) {
         *lock(&self.stop_flag) = Some(Arc::clone(shutdown));
         lock(&self.copied).extend(plan.topics.iter().map(|topic| topic.to.clone()));
     }
@@ -116,7 +116,7 @@ pub fn check_gaps(
 }
 
 /// Adds partitions to the topics of the copy, as many as the source has.
-pub fn add_partitions(plan: &CopyPlan, target: &ConnectionArgs) -> CliResult {
+pub fn add_partitions(plan: &CrossClusterCopyPlan, target: &ConnectionArgs) -> CliResult {
     for topic in plan.topics.iter().filter(|topic| topic.lacks_partitions) {
         let (name, partitions) = (topic.to.clone(), i32::try_from(topic.partition_count).ok());
         let command = Command::Topic(TopicCommand::Alter { name, partitions, config: Vec::new() });
@@ -141,7 +141,7 @@ impl CopySourceWatcher {
     /// Starts, if the copy follows.
     pub fn start(
         copy: &CopyArgs,
-        plan: &CopyPlan,
+        plan: &CrossClusterCopyPlan,
         from: &ConnectionArgs,
         shutdown: &Arc<AtomicBool>,
     ) -> Result<CopySourceWatcher, CliError> {

@@ -5,8 +5,8 @@
 //!
 //! Not here: which offset corresponds to which (`client::copying`), and the commit (`admin::groups`).
 
-use super::patterns::NamePattern;
-use super::plan::CopyPlan;
+use super::patterns::WildcardNamePattern;
+use super::plan::CrossClusterCopyPlan;
 use crate::cli::connection::ConnectionArgs;
 use crate::cli::exit::CliError;
 use kafkarium_admin::groups::offsets;
@@ -30,8 +30,8 @@ pub type OffsetsByGroup = BTreeMap<String, Offsets>;
 
 /// The committed offsets of the groups that are copied. With `retries` it waits until a dead broker is replaced.
 pub fn fetch_group_offsets(
-    patterns: &[NamePattern],
-    plan: &CopyPlan,
+    patterns: &[WildcardNamePattern],
+    plan: &CrossClusterCopyPlan,
     from: &ConnectionArgs,
     retries: bool,
 ) -> Result<OffsetsByGroup, CliError> {
@@ -41,7 +41,7 @@ pub fn fetch_group_offsets(
     let transport = || if retries { from.open_retrying_transport() } else { from.open_transport() };
     let names = offsets::list_groups(&mut transport()?).map_err(CliError::failed)?;
     if let Some(name) =
-        patterns.iter().filter_map(NamePattern::as_literal).find(|name| !names.iter().any(|n| n == name))
+        patterns.iter().filter_map(WildcardNamePattern::as_literal).find(|name| !names.iter().any(|n| n == name))
     {
         return Err(CliError::failed(format!("there is no group {name}")));
     }

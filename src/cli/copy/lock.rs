@@ -4,13 +4,13 @@
 //!
 //! Not here: the lock itself (`admin::groups::topic_lock`).
 
-use super::plan::CopyPlan;
+use super::plan::CrossClusterCopyPlan;
 use crate::cli::connection::ConnectionArgs;
 use crate::cli::exit::CliError;
 use crate::cli::output;
 use kafkarium_admin::groups::offsets::{self, OffsetsAndMetadata};
 use kafkarium_admin::topic_copy;
-use kafkarium_net::topic_lock::{TopicLock, TopicLockError};
+use kafkarium_net::topic_lock::{GroupMembershipTopicLock, TopicLockAcquireError};
 use kafkarium_workload::transfer::TRANSACTION_TIMEOUT_MS;
 use std::time::{Duration, Instant};
 
@@ -20,59 +20,64 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 const NOTICE_DELAY: Duration = Duration::from_secs(3);
 
 /// The exclusive lock of a copy: a lock on the target's partitions, and the fenced transactional id.
-pub struct CopyLock {
+pub struct TopicCopyLock {
     /// The lock on the target's partitions.
-    pub topic_lock: TopicLock,
+    pub topic_lock: GroupMembershipTopicLock,
     /// The transactional id that is written with.
     pub transactional_id: String,
 }
 
-impl CopyLock {
+impl TopicCopyLock {
     /// Locks the target's partitions, and aborts the open transaction of an earlier copy.
     ///
     /// # Errors
     /// If another copy holds some of them.
-    pub fn acquire(plan: &CopyPlan, to: &ConnectionArgs) -> Result<CopyLock, CliError> {
-        let topic_lock = TopicLock::acquire(to.connection_config()?, &plan.group_id, &plan.target_partitions())
-            .map_err(|error| {
-                CliError::failed(match error {
-                    TopicLockError::HeldByOthers => {
-                        let topics: Vec<&str> = plan.topics.iter().map(|topic| topic.to.as_str()).collect();
-                        format!(
-                            "another process runs the same copy on {}: run this command again after it has ended",
-                            topics.join(", ")
-                        )
-                    }
-                    TopicLockError::Other(reason) => reason,
-                })
-            })?;
-        CopyLock::fence_previous_copy(topic_lock, plan, to)
+    pub fn acquire(plan: &CrossClusterCopyPlan, to: &ConnectionArgs) -> Result<TopicCopyLock, CliError> {
+        let topic_lock =
+            GroupMembershipTopicLock::acquire(to.connection_config()?, &plan.group_id, &plan.target_partitions())
+                .map_err(|error| {
+                    CliError::failed(match error {
+                        TopicLockAcquireError::HeldByOthers => {
+                            let topics: Vec<&str> = plan.topics.iter().map(|topic| topic.to.as_str()).collect();
+                            format!(
+                                "another process runs the same copy on {}: run this command again after it has ended",
+                                topics.join(", ")
+                            )
+                        }
+                        TopicLockAcquireError::Other(reason) => reason,
+                    })
+                })?;
+        TopicCopyLock::fence_previous_copy(topic_lock, plan, to)
     }
 
-    fn fence_previous_copy(topic_lock: TopicLock, plan: &CopyPlan, to: &ConnectionArgs) -> Result<CopyLock, CliError> {
+    fn fence_previous_copy(
+        topic_lock: GroupMembershipTopicLock,
+        plan: &CrossClusterCopyPlan,
+        to: &ConnectionArgs,
+    ) -> Result<TopicCopyLock, CliError> {
         // Earlier versions wrote all copies under the group's name, and it may be the only one that we may use.
         let names = [plan.transactional_id.as_str(), plan.group_id.as_str()];
         let transactional_id =
             topic_copy::fence_producers(&names, TRANSACTION_TIMEOUT_MS, &mut to.open_retrying_transport()?)
                 .map_err(CliError::failed)?;
-        Ok(CopyLock { topic_lock, transactional_id: transactional_id.to_owned() })
+        Ok(TopicCopyLock { topic_lock, transactional_id: transactional_id.to_owned() })
     }
 
     /// The same for the next attempt.
     ///
     /// # Errors
     /// If another copy has taken over meanwhile.
-    pub fn renew(self, plan: &CopyPlan, to: &ConnectionArgs) -> Result<CopyLock, CliError> {
+    pub fn renew(self, plan: &CrossClusterCopyPlan, to: &ConnectionArgs) -> Result<TopicCopyLock, CliError> {
         if self.topic_lock.is_held() {
-            CopyLock::fence_previous_copy(self.topic_lock, plan, to)
+            TopicCopyLock::fence_previous_copy(self.topic_lock, plan, to)
         } else {
-            CopyLock::acquire(plan, to)
+            TopicCopyLock::acquire(plan, to)
         }
     }
 }
 
 /// The stored progress of each partition. Waits for the end of a transaction that another copy has left open.
-pub fn fetch_stored_progress(plan: &CopyPlan, to: &ConnectionArgs) -> Result<OffsetsAndMetadata, CliError> {
+pub fn fetch_stored_progress(plan: &CrossClusterCopyPlan, to: &ConnectionArgs) -> Result<OffsetsAndMetadata, CliError> {
     let (started_at, mut is_reported) = (Instant::now(), false);
     loop {
         if let Some(progress) =

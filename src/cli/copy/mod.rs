@@ -30,10 +30,10 @@ use kafkarium_command::record_filter::{self, RecordFilter};
 use kafkarium_command::values::ConsumeStartPosition;
 use kafkarium_net::wall_ms;
 use kafkarium_workload::transfer::CopyOrResendOutcome;
-use kafkarium_workload::transfer::copy::{self, TopicCopyOptions, TopicCopyProgress};
-use lock::{CopyLock, fetch_stored_progress};
-use patterns::{NamePattern, TopicRenameRule};
-use plan::{CopyPlan, TopicCopyPlan};
+use kafkarium_workload::transfer::copy::{self, TopicCopyOptions, TopicCopyTaskStatus};
+use lock::{TopicCopyLock, fetch_stored_progress};
+use patterns::{TopicRenameRule, WildcardNamePattern};
+use plan::{CrossClusterCopyPlan, TopicCopyPlan};
 use progress::CopyProgressPrinter;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -63,7 +63,7 @@ pub struct CopyArgs {
     to: String,
     /// The topics, separated by commas; 'orders-*' matches a prefix [default: all except internal topics]
     #[arg(long, value_name = "NAMES", value_delimiter = ',', help_heading = "Source")]
-    topics: Vec<NamePattern>,
+    topics: Vec<WildcardNamePattern>,
     /// The first record: earliest, an offset, -1000 (the last thousand of each partition), 2h (the last two hours) or a timestamp
     #[arg(long, value_name = "WHERE", default_value = "earliest", allow_hyphen_values = true, help_heading = "Source")]
     since: ConsumeStartPosition,
@@ -78,7 +78,7 @@ pub struct CopyArgs {
     max: Option<u64>,
     /// Copy the positions of these consumer groups, separated by commas; '*' matches all
     #[arg(long, value_name = "NAMES", value_delimiter = ',', help_heading = "Source")]
-    groups: Vec<NamePattern>,
+    groups: Vec<WildcardNamePattern>,
     /// Keep copying new records until interrupted
     #[arg(long, conflicts_with = "until", help_heading = "Source")]
     follow: bool,
@@ -122,7 +122,7 @@ fn parse_time(text: &str) -> Result<ConsumeStartPosition, String> {
 }
 
 /// Both clusters.
-struct CopyClusters {
+struct SourceAndTargetClusters {
     from: ConnectionArgs,
     to: ConnectionArgs,
 }
@@ -144,14 +144,14 @@ impl CopyArgs {
     fn run_once(&self) -> CliResult {
         let text = self.condition.as_deref().unwrap_or_default();
         let filter = record_filter::parse(text, wall_ms(), 0).map_err(CliError::usage)?;
-        let clusters = CopyClusters {
+        let clusters = SourceAndTargetClusters {
             from: ConnectionArgs::from_name_or_address(&self.from, self.from_config.as_ref(), self.insecure)?,
             to: ConnectionArgs::from_name_or_address(&self.to, self.to_config.as_ref(), self.insecure)?,
         };
         clusters.to.check_writable()?;
-        let plan = CopyPlan::build(self, &clusters.from, &clusters.to)?;
+        let plan = CrossClusterCopyPlan::build(self, &clusters.from, &clusters.to)?;
         let groups = groups::fetch_group_offsets(&self.groups, &plan, &clusters.from, true)?;
-        let lock = (!self.dry_run).then(|| CopyLock::acquire(&plan, &clusters.to)).transpose()?;
+        let lock = (!self.dry_run).then(|| TopicCopyLock::acquire(&plan, &clusters.to)).transpose()?;
         let stored = fetch_stored_progress(&plan, &clusters.to)?;
         let progress = plan.resolve_checkpoints(&stored);
         if !self.append {
@@ -174,7 +174,7 @@ impl CopyArgs {
     /// Prints what would be copied.
     fn print_dry_run(
         &self,
-        plan: &CopyPlan,
+        plan: &CrossClusterCopyPlan,
         progress: &BTreeMap<TopicPartition, (CopyCheckpoint, bool)>,
         groups: &OffsetsByGroup,
     ) -> CliResult {
@@ -213,9 +213,9 @@ impl CopyArgs {
     /// The range to copy of each partition, as far as it is known.
     fn build_partition_tasks(
         &self,
-        plan: &CopyPlan,
+        plan: &CrossClusterCopyPlan,
         groups: &OffsetsByGroup,
-        clusters: &CopyClusters,
+        clusters: &SourceAndTargetClusters,
     ) -> Result<BTreeMap<TopicPartition, PartitionCopySpec>, CliError> {
         let mut progress = plan.resolve_checkpoints(&fetch_stored_progress(plan, &clusters.to)?);
         let names: Vec<String> = plan.topics.iter().map(|topic| topic.to.clone()).collect();
@@ -247,11 +247,11 @@ impl CopyArgs {
     /// Copies, and updates the positions of groups meanwhile.
     fn copy_with_offset_sync(
         &self,
-        plan: &CopyPlan,
+        plan: &CrossClusterCopyPlan,
         filter: &RecordFilter,
         groups: &OffsetsByGroup,
-        clusters: &CopyClusters,
-        lock: CopyLock,
+        clusters: &SourceAndTargetClusters,
+        lock: TopicCopyLock,
     ) -> Result<(BTreeMap<TopicPartition, PartitionCopySpec>, CopyOrResendOutcome), CliError> {
         let sync = (self.follow && !self.groups.is_empty()).then(GroupOffsetSync::default);
         std::thread::scope(|scope| {
@@ -268,9 +268,9 @@ impl CopyArgs {
     /// Copies, and continues after a transaction was aborted.
     fn copy_with_retries(
         &self,
-        (plan, filter, groups): (&CopyPlan, &RecordFilter, &OffsetsByGroup),
-        clusters: &CopyClusters,
-        mut lock: CopyLock,
+        (plan, filter, groups): (&CrossClusterCopyPlan, &RecordFilter, &OffsetsByGroup),
+        clusters: &SourceAndTargetClusters,
+        mut lock: TopicCopyLock,
         sync: Option<&GroupOffsetSync>,
     ) -> Result<(BTreeMap<TopicPartition, PartitionCopySpec>, CopyOrResendOutcome), CliError> {
         let mut options = TopicCopyOptions {
@@ -291,7 +291,7 @@ impl CopyArgs {
             options.transactional_id.clone_from(&lock.transactional_id);
             let mut copier = TopicCopier::new(self.build_partition_tasks(plan, groups, clusters)?);
             let before = offset_sum(&copier);
-            let mut on_progress = |status: TopicCopyProgress<'_>| {
+            let mut on_progress = |status: TopicCopyTaskStatus<'_>| {
                 progress.update(status, start, self.follow);
                 sync.iter().for_each(|sync| sync.translate_pending(|from| status.copier.task(from)));
             };
@@ -326,7 +326,11 @@ impl CopyArgs {
     }
 
     /// Prints what was copied.
-    fn print_summary(&self, plan: &CopyPlan, copies: &BTreeMap<TopicPartition, PartitionCopySpec>) -> CliResult {
+    fn print_summary(
+        &self,
+        plan: &CrossClusterCopyPlan,
+        copies: &BTreeMap<TopicPartition, PartitionCopySpec>,
+    ) -> CliResult {
         if self.changes.needs_restart() {
             return Ok(());
         }
@@ -386,7 +390,7 @@ fn offset_sum(copier: &TopicCopier) -> i64 {
 }
 
 /// Creates the missing topics in the target.
-fn create_missing_topics(plan: &CopyPlan, to: &ConnectionArgs) -> CliResult {
+fn create_missing_topics(plan: &CrossClusterCopyPlan, to: &ConnectionArgs) -> CliResult {
     changes::add_partitions(plan, to)?;
     for topic in plan.topics.iter().filter(|topic| !topic.exists) {
         let partitions = i32::try_from(topic.partition_count).unwrap_or(i32::MAX);
@@ -409,9 +413,9 @@ fn create_missing_topics(plan: &CopyPlan, to: &ConnectionArgs) -> CliResult {
 
 /// Stores the start offset of each partition, so that a resumed copy starts there too.
 fn store_start_offsets(
-    plan: &CopyPlan,
+    plan: &CrossClusterCopyPlan,
     progress: &BTreeMap<TopicPartition, (CopyCheckpoint, bool)>,
-    lock: &CopyLock,
+    lock: &TopicCopyLock,
     to: &ConnectionArgs,
 ) -> CliResult {
     let fresh = plan.partition_pairs().filter(|(from, ..)| !progress[*from].1);

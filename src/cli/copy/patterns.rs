@@ -4,25 +4,25 @@ use std::str::FromStr;
 
 /// A name, or a pattern with one `*` wildcard.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct NamePattern {
+pub struct WildcardNamePattern {
     prefix: String,
     /// What follows the star; `None` without one.
     suffix: Option<String>,
 }
 
-impl FromStr for NamePattern {
+impl FromStr for WildcardNamePattern {
     type Err = String;
 
-    fn from_str(text: &str) -> Result<NamePattern, String> {
+    fn from_str(text: &str) -> Result<WildcardNamePattern, String> {
         let (prefix, suffix) = text.split_once('*').map_or((text, None), |(prefix, suffix)| (prefix, Some(suffix)));
         if text.is_empty() || suffix.is_some_and(|suffix| suffix.contains('*')) {
             return Err(format!("`{text}` is not a name: write orders, or 'orders-*' with one star"));
         }
-        Ok(NamePattern { prefix: prefix.to_owned(), suffix: suffix.map(str::to_owned) })
+        Ok(WildcardNamePattern { prefix: prefix.to_owned(), suffix: suffix.map(str::to_owned) })
     }
 }
 
-impl NamePattern {
+impl WildcardNamePattern {
     /// The name, if the pattern has no wildcard.
     pub fn as_literal(&self) -> Option<&str> {
         self.suffix.is_none().then_some(&self.prefix)
@@ -45,8 +45,8 @@ impl NamePattern {
 /// A rule `OLD=NEW` that maps source topic names to target names.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TopicRenameRule {
-    from: NamePattern,
-    to: NamePattern,
+    from: WildcardNamePattern,
+    to: WildcardNamePattern,
 }
 
 impl FromStr for TopicRenameRule {
@@ -75,11 +75,11 @@ mod tests {
 
     #[test]
     fn a_wildcard_matches_any_text() {
-        let matches = |pattern: &str, name: &str| pattern.parse::<NamePattern>().expect(pattern).matches(name);
+        let matches = |pattern: &str, name: &str| pattern.parse::<WildcardNamePattern>().expect(pattern).matches(name);
         assert!(matches("orders", "orders") && !matches("orders", "orders-1"));
         assert!(matches("orders-*", "orders-1") && matches("*", "x") && matches("*.dlt", "orders.dlt"));
         assert!(!matches("ab*ba", "aba"), "nothing counts twice");
-        assert!("".parse::<NamePattern>().is_err() && "a*b*".parse::<NamePattern>().is_err());
+        assert!("".parse::<WildcardNamePattern>().is_err() && "a*b*".parse::<WildcardNamePattern>().is_err());
     }
 
     #[test]

@@ -1,12 +1,12 @@
 //! Names the missing right when a cluster refuses a request of a copy.
 
-use super::CopyClusters;
-use super::plan::CopyPlan;
+use super::SourceAndTargetClusters;
+use super::plan::CrossClusterCopyPlan;
 use crate::cli::connection::ConnectionArgs;
 use kafkarium_admin::permissions::{self, RequiredAcl};
 
 /// Adds the topic and the missing ACL to an authorization error.
-pub fn explain_missing_acl(plan: &CopyPlan, clusters: &CopyClusters, reason: String) -> String {
+pub fn explain_missing_acl(plan: &CrossClusterCopyPlan, clusters: &SourceAndTargetClusters, reason: String) -> String {
     if !permissions::mentions_denial(&reason) {
         return reason;
     }

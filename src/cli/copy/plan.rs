@@ -3,7 +3,7 @@
 //! Not here: the creation of topics, and the copy itself.
 
 use super::CopyArgs;
-use super::patterns::NamePattern;
+use super::patterns::WildcardNamePattern;
 use crate::cli::connection::ConnectionArgs;
 use crate::cli::exit::CliError;
 use crate::cli::output;
@@ -40,7 +40,7 @@ pub struct TopicCopyPlan {
 
 /// The topics and the offset ranges of a copy, and the names under which it writes.
 #[derive(Debug, Clone)]
-pub struct CopyPlan {
+pub struct CrossClusterCopyPlan {
     pub topics: Vec<TopicCopyPlan>,
     /// First offset, and the one after the last, of each partition that is copied.
     pub offset_ranges: BTreeMap<TopicPartition, (i64, i64)>,
@@ -50,9 +50,13 @@ pub struct CopyPlan {
     pub transactional_id: String,
 }
 
-impl CopyPlan {
+impl CrossClusterCopyPlan {
     /// Queries both clusters, and changes nothing.
-    pub fn build(copy: &CopyArgs, from: &ConnectionArgs, to: &ConnectionArgs) -> Result<CopyPlan, CliError> {
+    pub fn build(
+        copy: &CopyArgs,
+        from: &ConnectionArgs,
+        to: &ConnectionArgs,
+    ) -> Result<CrossClusterCopyPlan, CliError> {
         // This shows at once whether the cluster answers.
         from.connect()?;
         to.connect()?;
@@ -119,7 +123,7 @@ impl CopyPlan {
         let group_id = format!("kafkarium-copy-{:08x}", crc32c::crc32c(identity.as_bytes()));
         let copies: Vec<&str> = topics.iter().map(|topic| topic.to.as_str()).collect();
         let transactional_id = format!("{group_id}-{:08x}", crc32c::crc32c(copies.join("\n").as_bytes()));
-        Ok(CopyPlan { topics, offset_ranges, group_id, transactional_id })
+        Ok(CrossClusterCopyPlan { topics, offset_ranges, group_id, transactional_id })
     }
 
     /// The copy's partitions.
@@ -190,7 +194,7 @@ impl CopyPlan {
 /// The selected topics, in order.
 fn select_topics(copy: &CopyArgs, source: &TopicCopyClusterInfo) -> Result<Vec<String>, CliError> {
     if let Some(name) =
-        copy.topics.iter().filter_map(NamePattern::as_literal).find(|name| !source.topics.contains_key(*name))
+        copy.topics.iter().filter_map(WildcardNamePattern::as_literal).find(|name| !source.topics.contains_key(*name))
     {
         return Err(CliError::failed(format!("there is no topic {name}")));
     }

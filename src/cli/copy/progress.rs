@@ -1,12 +1,12 @@
 //! The progress of a copy: one line that is updated in a terminal, and a line now and then elsewhere.
 
-use crate::cli::progress::{CliStallNotifier, ProgressPrinter, format_eta, format_rate, reporting_interval};
+use crate::cli::progress::{CliProgressPrinter, CliStallNotifier, format_eta, format_rate, reporting_interval};
 use kafkarium_client::copying::PartitionCopySpec;
-use kafkarium_workload::transfer::copy::TopicCopyProgress;
+use kafkarium_workload::transfer::copy::TopicCopyTaskStatus;
 
 /// Prints the progress of a copy to standard error.
 pub struct CopyProgressPrinter {
-    timer: ProgressPrinter,
+    timer: CliProgressPrinter,
     stall: CliStallNotifier,
     /// The offsets that were already copied at the start.
     initial_done: u64,
@@ -22,12 +22,17 @@ fn copied_and_total(copy: &PartitionCopySpec, start: i64) -> (u64, u64) {
 impl CopyProgressPrinter {
     /// Nothing was shown yet.
     pub fn new() -> CopyProgressPrinter {
-        let (timer, stall) = (ProgressPrinter::new(reporting_interval()), CliStallNotifier::new("Nothing has come"));
+        let (timer, stall) = (CliProgressPrinter::new(reporting_interval()), CliStallNotifier::new("Nothing has come"));
         CopyProgressPrinter { timer, stall, initial_done: u64::MAX }
     }
 
     /// Prints the progress, if it is time. `start` is the first offset of each partition.
-    pub fn update(&mut self, status: TopicCopyProgress<'_>, start: impl Fn(&PartitionCopySpec) -> i64, follows: bool) {
+    pub fn update(
+        &mut self,
+        status: TopicCopyTaskStatus<'_>,
+        start: impl Fn(&PartitionCopySpec) -> i64,
+        follows: bool,
+    ) {
         let copies = || status.copier.tasks().map(|(_, copy)| copy);
         let (done, all) =
             copies().map(|copy| copied_and_total(copy, start(copy))).fold((0, 0), |a, b| (a.0 + b.0, a.1 + b.1));

@@ -11,7 +11,7 @@ use std::ops::Range;
 
 /// What a [`LastRecordsSearch`] needs next.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum LastRecordsStep {
+pub enum LastRecordsSearchStep {
     /// The response to a fetch from this offset.
     Fetch(i64),
     /// Nothing: the last records begin at this offset.
@@ -39,13 +39,13 @@ impl LastRecordsSearch {
         LastRecordsSearch { range: from..log.end, next: from, log_start: log.start, missing, found: VecDeque::new() }
     }
 
-    pub fn step(&self) -> LastRecordsStep {
+    pub fn step(&self) -> LastRecordsSearchStep {
         // From the start of the log on, every record is needed.
         let needs_all = self.range.start <= self.log_start && self.range.end - self.range.start <= self.missing as i64;
         match self.found.front() {
-            _ if needs_all || self.missing == 0 => LastRecordsStep::Found(self.range.start),
-            _ if self.next < self.range.end => LastRecordsStep::Fetch(self.next),
-            first => LastRecordsStep::Found(first.copied().unwrap_or(self.range.start)),
+            _ if needs_all || self.missing == 0 => LastRecordsSearchStep::Found(self.range.start),
+            _ if self.next < self.range.end => LastRecordsSearchStep::Fetch(self.next),
+            first => LastRecordsSearchStep::Found(first.copied().unwrap_or(self.range.start)),
         }
     }
 
@@ -84,9 +84,9 @@ impl Consumer {
     /// Moves the position to the offset that the search needs, or has found.
     pub(super) fn continue_search(&mut self, partition: TopicPartition, search: LastRecordsSearch) {
         let Some(position) = self.positions.get_mut(&partition) else { return };
-        let step @ (LastRecordsStep::Fetch(offset) | LastRecordsStep::Found(offset)) = search.step();
+        let step @ (LastRecordsSearchStep::Fetch(offset) | LastRecordsSearchStep::Found(offset)) = search.step();
         position.next = Some(offset);
-        if step == LastRecordsStep::Fetch(offset) {
+        if step == LastRecordsSearchStep::Fetch(offset) {
             self.searches.insert(partition, search);
         }
     }

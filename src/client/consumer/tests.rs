@@ -1,7 +1,7 @@
 //! A consumer after leader changes, and with a preferred read replica.
 
 use super::*;
-use crate::{ConsumerError, OutgoingRequest, RequestError};
+use crate::{ClientRequestError, ConsumerError, OutgoingClientRequest};
 use kafka_protocol::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };
@@ -36,32 +36,32 @@ fn epoch_end(error: ErrorCode, epoch: i32, end_offset: i64) -> Response {
     Response::OffsetForLeaderEpoch(OffsetForLeaderEpochResponse::default().with_topics(vec![topic]))
 }
 
-fn respond(consumer: &mut Consumer, now_ms: u64, call: &OutgoingRequest, response: Response) {
+fn respond(consumer: &mut Consumer, now_ms: u64, call: &OutgoingClientRequest, response: Response) {
     consumer.on_result(now_ms, call.id, ClientRequestResult::Response(Box::new(response)));
 }
 
 /// The only request of a poll.
-fn only_request(consumer: &mut Consumer, now_ms: u64) -> OutgoingRequest {
+fn only_request(consumer: &mut Consumer, now_ms: u64) -> OutgoingClientRequest {
     let mut calls = consumer.poll(now_ms).requests;
     assert_eq!(calls.len(), 1, "{calls:?}");
     calls.remove(0)
 }
 
 /// The receiver of a request for the end of an epoch: the leader, its epoch, and the epoch in question.
-fn requested_epoch(call: &OutgoingRequest) -> (RequestTarget, i32, i32) {
+fn requested_epoch(call: &OutgoingClientRequest) -> (RequestTarget, i32, i32) {
     let Request::OffsetForLeaderEpoch(request) = &call.request else { panic!("{call:?}") };
     let part = &request.topics[0].partitions[0];
     (call.to, part.current_leader_epoch, part.leader_epoch)
 }
 
-fn fetch_offset(call: &OutgoingRequest) -> i64 {
+fn fetch_offset(call: &OutgoingClientRequest) -> i64 {
     let Request::Fetch(request) = &call.request else { panic!("{call:?}") };
     request.topics[0].partitions[0].fetch_offset
 }
 
 /// A consumer that has read offsets 0 to 4 from broker 1 in epoch 1, and now knows that broker 2 leads in epoch 3, with
 /// its request to that broker.
-fn consumer_after_election(reset: OffsetResetStrategy) -> (Consumer, OutgoingRequest) {
+fn consumer_after_election(reset: OffsetResetStrategy) -> (Consumer, OutgoingClientRequest) {
     let options = ConsumerOptions { start: StartOffset::Offset(0), reset, ..ConsumerOptions::default() };
     let mut consumer = Consumer::new(&["t".to_owned()], options);
     let call = only_request(&mut consumer, 0);
@@ -138,7 +138,7 @@ fn validation_is_retried_if_the_leader_does_not_know_its_epoch_yet() {
     consumer.on_result(
         later_ms,
         calls[0].id,
-        ClientRequestResult::Failed(RequestError::connection_failed("connection reset")),
+        ClientRequestResult::Failed(ClientRequestError::connection_failed("connection reset")),
     );
     assert_eq!(consumer.position(&partition()), Some((5, 1)));
 }
@@ -194,7 +194,7 @@ fn a_consumer_of_raw_batches_skips_a_compacted_gap_at_the_end() {
 }
 
 /// A consumer in a rack that is to read offset 0 from broker 2, although broker 1 leads.
-fn consumer_with_read_replica(reset: OffsetResetStrategy) -> (Consumer, OutgoingRequest) {
+fn consumer_with_read_replica(reset: OffsetResetStrategy) -> (Consumer, OutgoingClientRequest) {
     let rack = Some("b".to_owned());
     let options = ConsumerOptions { start: StartOffset::Offset(0), rack, reset, ..ConsumerOptions::default() };
     let mut consumer = Consumer::new(&["t".to_owned()], options);
@@ -247,7 +247,11 @@ fn an_offset_that_a_follower_lacks_is_fetched_from_the_leader() {
 #[test]
 fn a_follower_that_dies_is_left_for_the_leader() {
     let (mut consumer, call) = consumer_with_read_replica(OffsetResetStrategy::Earliest);
-    consumer.on_result(0, call.id, ClientRequestResult::Failed(RequestError::connection_failed("connection reset")));
+    consumer.on_result(
+        0,
+        call.id,
+        ClientRequestResult::Failed(ClientRequestError::connection_failed("connection reset")),
+    );
     let calls = consumer.poll(RETRY_BACKOFF_MS).requests;
     assert!(
         calls
@@ -278,7 +282,7 @@ fn leaders_that_fail_in_turn_do_not_delay_the_metadata() {
             consumer.on_result(
                 now_ms + late_ms,
                 call.id,
-                ClientRequestResult::Failed(RequestError::connection_failed("connection refused")),
+                ClientRequestResult::Failed(ClientRequestError::connection_failed("connection refused")),
             );
         }
     }

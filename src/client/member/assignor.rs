@@ -48,8 +48,8 @@ impl ClientSideAssignor {
     }
 
     /// Assigns the partitions of topics (with their numbers) to members. The result contains every member.
-    pub fn assign(self, members: &[MemberSubscription], partitions: &BTreeMap<String, i32>) -> GroupAssignment {
-        let mut members: Vec<&MemberSubscription> = members.iter().collect();
+    pub fn assign(self, members: &[ClientAssignorMember], partitions: &BTreeMap<String, i32>) -> GroupAssignment {
+        let mut members: Vec<&ClientAssignorMember> = members.iter().collect();
         members.sort_by(|a, b| a.sort_key().cmp(&b.sort_key()));
         match self {
             ClientSideAssignor::Range => assign_range(&members, partitions),
@@ -61,7 +61,7 @@ impl ClientSideAssignor {
 
 /// A member of a group with its subscription, as the input of an assignor.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct MemberSubscription {
+pub struct ClientAssignorMember {
     /// Its id.
     pub member_id: String,
     /// Its `group.instance.id`, if it is static.
@@ -70,7 +70,7 @@ pub struct MemberSubscription {
     pub subscription: ConsumerSubscription,
 }
 
-impl MemberSubscription {
+impl ClientAssignorMember {
     /// Kafka's order of members: static ones first, by instance; others by id.
     fn sort_key(&self) -> (bool, &str) {
         (self.instance_id.is_none(), self.instance_id.as_deref().unwrap_or(&self.member_id))
@@ -84,7 +84,7 @@ impl MemberSubscription {
 /// The assignment of each member, by its id.
 pub type GroupAssignment = BTreeMap<String, Vec<TopicPartition>>;
 
-fn empty_assignments(members: &[&MemberSubscription]) -> GroupAssignment {
+fn empty_assignments(members: &[&ClientAssignorMember]) -> GroupAssignment {
     members.iter().map(|subscriber| (subscriber.member_id.clone(), Vec::new())).collect()
 }
 
@@ -92,7 +92,7 @@ fn assign_to(assignments: &mut GroupAssignment, member: &str, partition: TopicPa
     assignments.get_mut(member).expect("every member is there").push(partition);
 }
 
-fn assign_range(members: &[&MemberSubscription], partitions: &BTreeMap<String, i32>) -> GroupAssignment {
+fn assign_range(members: &[&ClientAssignorMember], partitions: &BTreeMap<String, i32>) -> GroupAssignment {
     let mut assignments = empty_assignments(members);
     for (topic, count) in partitions {
         let candidates: Vec<_> = members.iter().filter(|subscriber| subscriber.subscribes_to(topic)).collect();
@@ -113,7 +113,7 @@ fn assign_range(members: &[&MemberSubscription], partitions: &BTreeMap<String, i
     assignments
 }
 
-fn assign_round_robin(members: &[&MemberSubscription], partitions: &BTreeMap<String, i32>) -> GroupAssignment {
+fn assign_round_robin(members: &[&ClientAssignorMember], partitions: &BTreeMap<String, i32>) -> GroupAssignment {
     let mut assignments = empty_assignments(members);
     let mut cycle = members.iter().cycle();
     for (topic, count) in partitions {
@@ -131,7 +131,7 @@ fn assign_round_robin(members: &[&MemberSubscription], partitions: &BTreeMap<Str
 /// The partitions of each member, by its index in Kafka's order.
 type PartitionsByMember = Vec<BTreeSet<TopicPartition>>;
 
-fn assign_sticky(members: &[&MemberSubscription], partitions: &BTreeMap<String, i32>) -> GroupAssignment {
+fn assign_sticky(members: &[&ClientAssignorMember], partitions: &BTreeMap<String, i32>) -> GroupAssignment {
     let owned = current_owners(members, partitions);
     let mut loads: PartitionsByMember = vec![BTreeSet::new(); members.len()];
     for (partition, owner) in &owned {
@@ -170,7 +170,7 @@ enum PartitionOwnerClaim {
 
 /// Claims to existing partitions whose topics their owners still subscribe to; the latest generation counts.
 fn current_owners(
-    members: &[&MemberSubscription],
+    members: &[&ClientAssignorMember],
     partitions: &BTreeMap<String, i32>,
 ) -> BTreeMap<TopicPartition, PartitionOwnerClaim> {
     let mut owned: BTreeMap<TopicPartition, PartitionOwnerClaim> = BTreeMap::new();
@@ -197,7 +197,7 @@ fn current_owners(
 
 /// Partitions without an owner go to the member with the fewest, those with the fewest subscribers first.
 fn assign_unowned(
-    members: &[&MemberSubscription],
+    members: &[&ClientAssignorMember],
     partitions: &BTreeMap<String, i32>,
     owned: &BTreeMap<TopicPartition, PartitionOwnerClaim>,
     loads: &mut PartitionsByMember,
@@ -221,14 +221,14 @@ fn assign_unowned(
 
 /// Moves partitions from a member to one that has at least two fewer, until there is none. It ends, because each move
 /// reduces the sum of the squares of the loads.
-fn balance(members: &[&MemberSubscription], loads: &mut PartitionsByMember) {
+fn balance(members: &[&ClientAssignorMember], loads: &mut PartitionsByMember) {
     while let Some((from, to, partition)) = next_move(members, loads) {
         loads[from].remove(&partition);
         loads[to].insert(partition);
     }
 }
 
-fn next_move(members: &[&MemberSubscription], loads: &PartitionsByMember) -> Option<(usize, usize, TopicPartition)> {
+fn next_move(members: &[&ClientAssignorMember], loads: &PartitionsByMember) -> Option<(usize, usize, TopicPartition)> {
     let mut donors: Vec<usize> = (0..members.len()).collect();
     donors.sort_by_key(|index| std::cmp::Reverse(loads[*index].len()));
     for from in donors {
@@ -252,13 +252,13 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    fn subscriber(member: &str, topics: &[&str], owned: &[(&str, i32)], generation: i32) -> MemberSubscription {
+    fn subscriber(member: &str, topics: &[&str], owned: &[(&str, i32)], generation: i32) -> ClientAssignorMember {
         let subscription = ConsumerSubscription {
             topics: topics.iter().map(|topic| (*topic).to_owned()).collect(),
             owned: owned.iter().map(|(topic, number)| ((*topic).to_owned(), *number)).collect(),
             generation,
         };
-        MemberSubscription { member_id: member.to_owned(), instance_id: None, subscription }
+        ClientAssignorMember { member_id: member.to_owned(), instance_id: None, subscription }
     }
 
     fn counts(topics: &[(&str, i32)]) -> BTreeMap<String, i32> {
@@ -329,7 +329,7 @@ mod tests {
         ) {
             let topics = ["t0", "t1", "t2"];
             let partitions = counts(&[("t0", 5), ("t1", 8), ("t2", 3)]);
-            let mut members: Vec<MemberSubscription> = subscribed
+            let mut members: Vec<ClientAssignorMember> = subscribed
                 .iter()
                 .enumerate()
                 .map(|(index, subscribed)| {

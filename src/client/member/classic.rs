@@ -8,9 +8,9 @@
 //!
 //! Not here: changes of the subscription.
 
-use super::assignor::{ClientSideAssignor, GroupAssignment, MemberSubscription};
+use super::assignor::{ClientAssignorMember, ClientSideAssignor, GroupAssignment};
 use super::coordinator::CoordinatorResponseStatus;
-use super::{GroupMember, GroupMemberClientEvent, MemberRequestKind, RETRY_BACKOFF_MS};
+use super::{GroupMember, GroupMemberClientEvent, GroupMemberRequestKind, RETRY_BACKOFF_MS};
 use crate::metadata::{ClientMetadataCache, TopicPartition};
 use crate::{ClientStateMachineOutput, ConsumerError, RequestTarget};
 use kafka_protocol::messages::join_group_request::JoinGroupRequestProtocol;
@@ -43,7 +43,7 @@ enum ClassicMemberPhase {
     #[default]
     Joining,
     /// It is the leader, and needs the topics' partitions.
-    Assigning(Vec<MemberSubscription>),
+    Assigning(Vec<ClientAssignorMember>),
     /// It has to send a SyncGroup, or waits for the response.
     Syncing(GroupAssignment),
     /// It is a member.
@@ -87,21 +87,21 @@ impl GroupMember {
         }
         match &self.classic.phase {
             ClassicMemberPhase::Joining => {
-                self.send_unless_in_flight(output, MemberRequestKind::Join, GroupMember::build_join_request)
+                self.send_unless_in_flight(output, GroupMemberRequestKind::Join, GroupMember::build_join_request)
             }
             ClassicMemberPhase::Assigning(candidates) => {
                 let topics: Vec<String> = subscribed_topics(candidates);
-                if !self.has_in_flight(|pending| *pending == MemberRequestKind::Topics) {
+                if !self.has_in_flight(|pending| *pending == GroupMemberRequestKind::Topics) {
                     self.send_request(
                         output,
                         RequestTarget::Any,
                         ClientMetadataCache::build_request(Some(&topics), false),
-                        MemberRequestKind::Topics,
+                        GroupMemberRequestKind::Topics,
                     );
                 }
             }
             ClassicMemberPhase::Syncing(_) => {
-                self.send_unless_in_flight(output, MemberRequestKind::Sync, GroupMember::build_sync_request)
+                self.send_unless_in_flight(output, GroupMemberRequestKind::Sync, GroupMember::build_sync_request)
             }
             ClassicMemberPhase::Stable => {
                 self.send_classic_heartbeat(now_ms, output);
@@ -119,7 +119,7 @@ impl GroupMember {
     pub(super) fn send_unless_in_flight(
         &mut self,
         output: &mut ClientStateMachineOutput,
-        pending: MemberRequestKind,
+        pending: GroupMemberRequestKind,
         request: impl Fn(&GroupMember) -> Request,
     ) {
         if let Some(coordinator) = self.coordinator
@@ -201,7 +201,11 @@ impl GroupMember {
             // A member with an unreadable subscription gets no partitions.
             let subscription = decode_subscription(member.metadata.clone()).unwrap_or_default();
             let instance_id = member.group_instance_id.as_ref().map(ToString::to_string);
-            candidates.push(MemberSubscription { member_id: member.member_id.to_string(), instance_id, subscription });
+            candidates.push(ClientAssignorMember {
+                member_id: member.member_id.to_string(),
+                instance_id,
+                subscription,
+            });
         }
         if response.skip_assignment {
             // A static leader that has restarted: the group keeps its assignment, but a member has to watch the topics
@@ -361,7 +365,7 @@ impl GroupMember {
         if now_ms < self.classic.heartbeat_at_ms {
             return output.wake_at(self.classic.heartbeat_at_ms);
         }
-        let pending = MemberRequestKind::Heartbeat { generation: self.generation };
+        let pending = GroupMemberRequestKind::Heartbeat { generation: self.generation };
         self.send_unless_in_flight(output, pending, |member| {
             Request::Heartbeat(
                 HeartbeatRequest::default()
@@ -394,13 +398,13 @@ impl GroupMember {
         if watched.partitions.is_none() {
             return self.send_unless_in_flight(
                 output,
-                MemberRequestKind::DescribeGroup { generation: self.generation },
+                GroupMemberRequestKind::DescribeGroup { generation: self.generation },
                 |member| {
                     Request::DescribeGroups(DescribeGroupsRequest::default().with_groups(vec![member.wire_group_id()]))
                 },
             );
         }
-        let pending = MemberRequestKind::Watch { generation: self.generation };
+        let pending = GroupMemberRequestKind::Watch { generation: self.generation };
         if !self.has_in_flight(|other| *other == pending) {
             let request = ClientMetadataCache::build_request(Some(&watched.topics), false);
             self.send_request(output, RequestTarget::Any, request, pending);
@@ -463,7 +467,7 @@ impl GroupMember {
     }
 }
 
-fn subscribed_topics(candidates: &[MemberSubscription]) -> Vec<String> {
+fn subscribed_topics(candidates: &[ClientAssignorMember]) -> Vec<String> {
     let subscribed: BTreeSet<&String> =
         candidates.iter().flat_map(|candidate| &candidate.subscription.topics).collect();
     subscribed.into_iter().cloned().collect()

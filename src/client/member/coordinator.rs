@@ -3,7 +3,7 @@
 //! Invariant: an error code has the same meaning for every request. The code that handles the response decides what
 //! follows.
 
-use super::{GroupMember, MemberRequestKind, RETRY_BACKOFF_MS};
+use super::{GroupMember, GroupMemberRequestKind, RETRY_BACKOFF_MS};
 use crate::{ClientStateMachineOutput, ConsumerError, RequestTarget};
 use kafka_protocol::messages::{FindCoordinatorRequest, FindCoordinatorResponse};
 use kafka_protocol::protocol::StrBytes;
@@ -57,7 +57,7 @@ impl GroupMember {
         if self.coordinator.is_some() {
             return true;
         }
-        if !self.has_in_flight(|pending| *pending == MemberRequestKind::Coordinator) {
+        if !self.has_in_flight(|pending| *pending == GroupMemberRequestKind::Coordinator) {
             if now_ms < self.not_before_ms {
                 output.wake_at(self.not_before_ms);
             } else {
@@ -67,7 +67,7 @@ impl GroupMember {
                     output,
                     RequestTarget::Any,
                     Request::FindCoordinator(request),
-                    MemberRequestKind::Coordinator,
+                    GroupMemberRequestKind::Coordinator,
                 );
             }
         }

@@ -40,7 +40,7 @@ pub enum GroupProtocolChoice {
 
 /// How a member works.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct GroupMembershipOptions {
+pub struct GroupMemberClientOptions {
     pub group: String,
     /// The topics that it subscribes to.
     pub topics: Vec<String>,
@@ -63,10 +63,10 @@ pub struct GroupMembershipOptions {
     pub metadata_max_age_ms: u64,
 }
 
-impl GroupMembershipOptions {
+impl GroupMemberClientOptions {
     /// Kafka's values, for a group and its topics, but with more frequent metadata requests.
-    pub fn new(group: &str, topics: &[String]) -> GroupMembershipOptions {
-        GroupMembershipOptions {
+    pub fn new(group: &str, topics: &[String]) -> GroupMemberClientOptions {
+        GroupMemberClientOptions {
             group: group.to_owned(),
             topics: topics.to_vec(),
             protocol: GroupProtocolChoice::Classic,
@@ -132,7 +132,7 @@ impl std::fmt::Display for GroupMemberClientEvent {
 
 /// The purpose of a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum MemberRequestKind {
+enum GroupMemberRequestKind {
     Coordinator,
     Join,
     /// The leader reads the topics to assign their partitions.
@@ -180,8 +180,8 @@ enum GroupLeaveState {
 /// A member of a consumer group: it finds its coordinator, joins, sends heartbeats and commits offsets.
 #[derive(Debug, Clone)]
 pub struct GroupMember {
-    options: GroupMembershipOptions,
-    calls: InFlightRequests<MemberRequestKind>,
+    options: GroupMemberClientOptions,
+    calls: InFlightRequests<GroupMemberRequestKind>,
     coordinator: Option<BrokerId>,
     /// Before this nothing that failed is tried again.
     not_before_ms: u64,
@@ -215,7 +215,7 @@ const TIMEOUT_MS: u64 = 5_000;
 
 impl GroupMember {
     /// A member that is in no group yet.
-    pub fn new(options: GroupMembershipOptions) -> GroupMember {
+    pub fn new(options: GroupMemberClientOptions) -> GroupMember {
         let member_id = match &options.protocol {
             GroupProtocolChoice::Classic => String::new(),
             GroupProtocolChoice::Consumer { member_id } => member_id.clone(),
@@ -304,7 +304,7 @@ impl GroupMember {
 
     /// Whether all processed offsets are committed.
     pub fn is_committed(&self) -> bool {
-        !self.has_uncommitted() && !self.calls.any(|pending| matches!(pending, MemberRequestKind::Commit { .. }))
+        !self.has_uncommitted() && !self.calls.any(|pending| matches!(pending, GroupMemberRequestKind::Commit { .. }))
     }
 
     /// Leaves the group: commits, unless the caller does, and sends a LeaveGroup request unless the member is static.
@@ -330,17 +330,17 @@ impl GroupMember {
         output: &mut ClientStateMachineOutput,
         to: RequestTarget,
         request: Request,
-        pending: MemberRequestKind,
+        pending: GroupMemberRequestKind,
     ) {
         let timeout_ms = match pending {
-            MemberRequestKind::Join => TIMEOUT_MS + u64::from(self.options.rebalance_timeout_ms),
-            MemberRequestKind::Sync => TIMEOUT_MS.max(u64::from(self.options.rebalance_timeout_ms)),
+            GroupMemberRequestKind::Join => TIMEOUT_MS + u64::from(self.options.rebalance_timeout_ms),
+            GroupMemberRequestKind::Sync => TIMEOUT_MS.max(u64::from(self.options.rebalance_timeout_ms)),
             _ => TIMEOUT_MS,
         };
         self.calls.send(output, to, request, timeout_ms, Some(pending));
     }
 
-    fn has_in_flight(&self, predicate: impl Fn(&MemberRequestKind) -> bool) -> bool {
+    fn has_in_flight(&self, predicate: impl Fn(&GroupMemberRequestKind) -> bool) -> bool {
         self.calls.any(predicate)
     }
 
@@ -433,7 +433,7 @@ impl GroupMember {
         match self.coordinator {
             Some(coordinator) if is_known && !is_past_deadline => {
                 output.wake_at(until_ms);
-                if !self.has_in_flight(|pending| *pending == MemberRequestKind::Leave) {
+                if !self.has_in_flight(|pending| *pending == GroupMemberRequestKind::Leave) {
                     let request = if self.uses_consumer_protocol() {
                         self.build_leave_heartbeat()
                     } else {
@@ -443,7 +443,7 @@ impl GroupMember {
                         output,
                         RequestTarget::Coordinator(coordinator),
                         request,
-                        MemberRequestKind::Leave,
+                        GroupMemberRequestKind::Leave,
                     );
                 }
             }
@@ -499,33 +499,35 @@ impl Client for GroupMember {
         };
         let is_for_any_broker = matches!(
             pending,
-            MemberRequestKind::Coordinator
-                | MemberRequestKind::Topics
-                | MemberRequestKind::Watch { .. }
-                | MemberRequestKind::TopicNames
+            GroupMemberRequestKind::Coordinator
+                | GroupMemberRequestKind::Topics
+                | GroupMemberRequestKind::Watch { .. }
+                | GroupMemberRequestKind::TopicNames
         );
         if response.is_none() && !is_for_any_broker {
             self.mark_coordinator_unknown(now_ms);
         }
         match pending {
-            MemberRequestKind::Coordinator => self.on_find_coordinator(now_ms, response),
-            MemberRequestKind::Join => self.on_join_response(now_ms, response),
-            MemberRequestKind::Topics => self.on_topic_metadata(now_ms, response),
-            MemberRequestKind::Sync => self.on_sync_response(now_ms, response),
-            MemberRequestKind::Heartbeat { generation } => self.on_heartbeat(now_ms, generation, response),
-            MemberRequestKind::ConsumerHeartbeat { epoch, owned } => {
+            GroupMemberRequestKind::Coordinator => self.on_find_coordinator(now_ms, response),
+            GroupMemberRequestKind::Join => self.on_join_response(now_ms, response),
+            GroupMemberRequestKind::Topics => self.on_topic_metadata(now_ms, response),
+            GroupMemberRequestKind::Sync => self.on_sync_response(now_ms, response),
+            GroupMemberRequestKind::Heartbeat { generation } => self.on_heartbeat(now_ms, generation, response),
+            GroupMemberRequestKind::ConsumerHeartbeat { epoch, owned } => {
                 self.on_consumer_heartbeat(now_ms, epoch, owned, response)
             }
-            MemberRequestKind::TopicNames => self.on_topic_names(now_ms, response),
-            MemberRequestKind::OffsetFetch { generation, partitions } => {
+            GroupMemberRequestKind::TopicNames => self.on_topic_names(now_ms, response),
+            GroupMemberRequestKind::OffsetFetch { generation, partitions } => {
                 self.on_offset_fetch_response(now_ms, generation, &partitions, response)
             }
-            MemberRequestKind::Commit { generation, positions } => {
+            GroupMemberRequestKind::Commit { generation, positions } => {
                 self.on_commit_response(now_ms, generation, positions, response)
             }
-            MemberRequestKind::Watch { generation } => self.on_watched_metadata(now_ms, generation, response),
-            MemberRequestKind::DescribeGroup { generation } => self.on_group_described(now_ms, generation, response),
-            MemberRequestKind::Leave => self.finish_leave(),
+            GroupMemberRequestKind::Watch { generation } => self.on_watched_metadata(now_ms, generation, response),
+            GroupMemberRequestKind::DescribeGroup { generation } => {
+                self.on_group_described(now_ms, generation, response)
+            }
+            GroupMemberRequestKind::Leave => self.finish_leave(),
         }
     }
 }

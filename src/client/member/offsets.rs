@@ -6,7 +6,7 @@
 //! Not here: the metadata of commits.
 
 use super::coordinator::CoordinatorResponseStatus;
-use super::{GroupMember, GroupMemberClientEvent, MemberRequestKind, OffsetAndEpoch, RETRY_BACKOFF_MS};
+use super::{GroupMember, GroupMemberClientEvent, GroupMemberRequestKind, OffsetAndEpoch, RETRY_BACKOFF_MS};
 use crate::metadata::{TopicPartition, to_topic_name};
 use crate::{ClientStateMachineOutput, ConsumerError, RequestTarget};
 use kafka_protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
@@ -28,7 +28,7 @@ impl GroupMember {
         if now_ms < self.not_before_ms {
             return output.wake_at(self.not_before_ms);
         }
-        if self.has_in_flight(|pending| matches!(pending, MemberRequestKind::OffsetFetch { .. })) {
+        if self.has_in_flight(|pending| matches!(pending, GroupMemberRequestKind::OffsetFetch { .. })) {
             return;
         }
         let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
@@ -49,8 +49,10 @@ impl GroupMember {
             .with_member_epoch(epoch)
             .with_topics(Some(topics.into_iter().map(topic).collect()));
         let request = OffsetFetchRequest::default().with_groups(vec![group]).with_require_stable(true);
-        let pending =
-            MemberRequestKind::OffsetFetch { generation: self.generation, partitions: self.awaiting_offsets.clone() };
+        let pending = GroupMemberRequestKind::OffsetFetch {
+            generation: self.generation,
+            partitions: self.awaiting_offsets.clone(),
+        };
         self.send_request(output, RequestTarget::Coordinator(coordinator), Request::OffsetFetch(request), pending);
     }
 
@@ -137,7 +139,7 @@ impl GroupMember {
         if now_ms < self.not_before_ms {
             return output.wake_at(self.not_before_ms);
         }
-        if self.has_in_flight(|pending| matches!(pending, MemberRequestKind::Commit { .. })) {
+        if self.has_in_flight(|pending| matches!(pending, GroupMemberRequestKind::Commit { .. })) {
             return;
         }
         self.commit_at_ms = self.next_commit_ms(now_ms);
@@ -153,7 +155,7 @@ impl GroupMember {
             return;
         }
         let request = self.build_commit_request(&positions);
-        let pending = MemberRequestKind::Commit { generation: self.generation, positions };
+        let pending = GroupMemberRequestKind::Commit { generation: self.generation, positions };
         self.send_request(output, RequestTarget::Coordinator(coordinator), request, pending);
     }
 

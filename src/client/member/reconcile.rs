@@ -8,7 +8,7 @@
 //! Not here: regular expressions, client-side assignors, racks.
 
 use super::coordinator::CoordinatorResponseStatus;
-use super::{GroupMember, GroupMemberClientEvent, MemberRequestKind, RETRY_BACKOFF_MS};
+use super::{GroupMember, GroupMemberClientEvent, GroupMemberRequestKind, RETRY_BACKOFF_MS};
 use crate::metadata::{ClientMetadataCache, TopicPartition, to_topic_name};
 use crate::{ClientStateMachineOutput, ConsumerError, ConsumerErrorKind, RequestTarget};
 use kafka_protocol::messages::ConsumerGroupHeartbeatRequest;
@@ -92,9 +92,9 @@ impl GroupMember {
         let mut assigned = BTreeSet::new();
         for (id, numbers) in target {
             let Some(name) = self.reconciling.topics.topic_name_by_id(*id) else {
-                if !self.has_in_flight(|pending| *pending == MemberRequestKind::TopicNames) {
+                if !self.has_in_flight(|pending| *pending == GroupMemberRequestKind::TopicNames) {
                     let request = ClientMetadataCache::build_request(Some(&self.options.topics), false);
-                    self.send_request(output, RequestTarget::Any, request, MemberRequestKind::TopicNames);
+                    self.send_request(output, RequestTarget::Any, request, GroupMemberRequestKind::TopicNames);
                 }
                 return;
             };
@@ -126,7 +126,7 @@ impl GroupMember {
     }
 
     fn send_consumer_heartbeat(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
-        if self.has_in_flight(|pending| matches!(pending, MemberRequestKind::ConsumerHeartbeat { .. })) {
+        if self.has_in_flight(|pending| matches!(pending, GroupMemberRequestKind::ConsumerHeartbeat { .. })) {
             return;
         }
         let has_moved = !self.reconciling.is_revoking() && self.reconciling.reported.as_ref() != Some(&self.owned);
@@ -143,7 +143,7 @@ impl GroupMember {
         let owned = (is_full || has_moved).then(|| self.owned_and_revoking());
         let request =
             self.build_heartbeat_request(if joins { JOIN_EPOCH } else { self.generation }, is_full, owned.as_ref());
-        let pending = MemberRequestKind::ConsumerHeartbeat { epoch: self.generation, owned };
+        let pending = GroupMemberRequestKind::ConsumerHeartbeat { epoch: self.generation, owned };
         self.send_request(output, RequestTarget::Coordinator(coordinator), request, pending);
     }
 

@@ -2,7 +2,7 @@
 
 use super::out_of_order::OUT_OF_ORDER_MAX;
 use super::*;
-use crate::{OutgoingRequest, RequestError};
+use crate::{ClientRequestError, OutgoingClientRequest};
 use kafka_protocol::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };
@@ -16,7 +16,7 @@ fn send(producer: &mut Producer, now_ms: u64) {
     producer.send(now_ms, record);
 }
 
-fn respond(producer: &mut Producer, now_ms: u64, call: &OutgoingRequest, response: Response) {
+fn respond(producer: &mut Producer, now_ms: u64, call: &OutgoingClientRequest, response: Response) {
     producer.on_result(now_ms, call.id, ClientRequestResult::Response(Box::new(response)));
 }
 
@@ -27,7 +27,7 @@ fn metadata(leader: i32) -> Response {
 }
 
 /// A producer with its id and a leader, and its first request with a batch.
-fn ready_producer(options: ProducerOptions) -> (Producer, OutgoingRequest) {
+fn ready_producer(options: ProducerOptions) -> (Producer, OutgoingClientRequest) {
     let mut producer = Producer::new(options);
     send(&mut producer, 0);
     for call in producer.poll(0).requests {
@@ -39,7 +39,7 @@ fn ready_producer(options: ProducerOptions) -> (Producer, OutgoingRequest) {
     (producer, call)
 }
 
-fn epoch_and_sequence(call: &OutgoingRequest) -> (i16, i32) {
+fn epoch_and_sequence(call: &OutgoingClientRequest) -> (i16, i32) {
     let Request::Produce(request) = &call.request else { panic!("{call:?}") };
     let bytes = request.topic_data[0].partition_data[0].records.clone().expect("records");
     let batches = Batch::parse_all(&bytes).expect("a batch");
@@ -54,7 +54,7 @@ fn after_a_batch_expired_sequences_restart_in_the_next_epoch() {
     producer.on_result(
         1_200,
         first.id,
-        ClientRequestResult::Failed(RequestError::connection_failed("no answer in time")),
+        ClientRequestResult::Failed(ClientRequestError::connection_failed("no answer in time")),
     );
     let calls = producer.poll(1_250).requests;
     let response = producer.take_deliveries();
@@ -129,7 +129,7 @@ fn out_of_order(
                 None => producer.on_result(
                     now_ms,
                     request.id,
-                    ClientRequestResult::Failed(RequestError::connection_failed("no answer in time")),
+                    ClientRequestResult::Failed(ClientRequestError::connection_failed("no answer in time")),
                 ),
             }
         }
@@ -177,7 +177,11 @@ fn the_epoch_stays_if_only_a_deposed_leader_is_reachable() {
 #[test]
 fn without_a_leader_metadata_is_requested_at_intervals() {
     let (mut producer, first) = ready_producer(ProducerOptions::default());
-    producer.on_result(10, first.id, ClientRequestResult::Failed(RequestError::connection_failed("connection reset")));
+    producer.on_result(
+        10,
+        first.id,
+        ClientRequestResult::Failed(ClientRequestError::connection_failed("connection reset")),
+    );
     let mut now_ms = 10;
     let mut request = 0;
     while now_ms < 1_010 {

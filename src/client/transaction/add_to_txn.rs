@@ -4,7 +4,7 @@
 //! Not here: the producer epoch, which such brokers do not raise by themselves (their producers request it after each
 //! transaction).
 
-use super::{TransactionalProducer, TxnRequestKind};
+use super::{TransactionalProducer, TransactionalProducerRequestKind};
 use crate::metadata::to_topic_name;
 use crate::{ClientStateMachineOutput, RequestTarget};
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
@@ -24,7 +24,12 @@ impl TransactionalProducer {
     }
 
     /// Whether a request of this type has to wait, because one is in flight or was postponed.
-    fn defer_if_blocked(&self, kind: &TxnRequestKind, now_ms: u64, output: &mut ClientStateMachineOutput) -> bool {
+    fn defer_if_blocked(
+        &self,
+        kind: &TransactionalProducerRequestKind,
+        now_ms: u64,
+        output: &mut ClientStateMachineOutput,
+    ) -> bool {
         if now_ms < self.not_before_ms {
             output.wake_at(self.not_before_ms);
         }
@@ -39,7 +44,7 @@ impl TransactionalProducer {
         producer: (i64, i16),
         output: &mut ClientStateMachineOutput,
     ) {
-        if self.defer_if_blocked(&TxnRequestKind::AddPartitions, now_ms, output) {
+        if self.defer_if_blocked(&TransactionalProducerRequestKind::AddPartitions, now_ms, output) {
             return;
         }
         let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
@@ -55,7 +60,12 @@ impl TransactionalProducer {
             .with_v3_and_below_producer_epoch(producer.1)
             .with_v3_and_below_topics(topics.into_iter().map(topic).collect());
         let request = Request::AddPartitionsToTxn(request);
-        self.send_request(output, RequestTarget::Broker(coordinator), request, TxnRequestKind::AddPartitions);
+        self.send_request(
+            output,
+            RequestTarget::Broker(coordinator),
+            request,
+            TransactionalProducerRequestKind::AddPartitions,
+        );
     }
 
     /// Adds a group to the transaction.
@@ -66,7 +76,7 @@ impl TransactionalProducer {
         producer: (i64, i16),
         output: &mut ClientStateMachineOutput,
     ) {
-        if self.defer_if_blocked(&TxnRequestKind::AddOffsets, now_ms, output) {
+        if self.defer_if_blocked(&TransactionalProducerRequestKind::AddOffsets, now_ms, output) {
             return;
         }
         let offsets = self.active.as_ref().and_then(|active| active.transaction.offsets.as_ref());
@@ -80,7 +90,7 @@ impl TransactionalProducer {
             output,
             RequestTarget::Broker(coordinator),
             Request::AddOffsetsToTxn(request),
-            TxnRequestKind::AddOffsets,
+            TransactionalProducerRequestKind::AddOffsets,
         );
     }
 

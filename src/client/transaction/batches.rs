@@ -73,7 +73,7 @@ mod tests {
     use super::*;
     use crate::metadata::to_topic_name;
     use crate::transaction::{OffsetAndEpoch, TransactionOutcome, TxnProducerOptions};
-    use crate::{Client, ClientRequestResult, OutgoingRequest};
+    use crate::{Client, ClientRequestResult, OutgoingClientRequest};
     use kafka_protocol::messages as m;
     use kafka_protocol::messages::find_coordinator_response::Coordinator;
     use kafka_protocol::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
@@ -165,7 +165,7 @@ mod tests {
         let mut broker = FakeBroker { refuses_after: Some(2), ..FakeBroker::default() };
         let mut most = 0;
         for now_ms in 0..200 {
-            let calls: Vec<OutgoingRequest> = producer.poll(now_ms).requests;
+            let calls: Vec<OutgoingClientRequest> = producer.poll(now_ms).requests;
             most = most.max(calls.iter().filter(|call| matches!(call.request, Request::Produce(_))).count());
             for call in calls {
                 let response = broker.handle(&call.request);

@@ -154,7 +154,7 @@ impl ProducerTransactionProgress {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum TxnRequestKind {
+enum TransactionalProducerRequestKind {
     Metadata,
     Coordinator,
     ProducerId,
@@ -177,7 +177,7 @@ pub struct TransactionalProducer {
     group_coordinator: Option<BrokerId>,
     producer: Option<(i64, i16)>,
     active: Option<ProducerTransactionProgress>,
-    calls: InFlightRequests<TxnRequestKind>,
+    calls: InFlightRequests<TransactionalProducerRequestKind>,
     needs_metadata: bool,
     metadata_not_before_ms: u64,
     not_before_ms: u64,
@@ -267,12 +267,12 @@ impl TransactionalProducer {
         output: &mut ClientStateMachineOutput,
         to: RequestTarget,
         request: Request,
-        pending: TxnRequestKind,
+        pending: TransactionalProducerRequestKind,
     ) {
         self.calls.send(output, to, request, self.options.request_timeout_ms, Some(pending));
     }
 
-    fn has_in_flight(&self, kind: &TxnRequestKind) -> bool {
+    fn has_in_flight(&self, kind: &TransactionalProducerRequestKind) -> bool {
         self.calls.any(|pending| pending == kind)
     }
 
@@ -294,7 +294,7 @@ impl TransactionalProducer {
             return None;
         }
         match self.coordinator {
-            None if !self.has_in_flight(&TxnRequestKind::Coordinator) => {
+            None if !self.has_in_flight(&TransactionalProducerRequestKind::Coordinator) => {
                 let request = FindCoordinatorRequest::default()
                     .with_key_type(TRANSACTION_COORDINATOR)
                     .with_coordinator_keys(vec![self.transactional_id().0]);
@@ -302,10 +302,10 @@ impl TransactionalProducer {
                     output,
                     RequestTarget::Any,
                     Request::FindCoordinator(request),
-                    TxnRequestKind::Coordinator,
+                    TransactionalProducerRequestKind::Coordinator,
                 );
             }
-            Some(coordinator) if !self.has_in_flight(&TxnRequestKind::ProducerId) => {
+            Some(coordinator) if !self.has_in_flight(&TransactionalProducerRequestKind::ProducerId) => {
                 let request = InitProducerIdRequest::default()
                     .with_transactional_id(Some(self.transactional_id()))
                     .with_transaction_timeout_ms(self.options.transaction_timeout_ms)
@@ -315,7 +315,7 @@ impl TransactionalProducer {
                     output,
                     RequestTarget::Broker(coordinator),
                     Request::InitProducerId(request),
-                    TxnRequestKind::ProducerId,
+                    TransactionalProducerRequestKind::ProducerId,
                 );
             }
             _ => {}
@@ -348,7 +348,7 @@ impl TransactionalProducer {
         }
         active.is_ending = true;
         let commits = active.transaction.commits;
-        if self.has_in_flight(&TxnRequestKind::End) {
+        if self.has_in_flight(&TransactionalProducerRequestKind::End) {
             return;
         }
         if now_ms < self.not_before_ms {
@@ -359,7 +359,12 @@ impl TransactionalProducer {
             .with_producer_id(ProducerId(producer.0))
             .with_producer_epoch(producer.1)
             .with_committed(commits);
-        self.send_request(output, RequestTarget::Broker(coordinator), Request::EndTxn(request), TxnRequestKind::End);
+        self.send_request(
+            output,
+            RequestTarget::Broker(coordinator),
+            Request::EndTxn(request),
+            TransactionalProducerRequestKind::End,
+        );
     }
 
     fn send_batches(&mut self, now_ms: u64, output: &mut ClientStateMachineOutput) {
@@ -397,14 +402,16 @@ impl TransactionalProducer {
                 output,
                 RequestTarget::Broker(leader),
                 Request::Produce(request),
-                TxnRequestKind::Produce(partition),
+                TransactionalProducerRequestKind::Produce(partition),
             );
         }
     }
 
     /// Finds the group's coordinator, and sends it the offsets.
     fn send_offsets(&mut self, now_ms: u64, producer: (i64, i16), output: &mut ClientStateMachineOutput) {
-        if self.has_in_flight(&TxnRequestKind::Offsets) || self.has_in_flight(&TxnRequestKind::GroupCoordinator) {
+        if self.has_in_flight(&TransactionalProducerRequestKind::Offsets)
+            || self.has_in_flight(&TransactionalProducerRequestKind::GroupCoordinator)
+        {
             return;
         }
         if now_ms < self.not_before_ms {
@@ -421,7 +428,7 @@ impl TransactionalProducer {
                 output,
                 RequestTarget::Any,
                 Request::FindCoordinator(request),
-                TxnRequestKind::GroupCoordinator,
+                TransactionalProducerRequestKind::GroupCoordinator,
             );
         };
         let mut topics: BTreeMap<&str, Vec<TxnOffsetCommitRequestPartition>> = BTreeMap::new();
@@ -450,7 +457,7 @@ impl TransactionalProducer {
             output,
             RequestTarget::Broker(coordinator),
             Request::TxnOffsetCommit(request),
-            TxnRequestKind::Offsets,
+            TransactionalProducerRequestKind::Offsets,
         );
     }
 
@@ -488,7 +495,12 @@ impl TransactionalProducer {
         self.active = None;
         // Requests in flight belong to a transaction that has ended.
         self.calls.pending.retain(|_, pending| {
-            matches!(pending, TxnRequestKind::Metadata | TxnRequestKind::Coordinator | TxnRequestKind::ProducerId)
+            matches!(
+                pending,
+                TransactionalProducerRequestKind::Metadata
+                    | TransactionalProducerRequestKind::Coordinator
+                    | TransactionalProducerRequestKind::ProducerId
+            )
         });
         self.outcome = Some(outcome);
     }
@@ -577,82 +589,90 @@ impl TransactionalProducer {
         Some(broker)
     }
 
-    fn on_response(&mut self, now_ms: u64, pending: TxnRequestKind, response: Response) {
+    fn on_response(&mut self, now_ms: u64, pending: TransactionalProducerRequestKind, response: Response) {
         match (pending, response) {
-            (TxnRequestKind::Metadata, response) => {
+            (TransactionalProducerRequestKind::Metadata, response) => {
                 self.addresses.extend(self.metadata.update(&response));
                 self.metadata_not_before_ms = now_ms + self.options.retry_backoff_ms;
             }
-            (TxnRequestKind::Coordinator, Response::FindCoordinator(response)) => {
+            (TransactionalProducerRequestKind::Coordinator, Response::FindCoordinator(response)) => {
                 self.back_off(now_ms);
                 if let Some(broker) = self.extract_coordinator(&response) {
                     self.coordinator = Some(broker);
                     self.not_before_ms = now_ms;
                 }
             }
-            (TxnRequestKind::ProducerId, Response::InitProducerId(given)) => {
+            (TransactionalProducerRequestKind::ProducerId, Response::InitProducerId(given)) => {
                 match ErrorCode::from_code(given.error_code) {
                     ErrorCode::None => self.producer = Some((given.producer_id.0, given.producer_epoch)),
                     error => _ = self.on_coordinator_error(now_ms, error),
                 }
             }
-            (TxnRequestKind::Produce(partition), response) => self.on_produce_response(now_ms, &partition, &response),
-            (TxnRequestKind::GroupCoordinator, Response::FindCoordinator(response)) => {
+            (TransactionalProducerRequestKind::Produce(partition), response) => {
+                self.on_produce_response(now_ms, &partition, &response)
+            }
+            (TransactionalProducerRequestKind::GroupCoordinator, Response::FindCoordinator(response)) => {
                 self.back_off(now_ms);
                 if let Some(broker) = self.extract_coordinator(&response) {
                     self.group_coordinator = Some(broker);
                     self.not_before_ms = now_ms;
                 }
             }
-            (TxnRequestKind::AddPartitions, response) => self.on_add_partitions_response(now_ms, &response),
-            (TxnRequestKind::AddOffsets, response) => self.on_add_offsets_response(now_ms, &response),
-            (TxnRequestKind::Offsets, response) => self.on_offsets_response(now_ms, &response),
-            (TxnRequestKind::End, Response::EndTxn(response)) => match ErrorCode::from_code(response.error_code) {
-                ErrorCode::None => {
-                    let Some(active) = &self.active else { return };
-                    let offsets = active.parts.iter().map(|(partition, part)| {
-                        (partition.clone(), *part.base_offsets.first().expect("it was written before it ended"))
-                    });
-                    let outcome = if active.transaction.commits {
-                        TransactionOutcome::Committed(offsets.collect())
-                    } else {
-                        TransactionOutcome::Aborted
-                    };
-                    // The response of version 1 has no new epoch: the producer requests one.
-                    let given = (response.producer_id.0, response.producer_epoch);
-                    self.producer = Some(given).filter(|(id, _)| *id >= 0);
-                    self.finish_with_outcome(outcome);
-                }
-                error => {
-                    if !self.on_coordinator_error(now_ms, error) {
-                        self.fail(error);
+            (TransactionalProducerRequestKind::AddPartitions, response) => {
+                self.on_add_partitions_response(now_ms, &response)
+            }
+            (TransactionalProducerRequestKind::AddOffsets, response) => self.on_add_offsets_response(now_ms, &response),
+            (TransactionalProducerRequestKind::Offsets, response) => self.on_offsets_response(now_ms, &response),
+            (TransactionalProducerRequestKind::End, Response::EndTxn(response)) => {
+                match ErrorCode::from_code(response.error_code) {
+                    ErrorCode::None => {
+                        let Some(active) = &self.active else { return };
+                        let offsets = active.parts.iter().map(|(partition, part)| {
+                            (partition.clone(), *part.base_offsets.first().expect("it was written before it ended"))
+                        });
+                        let outcome = if active.transaction.commits {
+                            TransactionOutcome::Committed(offsets.collect())
+                        } else {
+                            TransactionOutcome::Aborted
+                        };
+                        // The response of version 1 has no new epoch: the producer requests one.
+                        let given = (response.producer_id.0, response.producer_epoch);
+                        self.producer = Some(given).filter(|(id, _)| *id >= 0);
+                        self.finish_with_outcome(outcome);
+                    }
+                    error => {
+                        if !self.on_coordinator_error(now_ms, error) {
+                            self.fail(error);
+                        }
                     }
                 }
-            },
+            }
             // A response of another type counts as a failure.
             (pending, _) => self.on_failure(now_ms, pending),
         }
     }
 
-    fn on_failure(&mut self, now_ms: u64, pending: TxnRequestKind) {
+    fn on_failure(&mut self, now_ms: u64, pending: TransactionalProducerRequestKind) {
         match pending {
-            TxnRequestKind::Metadata => {
+            TransactionalProducerRequestKind::Metadata => {
                 self.needs_metadata = true;
                 self.metadata_not_before_ms = now_ms + self.options.retry_backoff_ms;
             }
-            TxnRequestKind::Coordinator | TxnRequestKind::GroupCoordinator => self.back_off(now_ms),
-            TxnRequestKind::Offsets => {
+            TransactionalProducerRequestKind::Coordinator | TransactionalProducerRequestKind::GroupCoordinator => {
+                self.back_off(now_ms)
+            }
+            TransactionalProducerRequestKind::Offsets => {
                 self.group_coordinator = None;
                 self.back_off(now_ms);
             }
-            TxnRequestKind::ProducerId
-            | TxnRequestKind::AddPartitions
-            | TxnRequestKind::AddOffsets
-            | TxnRequestKind::End => {
+            TransactionalProducerRequestKind::ProducerId
+            | TransactionalProducerRequestKind::AddPartitions
+            | TransactionalProducerRequestKind::AddOffsets
+            | TransactionalProducerRequestKind::End => {
                 self.coordinator = None;
                 self.back_off(now_ms);
             }
-            TxnRequestKind::Produce(partition) => {
+            TransactionalProducerRequestKind::Produce(partition) => {
                 self.needs_metadata = true;
                 self.schedule_write_retry(now_ms, &partition);
             }
@@ -669,11 +689,14 @@ impl Client for TransactionalProducer {
         if self.active.is_some() {
             self.advance_transaction(now_ms, &mut output);
         }
-        if self.needs_metadata && !self.topics.is_empty() && !self.has_in_flight(&TxnRequestKind::Metadata) {
+        if self.needs_metadata
+            && !self.topics.is_empty()
+            && !self.has_in_flight(&TransactionalProducerRequestKind::Metadata)
+        {
             if now_ms >= self.metadata_not_before_ms {
                 self.needs_metadata = false;
                 let request = ClientMetadataCache::build_request(Some(&self.topics), false);
-                self.send_request(&mut output, RequestTarget::Any, request, TxnRequestKind::Metadata);
+                self.send_request(&mut output, RequestTarget::Any, request, TransactionalProducerRequestKind::Metadata);
             } else {
                 output.wake_at(self.metadata_not_before_ms);
             }

@@ -8,14 +8,14 @@ use super::execute::unsupported_reason;
 use super::handle::{AttachedCluster, STALE_MS};
 use crate::requests::{ConsoleClientTasks, SIM_ONLY_COMMANDS};
 use kafkarium_command::{
-    ClockRunLimit, Command, CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceFormInput, Reply, command_docs,
-    complete, parse_line,
+    Command, CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceFormInput, Reply, RunCommandDuration,
+    command_docs, complete, parse_line,
 };
 use kafkarium_observer::cluster_api::ClusterApi;
 use kafkarium_observer::view::{
     ClusterView, ConsoleBackend, ConsoleCommandId, ConsoleCommandReply, DeleteCommandPreview, NewScramCredential,
-    PredictedEffect, SqlQueryState, TailId, TailUpdate, TopicSummary, TopicTailRequest, ViewRequest, ViewTimeMode,
-    ViewUpdateKind,
+    PredictedCommandEffect, SqlQueryState, TailId, TailUpdate, TopicSummary, TopicTailRequest, ViewRequest,
+    ViewTimeMode, ViewUpdateKind,
 };
 use std::sync::Arc;
 use std::time::Duration;
@@ -104,7 +104,7 @@ impl ConsoleBackend for AttachedBackend {
                 self.paused_at_ms = Some(self.cluster.inner.lock_state().observer.time().at_ms);
                 self.requests.reply_now(line, done("The view is paused; the cluster keeps running."))
             }
-            Ok(Command::Run { far: ClockRunLimit::Unlimited }) => {
+            Ok(Command::Run { far: RunCommandDuration::Unlimited }) => {
                 self.paused_at_ms = None;
                 self.requests.reply_now(line, done("The view runs again."))
             }
@@ -126,7 +126,7 @@ impl ConsoleBackend for AttachedBackend {
         self.requests.await_reply(limit);
     }
 
-    fn predict_effect(&self, line: &str) -> Option<PredictedEffect> {
+    fn predict_effect(&self, line: &str) -> Option<PredictedCommandEffect> {
         self.cluster.predict_effect(&parse_line(line).ok()?)
     }
 

@@ -8,18 +8,18 @@ const BURST_S: u64 = 3;
 
 /// A token bucket that limits the requests per second to an attached cluster.
 #[derive(Debug, Clone)]
-pub(super) struct PollerRateLimiter {
+pub(super) struct AttachedClusterRateLimiter {
     per_second: u64,
     /// What is left, in thousandths of a request.
     millitokens: u64,
     refilled_ms: u64,
 }
 
-impl PollerRateLimiter {
+impl AttachedClusterRateLimiter {
     /// A budget of requests per second, at least one.
-    pub(super) fn new(per_second: u32) -> PollerRateLimiter {
+    pub(super) fn new(per_second: u32) -> AttachedClusterRateLimiter {
         let per_second = u64::from(per_second.max(1));
-        PollerRateLimiter { per_second, millitokens: per_second * 1_000 * BURST_S, refilled_ms: 0 }
+        AttachedClusterRateLimiter { per_second, millitokens: per_second * 1_000 * BURST_S, refilled_ms: 0 }
     }
 
     /// How many milliseconds of the budget requests take.
@@ -51,8 +51,8 @@ mod tests {
 
     #[test]
     fn the_rate_is_limited_and_allows_a_burst() {
-        let mut budget = PollerRateLimiter::new(20);
-        let taken = |budget: &mut PollerRateLimiter, from_ms: u64, until_ms: u64| {
+        let mut budget = AttachedClusterRateLimiter::new(20);
+        let taken = |budget: &mut AttachedClusterRateLimiter, from_ms: u64, until_ms: u64| {
             (from_ms..until_ms).flat_map(|at_ms| [at_ms; 5]).filter(|at_ms| budget.try_acquire(*at_ms)).count()
         };
         assert_eq!(taken(&mut budget, 0, 1), 5, "as many as are asked for");

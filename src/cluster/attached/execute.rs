@@ -21,7 +21,7 @@ use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_observer::view::NewScramCredential;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::ids::BrokerId;
-use kafkarium_workload::commands::{self, WorkloadClients};
+use kafkarium_workload::commands::{self, WorkloadClientControl};
 use serde_json::json;
 use std::time::Duration;
 

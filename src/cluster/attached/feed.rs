@@ -30,7 +30,7 @@ const NO_PORT: u16 = 0;
 
 /// Turns the poller's responses into snapshots and events for the observer, and remembers what it has reported.
 #[derive(Debug, Default)]
-pub(super) struct PollEventEmitter {
+pub(super) struct PolledClusterEventEmitter {
     image: Arc<MetadataImage>,
     /// When the reported metadata was received.
     metadata_ms: Option<u64>,
@@ -66,7 +66,7 @@ fn election_reason(
     }
 }
 
-impl PollEventEmitter {
+impl PolledClusterEventEmitter {
     /// Reports new responses to the observer.
     pub(super) fn report_changes(
         &mut self,

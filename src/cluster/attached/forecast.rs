@@ -6,17 +6,20 @@
 
 use super::handle::{AttachedCluster, AttachedObserverState};
 use kafkarium_command::{Command, GroupCommand, TopicCommand};
-use kafkarium_observer::view::{CommandEffectSeverity, PredictedEffect};
+use kafkarium_observer::view::{CommandEffectSeverity, PredictedCommandEffect};
 
 impl AttachedCluster {
     /// What a command would do now, or why it is refused.
-    pub(super) fn predict_effect(&self, command: &Command) -> Option<PredictedEffect> {
+    pub(super) fn predict_effect(&self, command: &Command) -> Option<PredictedCommandEffect> {
         if let Some(reason) = self.rejection_reason(command) {
-            return Some(PredictedEffect { severity: CommandEffectSeverity::Refused, text: format!("{reason}.") });
+            return Some(PredictedCommandEffect {
+                severity: CommandEffectSeverity::Refused,
+                text: format!("{reason}."),
+            });
         }
         let observed = self.inner.lock_state();
         match observed.unknown_data_warning(command) {
-            Some((severity, text)) => Some(PredictedEffect { severity, text }),
+            Some((severity, text)) => Some(PredictedCommandEffect { severity, text }),
             None => observed.observer.predict_effect(command),
         }
     }

@@ -1,27 +1,27 @@
 //! [`AttachedCluster`]: the handle, and the task that observes the cluster while a handle exists.
 
-use super::feed::PollEventEmitter;
+use super::feed::PolledClusterEventEmitter;
 use super::poller::{AttachedClusterPollScope, AwaitedPredicate, ClusterPoller};
 use super::remote_state::{MIN_ISR, PolledBroker};
 use kafkarium_admin::permissions::RequiredAcl;
 use kafkarium_admin::reassignment::ReassignmentStateMachine;
-use kafkarium_client::{RequestError, RequestErrorKind};
+use kafkarium_client::{ClientRequestError, ClientRequestErrorKind};
 use kafkarium_command::ClusterPredicate;
 use kafkarium_engine::config::{ClusterConfig, Timing};
 use kafkarium_net::address::{BrokerAddress, format_host_port};
 use kafkarium_net::config::ConnectionConfig;
 use kafkarium_net::tcp_transport::TcpTransport;
 use kafkarium_net::{TcpClientDriver, wall_ms};
-use kafkarium_observer::observation::file::Recording;
+use kafkarium_observer::observation::file::ClusterStateRecording;
 use kafkarium_observer::observation::recorder::ClusterStateRecorder;
-use kafkarium_observer::observation::{GroupLag, HostEventDescription, Observer, ObserverConfig};
+use kafkarium_observer::observation::{AttachedGroupLag, HostEventDescription, Observer, ObserverConfig};
 use kafkarium_observer::view::{
-    AttachedClusterStatus, ClusterDataKind, ClusterView, GroupState, GroupsView, HostCapabilities, TimelineEventKind,
-    TopicConfigSourceView, TopicSetting, TopicsView, ViewRequest,
+    AttachedClusterDataKind, AttachedClusterStatus, ClusterView, GroupState, GroupsView, HostCapabilities,
+    TimelineEventKind, TopicConfigRow, TopicConfigSourceView, TopicsView, ViewRequest,
 };
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_workload::WorkloadTasks;
-use kafkarium_workload::commands::WorkloadClients;
+use kafkarium_workload::commands::WorkloadClientControl;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, Weak};
@@ -54,14 +54,14 @@ pub struct AttachOptions {
 
 /// Which data the poller has received so far, and other state that the observer does not hold.
 #[derive(Default)]
-pub(super) struct PollCoverage {
+pub(super) struct PolledDataAvailability {
     /// The connection status that the console shows.
     pub(super) attached: AttachedClusterStatus,
     /// The right that would show a part that is missing.
-    pub(super) missing_rights: BTreeMap<ClusterDataKind, RequiredAcl>,
+    pub(super) missing_rights: BTreeMap<AttachedClusterDataKind, RequiredAcl>,
     /// When a broker last answered.
     pub(super) last_response_ms: Option<u64>,
-    settings: BTreeMap<String, Arc<[TopicSetting]>>,
+    settings: BTreeMap<String, Arc<[TopicConfigRow]>>,
     /// Groups whose members are known.
     pub(super) described_groups: BTreeSet<Arc<str>>,
     /// Groups whose committed offsets are known, or that have none.
@@ -89,8 +89,8 @@ pub(super) struct AttachedObserverState {
     servers: String,
     pub(super) observer: Observer,
     recorder: ClusterStateRecorder,
-    feed: PollEventEmitter,
-    pub(super) coverage: PollCoverage,
+    feed: PolledClusterEventEmitter,
+    pub(super) coverage: PolledDataAvailability,
     scope: AttachedClusterPollScope,
     /// The groups in view are those with the greatest lag.
     sorts_by_lag: bool,
@@ -192,8 +192,8 @@ impl AttachedCluster {
             servers: options.config.bootstrap_servers(),
             observer: Observer::for_attached(build_observer_config(&options.name, options.config.bootstrap_servers())),
             recorder: ClusterStateRecorder::default(),
-            feed: PollEventEmitter::default(),
-            coverage: PollCoverage {
+            feed: PolledClusterEventEmitter::default(),
+            coverage: PolledDataAvailability {
                 attached: AttachedClusterStatus {
                     may_change,
                     is_locked: is_read_only,
@@ -201,7 +201,7 @@ impl AttachedCluster {
                     needs_config: options.config.tls.is_some() || options.config.account.is_some(),
                     ..AttachedClusterStatus::default()
                 },
-                ..PollCoverage::default()
+                ..PolledDataAvailability::default()
             },
             scope: AttachedClusterPollScope::default(),
             sorts_by_lag: false,
@@ -313,15 +313,15 @@ impl AttachedObserverState {
         let is_silent = coverage.last_response_ms.is_none_or(|last_response_ms| last_response_ms + STALE_MS < now_ms);
         let errors = if is_silent { unresponsive_brokers(poller, &self.servers) } else { Vec::new() };
         coverage.attached.is_login_refused =
-            errors.iter().any(|(_, error)| error.kind == RequestErrorKind::Authentication);
+            errors.iter().any(|(_, error)| error.kind == ClientRequestErrorKind::Authentication);
         coverage.attached.connection_errors =
             errors.into_iter().map(|(address, error)| (address, error.message)).collect();
         let is_known = |id: &_| poller.responding.contains_key(id) || poller.unresponsive.contains_key(id);
         coverage.is_complete = remote.metadata_ms.is_some()
             && remote.nodes.keys().all(is_known)
-            && (remote.quorum.is_some() || remote.unavailable.contains_key(&ClusterDataKind::Quorum))
+            && (remote.quorum.is_some() || remote.unavailable.contains_key(&AttachedClusterDataKind::Quorum))
             && (remote.reassignment_count.is_some()
-                || remote.unavailable.contains_key(&ClusterDataKind::Reassignments));
+                || remote.unavailable.contains_key(&AttachedClusterDataKind::Reassignments));
         coverage.is_unreachable = coverage.last_response_ms.is_none() && poller.is_unreachable();
         coverage.settings.clone_from(&remote.settings);
         let groups = remote.groups.values().flatten().filter(|(_, group)| group.described_ms.is_some());
@@ -406,7 +406,7 @@ impl AttachedObserverState {
     }
 
     /// The recording up to now.
-    pub(super) fn build_recording(&self) -> Recording {
+    pub(super) fn build_recording(&self) -> ClusterStateRecording {
         self.recorder.to_recording(&self.observer)
     }
 
@@ -475,13 +475,14 @@ impl AttachedObserverState {
     /// Removes unknown values of groups, which would show as zeros.
     fn mask_unknown_group_values(&self, groups: &mut GroupsView, is_present: bool) {
         let is_denied = |part| self.coverage.attached.missing.iter().any(|unavailable| unavailable.kind == part);
-        let is_available = !is_denied(ClusterDataKind::Groups) && !is_denied(ClusterDataKind::Offsets);
+        let is_available = !is_denied(AttachedClusterDataKind::Groups) && !is_denied(AttachedClusterDataKind::Offsets);
         for row in &mut groups.rows {
             if is_present {
                 let has_offsets = self.coverage.groups_with_offsets.contains(&row.name);
-                let lag = if has_offsets { self.observer.group_lag(&row.name) } else { GroupLag::Pending };
-                row.lag = if let GroupLag::Records(records) = lag { Some(records) } else { None };
-                row.is_lag_awaited = lag == GroupLag::Pending && is_available && row.state != GroupState::NoCoordinator;
+                let lag = if has_offsets { self.observer.group_lag(&row.name) } else { AttachedGroupLag::Pending };
+                row.lag = if let AttachedGroupLag::Records(records) = lag { Some(records) } else { None };
+                row.is_lag_awaited =
+                    lag == AttachedGroupLag::Pending && is_available && row.state != GroupState::NoCoordinator;
             }
             row.members = row.members.filter(|_| self.coverage.described_groups.contains(&row.name));
         }
@@ -489,8 +490,12 @@ impl AttachedObserverState {
 
     /// Removes unknown values of topics, and adds the settings that the cluster returns.
     fn mask_unknown_topic_values(&self, topics: &mut TopicsView) {
-        let has_sizes =
-            !self.coverage.attached.missing.iter().any(|unavailable| unavailable.kind == ClusterDataKind::Sizes);
+        let has_sizes = !self
+            .coverage
+            .attached
+            .missing
+            .iter()
+            .any(|unavailable| unavailable.kind == AttachedClusterDataKind::Sizes);
         let is_sized = |name: &str| has_sizes && !self.coverage.unsized_topics.contains(name);
         let details = topics.detail.iter_mut().map(|detail| &mut detail.row);
         for row in topics.rows.iter_mut().chain(details) {
@@ -514,7 +519,7 @@ impl AttachedObserverState {
 }
 
 /// The brokers that do not answer, and why.
-fn unresponsive_brokers(poller: &ClusterPoller, servers: &str) -> Vec<(String, RequestError)> {
+fn unresponsive_brokers(poller: &ClusterPoller, servers: &str) -> Vec<(String, ClientRequestError)> {
     let of_broker = |(id, node): (&kafkarium_protocol::ids::BrokerId, &super::remote_state::PolledBroker)| {
         let silence = poller.unresponsive.get(id)?;
         Some((format!("{}:{}", node.host, node.port), silence.error.clone()))

@@ -77,26 +77,26 @@ impl AttachedBrokerProcessAction {
 /// A shell command that acts on a machine of the cluster. `{verb}` in it becomes `kill`, `stop`, `suspend`, `resume` or `start`, and `{id}` the broker. It ends
 /// when that is done, with 0.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct NodeShellCommand(String);
+pub struct BrokerControlShellCommand(String);
 
-impl FromStr for NodeShellCommand {
+impl FromStr for BrokerControlShellCommand {
     type Err = String;
 
-    fn from_str(text: &str) -> Result<NodeShellCommand, String> {
+    fn from_str(text: &str) -> Result<BrokerControlShellCommand, String> {
         match ["{verb}", "{id}"].into_iter().find(|part| !text.contains(part)) {
             Some(missing) => Err(format!("it has no {missing}: write it as in 'ssh kafka-{{id}} node {{verb}}'")),
-            None => Ok(NodeShellCommand(text.to_owned())),
+            None => Ok(BrokerControlShellCommand(text.to_owned())),
         }
     }
 }
 
-impl fmt::Display for NodeShellCommand {
+impl fmt::Display for BrokerControlShellCommand {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)
     }
 }
 
-impl NodeShellCommand {
+impl BrokerControlShellCommand {
     /// Runs the command for an action on a broker, and waits until it exits.
     fn run(&self, action: AttachedBrokerProcessAction, broker: BrokerId) -> Result<(), String> {
         let line = self.0.replace("{verb}", action.verb()).replace("{id}", &broker.to_string());
@@ -139,7 +139,7 @@ pub fn unplayable_reason(lesson: &Lesson, brokers: usize, has_nodes: bool) -> Op
 pub struct AttachedLessonHost {
     cluster: AttachedCluster,
     backend: AttachedBackend,
-    node_command: Option<NodeShellCommand>,
+    node_command: Option<BrokerControlShellCommand>,
     started_at: Instant,
     /// Machines that were taken down, and what brings them back.
     downed: BTreeMap<BrokerId, AttachedBrokerProcessAction>,
@@ -156,7 +156,7 @@ impl AttachedLessonHost {
     /// If the lesson would write to a topic or read in a group that is there already.
     pub fn new(
         cluster: AttachedCluster,
-        node_command: Option<NodeShellCommand>,
+        node_command: Option<BrokerControlShellCommand>,
         lesson: &Lesson,
     ) -> Result<AttachedLessonHost, String> {
         let (mut topics, mut groups) = (BTreeSet::new(), BTreeSet::new());
@@ -424,8 +424,8 @@ mod tests {
 
     #[test]
     fn a_node_command_has_placeholders_for_verb_and_broker() {
-        assert!("node {verb}".parse::<NodeShellCommand>().is_err_and(|reason| reason.contains("{id}")));
-        let command: NodeShellCommand = r#"test "{verb} {id}" = "kill 2" || { echo "no: {verb} {id}" >&2; exit 3; }"#
+        assert!("node {verb}".parse::<BrokerControlShellCommand>().is_err_and(|reason| reason.contains("{id}")));
+        let command: BrokerControlShellCommand = r#"test "{verb} {id}" = "kill 2" || { echo "no: {verb} {id}" >&2; exit 3; }"#
             .parse()
             .expect("both are there");
         assert_eq!(command.run(AttachedBrokerProcessAction::Kill, BrokerId(2)), Ok(()));

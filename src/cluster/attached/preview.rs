@@ -10,7 +10,7 @@ use kafkarium_command::{
     ScramUserCommand, TopicCommand, TransactionCommand, UserAccountCommand,
 };
 use kafkarium_observer::observation::Observer;
-use kafkarium_observer::view::{ClusterDataKind, DeleteCommandPreview};
+use kafkarium_observer::view::{AttachedClusterDataKind, DeleteCommandPreview};
 
 /// How long all groups are requested after the preview of a destructive command, in milliseconds.
 const POLL_GROUPS_MS: u64 = 60_000;
@@ -228,11 +228,13 @@ impl AttachedObserverState {
         let unavailable = |part| self.coverage.attached.missing.iter().any(|unavailable| unavailable.kind == part);
         let text = match () {
             () if !is_read => return None,
-            () if unavailable(ClusterDataKind::Groups) => {
+            () if unavailable(AttachedClusterDataKind::Groups) => {
                 "Its consumer groups are not known: Describe on the groups shows them"
             }
             // A cluster omits groups that the client may not describe, without an error.
-            () if unavailable(ClusterDataKind::Quorum) && unavailable(ClusterDataKind::Reassignments) => {
+            () if unavailable(AttachedClusterDataKind::Quorum)
+                && unavailable(AttachedClusterDataKind::Reassignments) =>
+            {
                 "Other groups may read it: Describe on the cluster shows all"
             }
             () if !self.coverage.knows_groups => "Its consumer groups are not known yet",
@@ -267,7 +269,7 @@ impl AttachedCluster {
 mod tests {
     use super::*;
     use kafkarium_admin::Transport;
-    use kafkarium_client::RequestError;
+    use kafkarium_client::ClientRequestError;
     use kafkarium_client::RequestTarget;
     use kafkarium_command::parse_line;
     use kafkarium_protocol::codec::{Request, Response};
@@ -277,9 +279,9 @@ mod tests {
     struct RecordingTransport(Vec<Request>);
 
     impl Transport for RecordingTransport {
-        fn send(&mut self, _: RequestTarget, request: Request) -> Result<Response, RequestError> {
+        fn send(&mut self, _: RequestTarget, request: Request) -> Result<Response, ClientRequestError> {
             self.0.push(request);
-            Err(RequestError::connection_failed("recorded"))
+            Err(ClientRequestError::connection_failed("recorded"))
         }
         fn wait(&mut self, _: Duration) -> bool {
             false

@@ -1,6 +1,6 @@
 //! The poller against scripted broker responses, without a socket.
 
-use super::feed::PollEventEmitter;
+use super::feed::PolledClusterEventEmitter;
 use super::poller::{AttachedClusterPollScope, AwaitedPredicate, ClusterPoller};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::describe_quorum_response::{PartitionData, ReplicaState, TopicData};
@@ -15,12 +15,14 @@ use kafka_protocol::messages::offset_fetch_response::{
 };
 use kafka_protocol::protocol::StrBytes;
 use kafkarium_client::metadata::to_topic_name;
-use kafkarium_client::{Client, ClientRequestResult, OutgoingRequest, RequestError, RequestErrorKind, RequestTarget};
+use kafkarium_client::{
+    Client, ClientRequestError, ClientRequestErrorKind, ClientRequestResult, OutgoingClientRequest, RequestTarget,
+};
 use kafkarium_command::timeouts::kafka_default_config;
-use kafkarium_observer::observation::{GroupLag, Observer, ObserverConfig};
+use kafkarium_observer::observation::{AttachedGroupLag, Observer, ObserverConfig};
 use kafkarium_observer::view::{
-    BrokerState, ClusterDataKind, ClusterView, ExplanationSubject, PartitionRow, PartitionSeverity, TimelineEventKind,
-    ViewRequest,
+    AttachedClusterDataKind, BrokerState, ClusterView, ExplanationSubject, PartitionRow, PartitionSeverity,
+    TimelineEventKind, ViewRequest,
 };
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::{Request, Response};
@@ -156,14 +158,14 @@ impl FakeCluster {
         Response::ListOffsets(m::ListOffsetsResponse::default().with_topics(request.topics.iter().map(topic).collect()))
     }
 
-    fn respond(&mut self, now_ms: u64, call: &OutgoingRequest) -> ClientRequestResult {
+    fn respond(&mut self, now_ms: u64, call: &OutgoingClientRequest) -> ClientRequestResult {
         let broker = match call.to {
             RequestTarget::Broker(broker) | RequestTarget::Coordinator(broker) => broker.0,
             RequestTarget::Any => (1..=self.brokers).find(|id| !self.down.contains(id)).unwrap_or(1),
         };
         self.requests.push((now_ms, call.request.api()));
         if self.down.contains(&broker) {
-            return ClientRequestResult::Failed(RequestError::connection_failed(format!(
+            return ClientRequestResult::Failed(ClientRequestError::connection_failed(format!(
                 "kafka:{}: Connection refused (os error 111)",
                 9_000 + broker
             )));
@@ -180,8 +182,8 @@ impl FakeCluster {
             }
             Request::DescribeQuorum(_) if self.controller.is_some() => self.quorum(self.controller.unwrap_or(-1)),
             other => {
-                return ClientRequestResult::Failed(RequestError::new(
-                    RequestErrorKind::UnsupportedApi,
+                return ClientRequestResult::Failed(ClientRequestError::new(
+                    ClientRequestErrorKind::UnsupportedApi,
                     format!("the cluster does not serve {} in a version that we know", other.api().name()),
                 ));
             }
@@ -193,7 +195,7 @@ impl FakeCluster {
 /// An observer of the cluster.
 struct PollerHarness {
     poller: ClusterPoller,
-    feed: PollEventEmitter,
+    feed: PolledClusterEventEmitter,
     observer: Observer,
     now_ms: u64,
     cluster: FakeCluster,
@@ -215,7 +217,7 @@ impl PollerHarness {
             brokers: Vec::new(),
         };
         let (poller, feed, observer) =
-            (ClusterPoller::new(budget), PollEventEmitter::default(), Observer::for_attached(setup));
+            (ClusterPoller::new(budget), PolledClusterEventEmitter::default(), Observer::for_attached(setup));
         PollerHarness { poller, feed, observer, now_ms: 1_000, cluster, groups: None, predicates: Vec::new() }
     }
 
@@ -270,7 +272,7 @@ fn leaders_replicas_and_watermarks_match_the_responses() {
     let copies: Vec<_> =
         row.replicas.iter().map(|copy| (copy.broker.0, copy.log_start, copy.log_end, copy.behind)).collect();
     assert_eq!(copies, [(1, 10, Some(100), 0), (2, 10, Some(98), 2)]);
-    assert_eq!(harness.poller.remote.unavailable.get(&ClusterDataKind::FollowerOffsets), None);
+    assert_eq!(harness.poller.remote.unavailable.get(&AttachedClusterDataKind::FollowerOffsets), None);
 }
 
 #[test]
@@ -339,9 +341,9 @@ fn denied_data_is_marked_unavailable_and_the_rest_is_shown() {
     let mut harness = PollerHarness::new(cluster, 20);
     harness.advance(3_000);
     let unavailable = &harness.poller.remote.unavailable;
-    assert_eq!(unavailable[&ClusterDataKind::Quorum].reason, "CLUSTER_AUTHORIZATION_FAILED");
-    assert_eq!(unavailable[&ClusterDataKind::Quorum].remedy, "Describe on the cluster shows it");
-    assert!(unavailable[&ClusterDataKind::Sizes].reason.contains("does not serve DescribeLogDirs"));
+    assert_eq!(unavailable[&AttachedClusterDataKind::Quorum].reason, "CLUSTER_AUTHORIZATION_FAILED");
+    assert_eq!(unavailable[&AttachedClusterDataKind::Quorum].remedy, "Describe on the cluster shows it");
+    assert!(unavailable[&AttachedClusterDataKind::Sizes].reason.contains("does not serve DescribeLogDirs"));
     let view = harness.view(None);
     assert_eq!(view.rows.rows[0].high_watermark, Some(100));
     assert!(view.health.no_controller_since_ms.is_none(), "it is unknown whether there is one");
@@ -389,8 +391,8 @@ fn a_failure_keeps_its_cause_and_loses_the_address() {
     ] {
         let mut poller = ClusterPoller::new(20);
         let call = poller.poll(0).requests.remove(0);
-        poller.on_result(10, call.id, ClientRequestResult::Failed(RequestError::connection_failed(error)));
-        assert_eq!(poller.bootstrap_error, Some(RequestError::connection_failed(expected)));
+        poller.on_result(10, call.id, ClientRequestResult::Failed(ClientRequestError::connection_failed(error)));
+        assert_eq!(poller.bootstrap_error, Some(ClientRequestError::connection_failed(expected)));
     }
 }
 
@@ -431,7 +433,7 @@ fn the_data_of_a_watched_predicate_is_polled_at_once_and_often() {
     harness.predicates = vec![predicate(3, "log-start orders-0 = 70")];
     harness.poller.set_scope(harness.scope());
     let requested = harness.poller.poll(harness.now_ms).requests;
-    let earliest = |call: &&OutgoingRequest| matches!(&call.request, Request::ListOffsets(request) if request.topics[0].partitions[0].timestamp == -2);
+    let earliest = |call: &&OutgoingClientRequest| matches!(&call.request, Request::ListOffsets(request) if request.topics[0].partitions[0].timestamp == -2);
     let mut of: Vec<RequestTarget> = requested.iter().filter(earliest).map(|call| call.to).collect();
     of.sort_unstable();
     assert_eq!(of, [RequestTarget::Broker(BrokerId(1)), RequestTarget::Broker(BrokerId(2))]);
@@ -483,10 +485,10 @@ fn group_lag_is_polled_when_groups_come_into_view() {
     for window in [&names[..20], &names[150..170]] {
         harness.groups = Some(window.to_vec());
         harness.advance(4_000);
-        let lags: Vec<GroupLag> = window.iter().map(|name| harness.observer.group_lag(name)).collect();
-        assert_eq!(lags, [GroupLag::Records(70); 20]);
+        let lags: Vec<AttachedGroupLag> = window.iter().map(|name| harness.observer.group_lag(name)).collect();
+        assert_eq!(lags, [AttachedGroupLag::Records(70); 20]);
     }
-    assert_eq!(harness.observer.group_lag(&names[100]), GroupLag::None, "it was not polled");
+    assert_eq!(harness.observer.group_lag(&names[100]), AttachedGroupLag::None, "it was not polled");
     // Its committed offset is known, and the log end offset is not: no lag is invented.
     let (last, now_ms) = (&names[199], harness.now_ms);
     // The 200th group of ten brokers.
@@ -497,7 +499,7 @@ fn group_lag_is_polled_when_groups_come_into_view() {
     let Response::OffsetFetch(response) = harness.cluster.committed(&requested) else { unreachable!("it answers so") };
     harness.poller.remote.on_offset_fetch(now_ms, coordinator, &[], &response);
     harness.feed.report_changes(&mut harness.poller, &mut harness.observer, now_ms, 1_700_000_000_000);
-    assert_eq!(harness.observer.group_lag(last), GroupLag::Pending);
+    assert_eq!(harness.observer.group_lag(last), AttachedGroupLag::Pending);
 }
 
 #[test]

@@ -8,7 +8,7 @@
 //! As in the simulator, each seed leaves out some kinds of faults, so that rare combinations of the others occur. Only
 //! the simulator can inject a fault within microseconds of a vote or a write (`sim/faults`).
 
-use super::{ClusterHost, CommandResult, try_execute};
+use super::{ClusterCommandHost, CommandResult, try_execute};
 use kafkarium_command::predicate::ClusterMetric;
 use kafkarium_command::values::format_duration_arg;
 use kafkarium_command::{Reply, parse_line};
@@ -78,7 +78,7 @@ fn fault_schedule(seed: u64, brokers: &[BrokerId]) -> impl Iterator<Item = Chaos
 }
 
 /// Injects faults for this long.
-pub(super) fn run(host: &mut impl ClusterHost, seed: Option<u64>, total: Duration) -> CommandResult {
+pub(super) fn run(host: &mut impl ClusterCommandHost, seed: Option<u64>, total: Duration) -> CommandResult {
     let started_at = host.cluster_time();
     // It is random on a live cluster. In a simulated cluster it is the same in every run.
     let seed = seed.unwrap_or(started_at.0 / 1_000 % RANDOM_SEED_MAX);
@@ -112,7 +112,7 @@ pub(super) fn run(host: &mut impl ClusterHost, seed: Option<u64>, total: Duratio
     Ok(build_report(seed, total, &done))
 }
 
-fn execute_line(host: &mut impl ClusterHost, line: &str) -> Result<(), String> {
+fn execute_line(host: &mut impl ClusterCommandHost, line: &str) -> Result<(), String> {
     let command = parse_line(line).map_err(|error| error.to_string())?;
     match try_execute(host, &command) {
         Ok(Reply::Done { .. }) => Ok(()),
@@ -122,7 +122,7 @@ fn execute_line(host: &mut impl ClusterHost, line: &str) -> Result<(), String> {
 }
 
 /// Waits until every partition has a leader and all replicas in sync, or a command heals the cluster.
-fn wait_for_recovery(host: &mut impl ClusterHost, heals: u64, seed: u64, after: &str) -> Result<(), Reply> {
+fn wait_for_recovery(host: &mut impl ClusterCommandHost, heals: u64, seed: u64, after: &str) -> Result<(), Reply> {
     let polls = RECOVERY_TIMEOUT.as_millis() / POLL_INTERVAL.as_millis();
     for _ in 0..polls {
         let counts = [ClusterMetric::Leaderless, ClusterMetric::UnderReplicated];

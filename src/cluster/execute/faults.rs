@@ -1,15 +1,16 @@
 //! Commands that inject and remove faults of links and disks.
 
 use super::{
-    ClusterHost, CommandResult, DiskFault, brokers_json, for_each_broker, format_ids, lifecycle, resolve_partition,
+    ClusterCommandHost, CommandResult, DiskFault, brokers_json, for_each_broker, format_ids, lifecycle,
+    resolve_partition,
 };
 use kafkarium_command::link_faults::CLIENTS;
-use kafkarium_command::{BrokerSelector, CertCommand, Command, DiskCommand, LinkFaultCommand, Reply};
+use kafkarium_command::{BrokerSelector, CertCommand, Command, DiskFaultCommand, LinkFaultCommand, Reply};
 use kafkarium_protocol::ids::PartitionId;
 use serde_json::json;
 
 /// Executes `link …`.
-pub(super) fn execute_link(host: &mut impl ClusterHost, command: &LinkFaultCommand) -> CommandResult {
+pub(super) fn execute_link(host: &mut impl ClusterCommandHost, command: &LinkFaultCommand) -> CommandResult {
     let mut ends =
         command.link_selector().from.iter().chain(&command.link_selector().to).filter(|end| **end != CLIENTS);
     if let Some(unknown) = ends.find(|id| host.process_state(**id).is_none()) {
@@ -20,13 +21,13 @@ pub(super) fn execute_link(host: &mut impl ClusterHost, command: &LinkFaultComma
 }
 
 /// Executes `disk …`.
-pub(super) fn execute_disk(host: &mut impl ClusterHost, command: &DiskCommand) -> CommandResult {
+pub(super) fn execute_disk(host: &mut impl ClusterCommandHost, command: &DiskFaultCommand) -> CommandResult {
     let (selector, fault) = match command {
-        DiskCommand::Slow { who: selector, by } => (selector, DiskFault::Slow(*by)),
-        DiskCommand::Full { who: selector } => (selector, DiskFault::Full),
-        DiskCommand::Fail { who: selector } => (selector, DiskFault::Failing),
-        DiskCommand::Heal { who: selector } => (selector, DiskFault::None),
-        DiskCommand::Corrupt { who: selector, partition, offset } => {
+        DiskFaultCommand::Slow { who: selector, by } => (selector, DiskFault::Slow(*by)),
+        DiskFaultCommand::Full { who: selector } => (selector, DiskFault::Full),
+        DiskFaultCommand::Fail { who: selector } => (selector, DiskFault::Failing),
+        DiskFaultCommand::Heal { who: selector } => (selector, DiskFault::None),
+        DiskFaultCommand::Corrupt { who: selector, partition, offset } => {
             let partition = partition.as_ref().map(|named| resolve_partition(host, named)).transpose()?;
             return execute_corrupt(host, selector, partition, *offset);
         }
@@ -42,7 +43,7 @@ pub(super) fn execute_disk(host: &mut impl ClusterHost, command: &DiskCommand) -
 }
 
 fn execute_corrupt(
-    host: &mut impl ClusterHost,
+    host: &mut impl ClusterCommandHost,
     selector: &BrokerSelector,
     partition: Option<PartitionId>,
     offset: Option<i64>,
@@ -61,7 +62,7 @@ fn execute_corrupt(
 }
 
 /// Executes `cert …`.
-pub(super) fn execute_cert(host: &mut impl ClusterHost, command: &CertCommand) -> CommandResult {
+pub(super) fn execute_cert(host: &mut impl ClusterCommandHost, command: &CertCommand) -> CommandResult {
     let (selector, is_expired) = match command {
         CertCommand::Expire { who: selector } => (selector, true),
         CertCommand::Renew { who: selector } => (selector, false),
@@ -76,7 +77,7 @@ pub(super) fn execute_cert(host: &mut impl ClusterHost, command: &CertCommand) -
 }
 
 /// Executes `heal`, and starts brokers that are down.
-pub(super) fn execute_heal(host: &mut impl ClusterHost) -> CommandResult {
+pub(super) fn execute_heal(host: &mut impl ClusterCommandHost) -> CommandResult {
     host.heal();
     host.clear_undo();
     if let Ok(down) = host.resolve_brokers(&BrokerSelector::Killed) {

@@ -1,7 +1,8 @@
 //! Commands that start, stop, kill, add and remove brokers.
 
 use super::{
-    BrokerListEntry, BrokerProcessState, BrokerStopMode, ClusterHost, CommandResult, brokers_json, format_brokers_are,
+    BrokerListEntry, BrokerStopMode, ClusterCommandHost, CommandResult, CommandTargetProcessState, brokers_json,
+    format_brokers_are,
 };
 use kafka_protocol::messages::UnregisterBrokerRequest;
 use kafkarium_client::RequestTarget;
@@ -13,7 +14,7 @@ use serde_json::json;
 
 /// Executes `start`, `stop`, `kill` and other commands for a broker.
 pub(super) fn execute_lifecycle(
-    host: &mut impl ClusterHost,
+    host: &mut impl ClusterCommandHost,
     command: &Command,
     selector: &BrokerSelector,
 ) -> CommandResult {
@@ -53,7 +54,7 @@ pub(super) fn execute_lifecycle(
 }
 
 /// Starts brokers and waits until all of them serve.
-pub(super) fn start_brokers(host: &mut impl ClusterHost, ids: &[BrokerId]) -> CommandResult {
+pub(super) fn start_brokers(host: &mut impl ClusterCommandHost, ids: &[BrokerId]) -> CommandResult {
     for id in ids {
         host.start_broker(*id)?;
     }
@@ -64,21 +65,23 @@ pub(super) fn start_brokers(host: &mut impl ClusterHost, ids: &[BrokerId]) -> Co
 }
 
 /// Whether a broker is in a state in which the command makes sense.
-fn check_process_state(host: &mut impl ClusterHost, command: &Command, id: BrokerId) -> Result<(), String> {
+fn check_process_state(host: &mut impl ClusterCommandHost, command: &Command, id: BrokerId) -> Result<(), String> {
     let process = host.process_state(id).ok_or_else(|| format!("there is no broker {id}"))?;
     let (is_allowed, reason) = match command {
-        Command::Start { .. } => (process == BrokerProcessState::Ended, "runs already"),
-        Command::Resume { .. } => (process == BrokerProcessState::Suspended, "is not suspended"),
-        Command::Suspend { .. } => (process == BrokerProcessState::Running, "does not run"),
+        Command::Start { .. } => (process == CommandTargetProcessState::Ended, "runs already"),
+        Command::Resume { .. } => (process == CommandTargetProcessState::Suspended, "is not suspended"),
+        Command::Suspend { .. } => (process == CommandTargetProcessState::Running, "does not run"),
         Command::Restart { .. } | Command::Wipe { .. } => (true, ""),
-        Command::Stop { .. } if process == BrokerProcessState::Suspended => (false, "is suspended: resume it first"),
-        _ => (process != BrokerProcessState::Ended, "does not run"),
+        Command::Stop { .. } if process == CommandTargetProcessState::Suspended => {
+            (false, "is suspended: resume it first")
+        }
+        _ => (process != CommandTargetProcessState::Ended, "does not run"),
     };
     if is_allowed { Ok(()) } else { Err(format!("broker {id} {reason}")) }
 }
 
 /// Whether the quorum survives new disks of these brokers: a majority of the voters has to keep theirs.
-fn check_quorum_survives(host: &mut impl ClusterHost, wiped: &[BrokerId]) -> Result<(), String> {
+fn check_quorum_survives(host: &mut impl ClusterCommandHost, wiped: &[BrokerId]) -> Result<(), String> {
     let image = host.metadata_image().ok_or("no broker that knows the voters is running")?;
     let mut has_its_log = |id: &BrokerId| {
         let directory = host.directory_id(*id).map(|(directory, _)| directory);
@@ -96,7 +99,7 @@ fn check_quorum_survives(host: &mut impl ClusterHost, wiped: &[BrokerId]) -> Res
 }
 
 /// Executes `broker …`.
-pub(super) fn execute_broker(host: &mut impl ClusterHost, command: &BrokerCommand) -> CommandResult {
+pub(super) fn execute_broker(host: &mut impl ClusterCommandHost, command: &BrokerCommand) -> CommandResult {
     match command {
         BrokerCommand::Add => {
             let id = host.add_broker()?;
@@ -135,7 +138,7 @@ fn broker_list_reply(brokers: &[BrokerListEntry]) -> Reply {
 }
 
 /// Removes a broker without replicas that is not a voter.
-fn remove_broker(host: &mut impl ClusterHost, id: BrokerId) -> Result<(), Reply> {
+fn remove_broker(host: &mut impl ClusterCommandHost, id: BrokerId) -> Result<(), Reply> {
     host.check_removal_allowed()?;
     let image = host.metadata_image().ok_or_else(|| "no broker that knows its replicas is running".to_owned())?;
     // A broker whose disk was replaced may not vote now, and will again.

@@ -27,7 +27,7 @@ use kafkarium_observer::cluster_api::{ClusterReportScope, ReportItemSelection};
 use kafkarium_observer::observation::ClusterDiagnosisReport;
 use kafkarium_observer::view::{BrokerState, PipelineGraph, TopicTailRequest};
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
-use kafkarium_workload::commands::{self, WorkloadClients};
+use kafkarium_workload::commands::{self, WorkloadClientControl};
 use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::Duration;
@@ -37,7 +37,7 @@ pub type CommandResult = Result<Reply, Reply>;
 
 /// What a broker's process does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum BrokerProcessState {
+pub enum CommandTargetProcessState {
     Running,
     /// It is frozen, and continues later.
     Suspended,
@@ -70,7 +70,7 @@ pub struct BrokerListEntry {
 }
 
 /// What a host can do with its brokers, their links, disks and clocks, without checking whether it makes sense.
-pub trait ClusterHost {
+pub trait ClusterCommandHost {
     /// Executes commands that only this kind of host has, or refuses them: time, single messages, planted bugs. `None`: it is a command like any other.
     fn execute_host_command(&mut self, command: &Command) -> Option<Reply>;
 
@@ -98,7 +98,7 @@ pub trait ClusterHost {
     /// The newest metadata that a broker has; `None` if none runs.
     fn metadata_image(&mut self) -> Option<Arc<MetadataImage>>;
     /// What a broker's process does; `None` if there is no such broker.
-    fn process_state(&mut self, id: BrokerId) -> Option<BrokerProcessState>;
+    fn process_state(&mut self, id: BrokerId) -> Option<CommandTargetProcessState>;
     /// The id of a broker's log directory, and whether it was a voter when the cluster was made.
     fn directory_id(&mut self, id: BrokerId) -> Option<(DirectoryId, bool)>;
     /// Every broker, by id.
@@ -207,7 +207,7 @@ pub trait ClusterHost {
     fn clear_undo(&mut self);
 
     /// The clients that commands start.
-    fn workload_clients(&mut self) -> Box<dyn WorkloadClients + '_>;
+    fn workload_clients(&mut self) -> Box<dyn WorkloadClientControl + '_>;
     /// A client for requests to the brokers.
     ///
     /// # Errors
@@ -232,11 +232,11 @@ pub enum DiskFault {
 }
 
 /// Executes a command.
-pub fn execute(host: &mut impl ClusterHost, command: &Command) -> Reply {
+pub fn execute(host: &mut impl ClusterCommandHost, command: &Command) -> Reply {
     try_execute(host, command).unwrap_or_else(|failed| failed)
 }
 
-fn try_execute(host: &mut impl ClusterHost, command: &Command) -> CommandResult {
+fn try_execute(host: &mut impl ClusterCommandHost, command: &Command) -> CommandResult {
     if let Some(reply) = host.execute_host_command(command) {
         return Ok(reply);
     }
@@ -322,7 +322,7 @@ pub(crate) const STALL_TREND_MS: u64 = 3_000;
 pub(crate) const LAG_TREND: Duration = Duration::from_secs(18);
 
 /// Executes `produce`, and says if that has created the topic.
-fn execute_produce(host: &mut impl ClusterHost, command: &ProduceCommand) -> Reply {
+fn execute_produce(host: &mut impl ClusterCommandHost, command: &ProduceCommand) -> Reply {
     let is_missing = match command {
         ProduceCommand::Records(produce) => {
             host.metadata_image().is_some_and(|image| image.topic_by_name(&produce.topic).is_none())
@@ -333,7 +333,7 @@ fn execute_produce(host: &mut impl ClusterHost, command: &ProduceCommand) -> Rep
     if is_missing { commands::note_missing_topic(reply, command) } else { reply }
 }
 
-fn execute_wait(host: &mut impl ClusterHost, predicate: &ClusterPredicate, within: Duration) -> Reply {
+fn execute_wait(host: &mut impl ClusterCommandHost, predicate: &ClusterPredicate, within: Duration) -> Reply {
     let PredicateResult { holds, observed } = host.wait_until(predicate, within);
     if holds {
         return Reply::done_with_data(format!("{observed}."), json!({ "seen": observed }));
@@ -358,7 +358,7 @@ pub(super) fn required_report_scope(predicate: &ClusterPredicate) -> ClusterRepo
     }
 }
 
-fn execute_expect(host: &mut impl ClusterHost, predicate: &ClusterPredicate) -> Reply {
+fn execute_expect(host: &mut impl ClusterCommandHost, predicate: &ClusterPredicate) -> Reply {
     let PredicateResult { holds, observed } =
         host.query_state(&required_report_scope(predicate), |cluster| predicate.evaluate_on(cluster));
     if holds {
@@ -368,7 +368,7 @@ fn execute_expect(host: &mut impl ClusterHost, predicate: &ClusterPredicate) -> 
 }
 
 /// Applies a change to each of these brokers.
-fn for_each_broker<H: ClusterHost>(
+fn for_each_broker<H: ClusterCommandHost>(
     host: &mut H,
     selector: &BrokerSelector,
     mut act: impl FnMut(&mut H, BrokerId) -> Result<(), String>,
@@ -380,7 +380,7 @@ fn for_each_broker<H: ClusterHost>(
     Ok(Reply::done_with_data(format!("Done on {}.", format_ids(&ids)), brokers_json(&ids)))
 }
 
-fn resolve_partition(host: &mut impl ClusterHost, named: &PartitionArg) -> Result<PartitionId, String> {
+fn resolve_partition(host: &mut impl ClusterCommandHost, named: &PartitionArg) -> Result<PartitionId, String> {
     let image = host.metadata_image();
     let found = image.as_ref().and_then(|image| {
         let id = PartitionId::new(*image.topic_ids.get(&named.topic)?, named.partition);

@@ -1,6 +1,6 @@
 //! `status`: the health of the cluster in a few lines.
 
-use super::{ClusterHost, CommandResult};
+use super::{ClusterCommandHost, CommandResult};
 use crate::racks;
 use kafkarium_command::Reply;
 use kafkarium_command::predicate::ClusterMetric;
@@ -68,14 +68,14 @@ pub fn with_http_url(status: Reply, url: Option<&str>) -> Reply {
 }
 
 /// The status, and the cause of each problem.
-pub(super) fn execute_status_with_diagnosis(host: &mut impl ClusterHost) -> CommandResult {
+pub(super) fn execute_status_with_diagnosis(host: &mut impl ClusterCommandHost) -> CommandResult {
     let report =
         host.diagnose().ok_or_else(|| Reply::unavailable("this run has no observer: `kafkarium up --sim` has one"))?;
     Ok(report.append_to(execute_status(host)))
 }
 
 /// Brokers, partitions, faults, and the state of our own records.
-pub(super) fn execute_status(host: &mut impl ClusterHost) -> Reply {
+pub(super) fn execute_status(host: &mut impl ClusterCommandHost) -> Reply {
     let brokers = host.list_brokers();
     let partitions = host.metadata_image().map_or(0, |image| image.partitions().count());
     let (controller, [leaderless, out_of_sync, faults], ledger) =

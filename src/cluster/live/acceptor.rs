@@ -93,7 +93,7 @@ async fn accept_loop(port: ListeningSocket, service: Arc<SocketServer>, endpoint
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::live::client_link::BrokerClientLink;
+    use crate::live::client_link::BrokerClientNetworkLink;
     use crate::live::flow_control::PERMIT_BYTES;
     use crate::live::host::LiveHostState;
     use crate::live::ports::{bind, reserve_port};
@@ -107,7 +107,7 @@ mod tests {
         let runtime = tokio::runtime::Runtime::new().expect("a runtime");
         let _inside = runtime.enter();
         let host = Arc::new(LiveHostState::for_tests());
-        let link = Arc::new(BrokerClientLink::new(Arc::clone(&host), BrokerId(1)));
+        let link = Arc::new(BrokerClientNetworkLink::new(Arc::clone(&host), BrokerId(1)));
         let service =
             Arc::new(SocketServer::new(host, Arc::default(), link, PERMIT_BYTES, FrameSplitter::default(), None));
         for _ in 0..100 {

@@ -60,9 +60,9 @@ impl BatchOffsetsAndChecksum {
 
 /// What a broker has written as leader and not acknowledged yet.
 #[derive(Debug, Default)]
-pub struct LeaderUnackedBatches(BTreeMap<PartitionId, VecDeque<BatchOffsetsAndChecksum>>);
+pub struct AckAuditPendingBatches(BTreeMap<PartitionId, VecDeque<BatchOffsetsAndChecksum>>);
 
-impl LeaderUnackedBatches {
+impl AckAuditPendingBatches {
     /// Handles an event of a leader.
     pub fn on_event(&mut self, event: &EventKind) {
         let EventKind::Appended { partition, first, last, crc, .. } = event else { return };
@@ -500,7 +500,7 @@ mod tests {
 
     #[test]
     fn only_acknowledged_batches_are_tracked() {
-        let mut written = LeaderUnackedBatches::default();
+        let mut written = AckAuditPendingBatches::default();
         let partition = PartitionId::new(kafkarium_protocol::ids::TopicId(uuid::Uuid::from_u128(1)), 0);
         for first in [0, 10, 20] {
             written.on_event(&EventKind::Appended {

@@ -15,9 +15,9 @@ use kafkarium_command::{
 };
 use kafkarium_observer::command_history::ClusterCommandHistory;
 use kafkarium_observer::view::{
-    ClusterView, ConsoleBackend, ConsoleCommandId, ConsoleCommandReply, LessonAction, NewScramCredential,
-    PredictedEffect, SqlQueryState, TailId, TailUpdate, TopicSummary, TopicTailRequest, ViewRequest, ViewTimeMode,
-    ViewUpdateKind,
+    ClusterView, ConsoleBackend, ConsoleCommandId, ConsoleCommandReply, LessonReaderAction, NewScramCredential,
+    PredictedCommandEffect, SqlQueryState, TailId, TailUpdate, TopicSummary, TopicTailRequest, ViewRequest,
+    ViewTimeMode, ViewUpdateKind,
 };
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, PoisonError};
@@ -173,7 +173,7 @@ impl ConsoleBackend for LiveBackend {
         self.requests.await_reply(limit);
     }
 
-    fn predict_effect(&self, line: &str) -> Option<PredictedEffect> {
+    fn predict_effect(&self, line: &str) -> Option<PredictedCommandEffect> {
         let command = parse_line(line).ok()?;
         self.cluster.inner.host.lock_observer().observer.predict_effect(&command)
     }
@@ -260,9 +260,9 @@ impl ConsoleBackend for LiveBackend {
         self.requests.sql_query_state()
     }
 
-    fn apply_lesson_action(&mut self, action: LessonAction) {
+    fn apply_lesson_action(&mut self, action: LessonReaderAction) {
         match (&self.lesson, action) {
-            (Some(_), LessonAction::Leave) => self.lesson = None,
+            (Some(_), LessonReaderAction::Leave) => self.lesson = None,
             (Some(lesson), action) => lesson.send_action(action),
             (None, _) => {}
         }

@@ -7,18 +7,18 @@
 //!
 //! Not here: starting and ending brokers (`supervisor.rs`).
 
-use crate::live::ack_audit::LeaderUnackedBatches;
+use crate::live::ack_audit::AckAuditPendingBatches;
 use crate::live::connection::ClientConnection;
-use crate::live::faults::DiskFaults;
+use crate::live::faults::LiveDiskFaultState;
 use crate::live::history::{BrokerExitReason, BrokerHostEvent};
 use crate::live::host::LiveHostState;
-use crate::live::mailbox::{BrokerControlMessage, BrokerExitMode, BrokerMailbox, MailboxItem};
+use crate::live::mailbox::{BrokerControlMessage, BrokerExitMode, BrokerMailbox, BrokerMailboxItem};
 use crate::live::socket_server::SocketServer;
-use crate::live::status::{BrokerThreadPhase, SharedBrokerStatus};
+use crate::live::status::{BrokerThreadLifecycleState, SharedBrokerStatus};
 use crate::live::wire_capture::{CapturedRequest, CapturedResponse};
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::config::BrokerConfig;
-use kafkarium_engine::io::{Ctx, Effect, Input, LogReader, RequestToken, StoreLogSummary, WriteAndEventCounters};
+use kafkarium_engine::io::{Ctx, Effect, Input, LogReader, RequestToken, StoreLogSummary, WriteAndEventSequences};
 use kafkarium_engine::observe::{BrokerEvent, EventKind};
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::quota::image::QuotaImage;
@@ -62,13 +62,13 @@ pub struct BrokerThreadSetup {
     /// Its state, for other threads.
     pub status: Arc<SharedBrokerStatus>,
     /// Its counters from before the restart.
-    pub seqs: WriteAndEventCounters,
+    pub seqs: WriteAndEventSequences,
     /// Its randomness.
     pub rng: Prng,
     /// By how much its wall clock is wrong, in milliseconds.
     pub skew_ms: Arc<AtomicI64>,
     /// What is wrong with its disk.
-    pub disk: DiskFaults,
+    pub disk: LiveDiskFaultState,
     /// The event that started it.
     pub cause: Option<CausalEventId>,
 }
@@ -79,7 +79,7 @@ pub struct BrokerThreadResult {
     /// Its store, if that was in memory.
     pub memory: Option<MemoryStore>,
     /// Its counters.
-    pub seqs: WriteAndEventCounters,
+    pub seqs: WriteAndEventSequences,
     /// What is left of its logs.
     pub logs: Vec<StoreLogSummary>,
 }
@@ -128,7 +128,7 @@ pub fn run_broker(setup: BrokerThreadSetup, ready: impl FnOnce()) -> BrokerThrea
         in_flight: HashMap::new(),
         blocked_produces: VecDeque::new(),
         effects: Vec::new(),
-        unacked: LeaderUnackedBatches::default(),
+        unacked: AckAuditPendingBatches::default(),
         client_counters: ClientTrafficCounters::default(),
         persisted: None,
         failure: None,
@@ -160,7 +160,7 @@ fn open_store(
     options: StoreOptions,
     mailbox: Arc<BrokerMailbox>,
 ) -> Result<BrokerStore, StoreError> {
-    let notify: StoreEventCallback = Arc::new(move |event| mailbox.push(MailboxItem::Store(event)));
+    let notify: StoreEventCallback = Arc::new(move |event| mailbox.push(BrokerMailboxItem::Store(event)));
     let opened = catch_unwind(AssertUnwindSafe(|| match location {
         StoreLocation::Directory(directory) => BrokerStore::open(&directory, options, notify),
         StoreLocation::Memory(store) => Ok(BrokerStore::in_memory(*store, &options, notify)),
@@ -189,7 +189,7 @@ struct BrokerThread {
     broker: Option<Broker>,
     /// `None` only after its end.
     store: Option<BrokerStore>,
-    seqs: WriteAndEventCounters,
+    seqs: WriteAndEventSequences,
     rng: Prng,
     host: Arc<LiveHostState>,
     mailbox: Arc<BrokerMailbox>,
@@ -201,7 +201,7 @@ struct BrokerThread {
     blocked_produces: VecDeque<BrokerQueuedRequest>,
     effects: Vec<Effect>,
     /// What it has written and not acknowledged yet, while the audit is enabled.
-    unacked: LeaderUnackedBatches,
+    unacked: AckAuditPendingBatches,
     /// What its clients write and read.
     client_counters: ClientTrafficCounters,
     /// Persisted at once, and reported next.
@@ -304,9 +304,9 @@ impl BrokerThread {
         None
     }
 
-    fn handle_mailbox_item(&mut self, item: MailboxItem) {
+    fn handle_mailbox_item(&mut self, item: BrokerMailboxItem) {
         match item {
-            MailboxItem::Request { connection, token, header, mut request } => {
+            BrokerMailboxItem::Request { connection, token, header, mut request } => {
                 let is_lost = self.host.consume_client_drop(self.id, false, request.api().name());
                 if self.host.wire.is_enabled() {
                     let captured = CapturedRequest { header: &header, request: &request };
@@ -341,10 +341,10 @@ impl BrokerThread {
                     self.handle_request(pending);
                 }
             }
-            MailboxItem::ConnectionOpened { connection, arrival: info } => {
+            BrokerMailboxItem::ConnectionOpened { connection, arrival: info } => {
                 self.step(None, Input::ConnectionOpened { connection, info });
             }
-            MailboxItem::ConnectionClosed(connection) => {
+            BrokerMailboxItem::ConnectionClosed(connection) => {
                 let id = connection.id;
                 for token in connection.in_flight_tokens() {
                     self.in_flight.remove(&token);
@@ -353,15 +353,17 @@ impl BrokerThread {
                 self.client_counters.on_connection_closed(id);
                 self.step(None, Input::ConnectionClosed(id));
             }
-            MailboxItem::Peer { from, message } => {
+            BrokerMailboxItem::Peer { from, message } => {
                 if self.host.wire.is_enabled() {
                     self.host.wire.record_peer_arrived(self.host.clock.now(), from, self.id, &message);
                 }
                 self.step(message.cause, Input::Peer { from, message });
             }
-            MailboxItem::LinkDown { peer, cause } => self.step(cause, Input::LinkDown { peer }),
-            MailboxItem::Store(StorageThreadEvent::Persisted { seq }) => self.step(None, Input::Persisted { seq }),
-            MailboxItem::Store(StorageThreadEvent::HasCapacity) => {
+            BrokerMailboxItem::LinkDown { peer, cause } => self.step(cause, Input::LinkDown { peer }),
+            BrokerMailboxItem::Store(StorageThreadEvent::Persisted { seq }) => {
+                self.step(None, Input::Persisted { seq })
+            }
+            BrokerMailboxItem::Store(StorageThreadEvent::HasCapacity) => {
                 self.step(None, Input::StoreHasCapacity);
                 while !self.blocked_produces.is_empty() && self.has_store_capacity() {
                     if let Some(pending) = self.blocked_produces.pop_front() {
@@ -369,8 +371,8 @@ impl BrokerThread {
                     }
                 }
             }
-            MailboxItem::Store(StorageThreadEvent::Failed { reason }) => self.on_storage_failed(reason),
-            MailboxItem::ControlledShutdown { cause } => self.step(cause, Input::ControlledShutdown),
+            BrokerMailboxItem::Store(StorageThreadEvent::Failed { reason }) => self.on_storage_failed(reason),
+            BrokerMailboxItem::ControlledShutdown { cause } => self.step(cause, Input::ControlledShutdown),
         }
     }
 
@@ -570,7 +572,7 @@ impl BrokerThread {
             Err(error) => (crash_reason(&error), Vec::new(), None),
         };
         self.in_flight.clear();
-        self.status.set_phase(BrokerThreadPhase::Ended(reason.clone()));
+        self.status.set_phase(BrokerThreadLifecycleState::Ended(reason.clone()));
         BrokerThreadResult { reason, memory, seqs: self.seqs, logs }
     }
 }

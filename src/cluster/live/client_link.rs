@@ -18,7 +18,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The network link between one broker and its clients, with its injected faults.
-pub struct BrokerClientLink {
+pub struct BrokerClientNetworkLink {
     host: Arc<LiveHostState>,
     broker: BrokerId,
     is_faulty: AtomicBool,
@@ -26,10 +26,10 @@ pub struct BrokerClientLink {
     inbound: ReadPauseGate,
 }
 
-impl BrokerClientLink {
+impl BrokerClientNetworkLink {
     /// The link of a broker that starts, with the active faults.
-    pub fn new(host: Arc<LiveHostState>, broker: BrokerId) -> BrokerClientLink {
-        let link = BrokerClientLink {
+    pub fn new(host: Arc<LiveHostState>, broker: BrokerId) -> BrokerClientNetworkLink {
+        let link = BrokerClientNetworkLink {
             host,
             broker,
             is_faulty: AtomicBool::new(false),

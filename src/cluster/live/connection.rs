@@ -9,7 +9,7 @@
 //! Not here: the meaning of requests.
 
 use crate::live::advertised;
-use crate::live::client_link::BrokerClientLink;
+use crate::live::client_link::BrokerClientNetworkLink;
 use crate::live::extra_listener::BrokerListener;
 use crate::live::login::{self, BrokerConnectionLoginState};
 use crate::live::quotas::ConnectionMuteDeadline;
@@ -92,7 +92,7 @@ pub struct ClientConnection {
     pub id: ConnectionId,
     pub(super) peer: SocketAddr,
     pub(super) stream: TcpStream,
-    pub(super) link: Arc<BrokerClientLink>,
+    pub(super) link: Arc<BrokerClientNetworkLink>,
     /// The listener that the client uses, if that is not the plain one.
     pub(super) endpoint: Option<BrokerListener>,
     /// TLS, if the listener speaks it.
@@ -120,7 +120,7 @@ impl ClientConnection {
         id: ConnectionId,
         peer: SocketAddr,
         stream: TcpStream,
-        link: Arc<BrokerClientLink>,
+        link: Arc<BrokerClientNetworkLink>,
         requests: Arc<RequestMetrics>,
         endpoint: Option<BrokerListener>,
     ) -> ClientConnection {

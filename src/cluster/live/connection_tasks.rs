@@ -7,7 +7,7 @@
 use crate::live::connection::{ClientConnection, ResponseReadiness, ResponseSlot};
 use crate::live::history::BrokerHostEvent;
 use crate::live::login::{self};
-use crate::live::mailbox::MailboxItem;
+use crate::live::mailbox::BrokerMailboxItem;
 use crate::live::socket_server::SocketServer;
 use bytes::{Bytes, BytesMut};
 use kafkarium_protocol::api::ApiKey;
@@ -69,7 +69,7 @@ pub async fn serve_connection(service: Arc<SocketServer>, connection: Arc<Client
     connection.close(false);
     let delayed_until = connection.lock().delayed_until;
     let is_late = delayed_until > connection.link.now();
-    let closed = MailboxItem::ConnectionClosed(connection);
+    let closed = BrokerMailboxItem::ConnectionClosed(connection);
     if is_late {
         service.mailbox.push_at(delayed_until, closed);
     } else {
@@ -216,7 +216,7 @@ async fn read_loop(service: &SocketServer, connection: &Arc<ClientConnection>) -
 async fn await_responses(
     service: &SocketServer,
     connection: &ClientConnection,
-    items: &mut Vec<MailboxItem>,
+    items: &mut Vec<BrokerMailboxItem>,
     has_to_wait: impl Fn() -> bool,
 ) -> Result<(), ClientDisconnectReason> {
     while has_to_wait() {
@@ -248,7 +248,7 @@ fn handle_frame(
     connection: &Arc<ClientConnection>,
     frame: Bytes,
     bytes: Option<OwnedSemaphorePermit>,
-    items: &mut Vec<MailboxItem>,
+    items: &mut Vec<BrokerMailboxItem>,
 ) -> Result<(), ClientDisconnectReason> {
     let (token, received_at) = (service.host.next_token(), std::time::Instant::now());
     let arrival = connection.schedule_arrival(frame.len());
@@ -263,7 +263,7 @@ fn handle_frame(
             let slot =
                 ResponseSlot { token, received_at, is_fetch, is_raw, header: stored_header, reply, _bytes: bytes };
             connection.lock().slots.push_back(slot);
-            let item = MailboxItem::Request { connection: Arc::clone(connection), token, header, request };
+            let item = BrokerMailboxItem::Request { connection: Arc::clone(connection), token, header, request };
             match arrival {
                 None => items.push(item),
                 Some(at) => {
@@ -295,10 +295,10 @@ fn handle_frame(
 
 impl ClientConnection {
     /// The announcement to the broker before its first request; `None`: there is none.
-    fn opened_event(&self) -> Option<MailboxItem> {
+    fn opened_event(&self) -> Option<BrokerMailboxItem> {
         let certificate = self.tls.as_ref().and_then(|tls| tls.client_subject());
         let arrival = self.endpoint.as_ref()?.connection_info(self.peer.ip(), certificate)?;
-        Some(MailboxItem::ConnectionOpened { connection: self.id, arrival })
+        Some(BrokerMailboxItem::ConnectionOpened { connection: self.id, arrival })
     }
 
     /// The splitter with the size limit for its next frame.
@@ -310,7 +310,7 @@ impl ClientConnection {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::live::client_link::BrokerClientLink;
+    use crate::live::client_link::BrokerClientNetworkLink;
     use crate::live::flow_control::PERMIT_BYTES;
     use crate::live::host::LiveHostState;
     use kafka_protocol::messages::ElectLeadersResponse;
@@ -321,8 +321,8 @@ mod tests {
     use std::net::TcpListener;
     use tokio::net::TcpStream;
 
-    fn healthy_link() -> Arc<BrokerClientLink> {
-        Arc::new(BrokerClientLink::new(Arc::new(LiveHostState::for_tests()), BrokerId(1)))
+    fn healthy_link() -> Arc<BrokerClientNetworkLink> {
+        Arc::new(BrokerClientNetworkLink::new(Arc::new(LiveHostState::for_tests()), BrokerId(1)))
     }
 
     fn test_service(idle_max: Option<Duration>) -> SocketServer {

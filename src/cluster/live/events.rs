@@ -10,7 +10,7 @@
 //! Not here: the source of events.
 
 use crate::event_json::name_and_fields;
-use crate::live::{BrokerExitReason, BrokerHostEvent, ClusterEvent, ClusterEventKind, FaultCategory, LiveCluster};
+use crate::live::{BrokerExitReason, BrokerHostEvent, BrokerOrHostEvent, ClusterEvent, FaultCategory, LiveCluster};
 use kafkarium_engine::observe::EventKind;
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::{BrokerId, TopicId};
@@ -47,18 +47,18 @@ impl JsonEventEncoder {
         // The brokers are asked once for all names that are missing: a topic may be gone.
         let fetched = OnceCell::new();
         for event in events {
-            if let ClusterEventKind::Broker(EventKind::TopicCreated { topic, id, .. }) = &event.kind {
+            if let BrokerOrHostEvent::Broker(EventKind::TopicCreated { topic, id, .. }) = &event.kind {
                 // No broker knows its name yet when its first leaders are reported.
                 self.names.insert(*id, topic.clone());
             }
             let line = match &event.kind {
-                ClusterEventKind::Broker(kind) => {
+                BrokerOrHostEvent::Broker(kind) => {
                     broker_event_json((event.id, event.cause, event.at), kind, &|topic| {
                         let known = self.names.get(&topic);
                         known.or_else(|| fetched.get_or_init(&fetch_names).get(&topic)).map(String::as_str)
                     })
                 }
-                ClusterEventKind::Host(host) => Some(host_event_json(event.id, event.cause, event.at, host)),
+                BrokerOrHostEvent::Host(host) => Some(host_event_json(event.id, event.cause, event.at, host)),
             };
             if !emit(event, line) {
                 break;
@@ -267,7 +267,7 @@ mod tests {
         ];
         let event = |(number, kind): (u64, EventKind)| {
             let (id, cause, at) = HEAD;
-            ClusterEvent { number, id, cause, at, kind: ClusterEventKind::Broker(kind) }
+            ClusterEvent { number, id, cause, at, kind: BrokerOrHostEvent::Broker(kind) }
         };
         let events: Vec<ClusterEvent> = (1..).zip(kinds).map(event).collect();
         let (mut lines, mut partitions) = (JsonEventEncoder::default(), Vec::new());

@@ -6,20 +6,20 @@
 //! Not here: the commands and their replies (`cluster/execute`), and the brokers' processes (`supervisor.rs`).
 
 use crate::execute::{
-    BrokerListEntry, BrokerProcessState, BrokerStopMode, ClusterHost, DiskFault, execute, required_report_scope,
-    with_http_url,
+    BrokerListEntry, BrokerStopMode, ClusterCommandHost, CommandTargetProcessState, DiskFault, execute,
+    required_report_scope, with_http_url,
 };
 use crate::execute::{LAG_TREND, STALL_TREND_MS};
 use crate::live::handle::LiveCluster;
 use crate::live::history::BrokerExitReason;
-use crate::live::status::BrokerThreadPhase;
+use crate::live::status::BrokerThreadLifecycleState;
 use crate::live::supervisor::is_alive;
 use crate::options::Durability;
 use kafkarium_admin::Transport;
 use kafkarium_command::predicate::{PredicateResult, PredicateValueSource};
 use kafkarium_command::{
-    BrokerSelector, ClockRunLimit, ClusterPredicate, Command, DisplayRecord, DropMessageCommand, LinkFaultCommand,
-    Reply, UserAccountCommand, resolve_selector,
+    BrokerSelector, ClusterPredicate, Command, DisplayRecord, DropMessageCommand, LinkFaultCommand, Reply,
+    RunCommandDuration, UserAccountCommand, resolve_selector,
 };
 use kafkarium_engine::controller::image::MetadataImage;
 use kafkarium_net::scram_users::DEFAULT_ITERATIONS;
@@ -29,7 +29,7 @@ use kafkarium_observer::command_history::CommandHistoryEntry;
 use kafkarium_observer::observation::ClusterDiagnosisReport;
 use kafkarium_observer::view::{BrokerCard, NewScramCredential, PipelineGraph, TopicTailRequest};
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
-use kafkarium_workload::commands::WorkloadClients;
+use kafkarium_workload::commands::WorkloadClientControl;
 use serde_json::Value;
 use std::sync::{Arc, PoisonError};
 use std::time::{Duration, Instant};
@@ -144,11 +144,11 @@ impl LiveCluster {
     }
 }
 
-impl ClusterHost for LiveCluster {
+impl ClusterCommandHost for LiveCluster {
     fn execute_host_command(&mut self, command: &Command) -> Option<Reply> {
         Some(match command {
             Command::Pause => self.execute_pause(true),
-            Command::Run { far: ClockRunLimit::Unlimited } => self.execute_pause(false),
+            Command::Run { far: RunCommandDuration::Unlimited } => self.execute_pause(false),
             Command::Speed { speed } => self.execute_speed(speed.permille),
             Command::Run { .. } | Command::Step { .. } | Command::Rewind { .. } | Command::Branch => {
                 Reply::unavailable("only a simulated world can be stepped and rewound: `kafkarium up --sim` has one")
@@ -229,11 +229,11 @@ impl ClusterHost for LiveCluster {
         Some(Arc::clone(self.inner.host.lock_observer().observer.image()))
     }
 
-    fn process_state(&mut self, id: BrokerId) -> Option<BrokerProcessState> {
+    fn process_state(&mut self, id: BrokerId) -> Option<CommandTargetProcessState> {
         self.inner.lock_brokers().get(&id).map(|slot| match (is_alive(slot), slot.status.is_suspended()) {
-            (false, _) => BrokerProcessState::Ended,
-            (true, true) => BrokerProcessState::Suspended,
-            (true, false) => BrokerProcessState::Running,
+            (false, _) => CommandTargetProcessState::Ended,
+            (true, true) => CommandTargetProcessState::Suspended,
+            (true, false) => CommandTargetProcessState::Running,
         })
     }
 
@@ -287,10 +287,10 @@ impl ClusterHost for LiveCluster {
         }
         let phase = self.inner.lock_brokers().get(&id).map(|slot| slot.status.phase());
         Err(match phase {
-            Some(BrokerThreadPhase::Ended(BrokerExitReason::Crashed { message })) => {
+            Some(BrokerThreadLifecycleState::Ended(BrokerExitReason::Crashed { message })) => {
                 Reply::failed(format!("broker {id} crashed: {message}"))
             }
-            Some(BrokerThreadPhase::Ended(_)) | None => {
+            Some(BrokerThreadLifecycleState::Ended(_)) | None => {
                 Reply::failed(format!("broker {id} was ended before it was up"))
             }
             _ => Reply::timed_out(format!(
@@ -391,7 +391,7 @@ impl ClusterHost for LiveCluster {
         self.inner.lock_faults().clear_undo();
     }
 
-    fn workload_clients(&mut self) -> Box<dyn WorkloadClients + '_> {
+    fn workload_clients(&mut self) -> Box<dyn WorkloadClientControl + '_> {
         Box::new(&self.inner.workload)
     }
 

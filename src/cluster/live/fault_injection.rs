@@ -4,17 +4,17 @@
 //!
 //! Not here: starting and ending brokers (`supervisor.rs`).
 
-use crate::live::faults::DiskFaults;
+use crate::live::faults::LiveDiskFaultState;
 use crate::live::history::{BrokerExitReason, BrokerHostEvent, FaultCategory};
-use crate::live::status::BrokerThreadPhase;
+use crate::live::status::BrokerThreadLifecycleState;
 use crate::live::supervisor::{Supervisor, is_alive};
 use kafkarium_command::link_faults::{CLIENTS, LinkFaults, MessageDropRule};
 use kafkarium_command::values::{LinkSelector, SkewMillis, format_duration_arg};
 use kafkarium_command::{Command, DropMessageCommand, LinkFaultCommand, RequestOrResponse, parse_line};
 use kafkarium_engine::observe::BrokerSnapshotScope;
 use kafkarium_observer::observation::DisplayedFault;
-use kafkarium_observer::observation::active_faults::{self, FaultDescription};
-use kafkarium_observer::view::FaultKind;
+use kafkarium_observer::observation::active_faults::{self, ActiveFaultDescription};
+use kafkarium_observer::view::FaultGlyphKind;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use kafkarium_storage::{CorruptedBatch, StoreFaultControl};
 use std::collections::BTreeMap;
@@ -112,7 +112,7 @@ impl Supervisor {
 
     /// Ends all faults of a disk.
     pub(super) fn heal_disk(&self, id: BrokerId) {
-        self.update_disk_faults(id, FaultCategory::DiskFault, None, |faults| *faults = DiskFaults::default());
+        self.update_disk_faults(id, FaultCategory::DiskFault, None, |faults| *faults = LiveDiskFaultState::default());
     }
 
     fn update_disk_faults(
@@ -120,7 +120,7 @@ impl Supervisor {
         id: BrokerId,
         category: FaultCategory,
         begins: Option<String>,
-        change: impl FnOnce(&mut DiskFaults),
+        change: impl FnOnce(&mut LiveDiskFaultState),
     ) {
         let faults = self.lock_faults().update_disk_faults(id, change);
         if let Some(store) = self.lock_brokers().get(&id).and_then(|slot| slot.status.store_fault_control()) {
@@ -274,20 +274,20 @@ impl Supervisor {
             let undo = format!("disk heal {id}");
             if disk.is_full {
                 found.push(
-                    FaultDescription::new(FaultKind::Disk, format!("disk of {id} full"), &undo)
+                    ActiveFaultDescription::new(FaultGlyphKind::Disk, format!("disk of {id} full"), &undo)
                         .with_broker_label(id, "full"),
                 );
             }
             if disk.is_failing {
                 found.push(
-                    FaultDescription::new(FaultKind::Disk, format!("disk of {id} failing"), &undo)
+                    ActiveFaultDescription::new(FaultGlyphKind::Disk, format!("disk of {id} failing"), &undo)
                         .with_broker_label(id, "failing"),
                 );
             }
             if !disk.delay.is_zero() {
                 let by = active_faults::format_delay(disk.delay);
                 found.push(
-                    FaultDescription::new(FaultKind::Slow, format!("disk of {id} {by}"), &undo)
+                    ActiveFaultDescription::new(FaultGlyphKind::Slow, format!("disk of {id} {by}"), &undo)
                         .with_broker_label(id, &by),
                 );
             }
@@ -301,32 +301,36 @@ impl Supervisor {
         active_faults::to_displayed_faults(found, since)
     }
 
-    fn process_faults(&self) -> Vec<FaultDescription> {
+    fn process_faults(&self) -> Vec<ActiveFaultDescription> {
         let mut found = Vec::new();
         for (id, slot) in self.lock_brokers().iter() {
             let down = match slot.status.phase() {
-                BrokerThreadPhase::Ended(BrokerExitReason::Stopped) => Some("stopped"),
-                BrokerThreadPhase::Ended(BrokerExitReason::Killed) => Some("killed"),
-                BrokerThreadPhase::Ended(BrokerExitReason::PowerLost) => Some("without power"),
-                BrokerThreadPhase::Ended(BrokerExitReason::Crashed { .. }) => Some("crashed"),
+                BrokerThreadLifecycleState::Ended(BrokerExitReason::Stopped) => Some("stopped"),
+                BrokerThreadLifecycleState::Ended(BrokerExitReason::Killed) => Some("killed"),
+                BrokerThreadLifecycleState::Ended(BrokerExitReason::PowerLost) => Some("without power"),
+                BrokerThreadLifecycleState::Ended(BrokerExitReason::Crashed { .. }) => Some("crashed"),
                 _ => None,
             };
             if let Some(state) = down {
-                found.push(FaultDescription::new(
-                    FaultKind::Down,
+                found.push(ActiveFaultDescription::new(
+                    FaultGlyphKind::Down,
                     format!("broker {id} {state}"),
                     &format!("start {id}"),
                 ));
             } else if slot.status.is_suspended() {
                 let undo = format!("resume {id}");
-                found.push(FaultDescription::new(FaultKind::Suspended, format!("broker {id} suspended"), &undo));
+                found.push(ActiveFaultDescription::new(
+                    FaultGlyphKind::Suspended,
+                    format!("broker {id} suspended"),
+                    &undo,
+                ));
             }
             let skew = slot.skew_ms.load(Ordering::Relaxed);
             if skew != 0 {
                 let by = active_faults::format_signed_ms(skew);
                 let undo = format!("clock skew {id} +0s");
                 found.push(
-                    FaultDescription::new(FaultKind::Clock, format!("clock of {id} {by}"), &undo)
+                    ActiveFaultDescription::new(FaultGlyphKind::Clock, format!("clock of {id} {by}"), &undo)
                         .with_broker_label(*id, &by),
                 );
             }

@@ -19,7 +19,7 @@ const HISTORY_MAX: usize = 10_000;
 
 /// The faults of a broker's disk.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct DiskFaults {
+pub struct LiveDiskFaultState {
     /// Every write takes this much longer.
     pub delay: Duration,
     /// Nothing can be written.
@@ -31,7 +31,7 @@ pub struct DiskFaults {
 /// The active disk and user faults of a live cluster, its undo stack and its command history.
 #[derive(Debug, Default)]
 pub struct LiveFaultState {
-    disks: BTreeMap<BrokerId, DiskFaults>,
+    disks: BTreeMap<BrokerId, LiveDiskFaultState>,
     /// Users whose clients cannot log in, each with its fault.
     pub users: BTreeMap<String, &'static str>,
     /// When each fault began, by its name.
@@ -45,23 +45,27 @@ pub struct LiveFaultState {
 
 impl LiveFaultState {
     /// The faults of a broker's disk.
-    pub fn disk_faults(&self, id: BrokerId) -> DiskFaults {
+    pub fn disk_faults(&self, id: BrokerId) -> LiveDiskFaultState {
         self.disks.get(&id).copied().unwrap_or_default()
     }
 
     /// Changes the faults of a broker's disk, and returns them.
-    pub fn update_disk_faults(&mut self, id: BrokerId, change: impl FnOnce(&mut DiskFaults)) -> DiskFaults {
+    pub fn update_disk_faults(
+        &mut self,
+        id: BrokerId,
+        change: impl FnOnce(&mut LiveDiskFaultState),
+    ) -> LiveDiskFaultState {
         let faults = self.disks.entry(id).or_default();
         change(faults);
         let now = *faults;
-        if now == DiskFaults::default() {
+        if now == LiveDiskFaultState::default() {
             self.disks.remove(&id);
         }
         now
     }
 
     /// Every disk with a fault.
-    pub fn faulty_disks(&self) -> impl Iterator<Item = (BrokerId, DiskFaults)> {
+    pub fn faulty_disks(&self) -> impl Iterator<Item = (BrokerId, LiveDiskFaultState)> {
         self.disks.iter().map(|(id, faults)| (*id, *faults))
     }
 

@@ -18,18 +18,18 @@ const RESERVED_FOR_PLAINTEXT: usize = 64;
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The connections that all brokers of a cluster may have open.
-pub struct ConnectionLimit {
+pub struct ClusterConnectionLimit {
     permits: Arc<Semaphore>,
     /// Clients without credentials cannot use these up, so the console and `ctl` can still connect.
     reserved: usize,
     last_warning: Mutex<Option<Instant>>,
 }
 
-impl ConnectionLimit {
+impl ClusterConnectionLimit {
     /// A limit of `count` connections.
-    pub fn new(count: usize) -> ConnectionLimit {
+    pub fn new(count: usize) -> ClusterConnectionLimit {
         let reserved = RESERVED_FOR_PLAINTEXT.min(count / 8);
-        ConnectionLimit { permits: Arc::new(Semaphore::new(count)), reserved, last_warning: Mutex::default() }
+        ClusterConnectionLimit { permits: Arc::new(Semaphore::new(count)), reserved, last_warning: Mutex::default() }
     }
 
     /// A permit for a client's connection, held until it closes; `None` if there are too many.
@@ -86,7 +86,7 @@ mod tests {
 
     #[test]
     fn secured_listeners_leave_connections_to_the_plain_one() {
-        let limit = ConnectionLimit::new(80);
+        let limit = ClusterConnectionLimit::new(80);
         let acquire_all = |is_secured| std::iter::from_fn(|| limit.try_acquire(is_secured)).collect::<Vec<_>>();
         let (secured, plain) = (acquire_all(true), acquire_all(false));
         assert_eq!((secured.len(), plain.len()), (70, 10));

@@ -6,10 +6,10 @@
 //! Not here: the work (`supervisor.rs`), and commands (`execute.rs`).
 
 use crate::data_dir::DataDir;
-use crate::live::history::{BrokerExitReason, BrokerHostEvent, ClusterEvent, ClusterEventKind};
+use crate::live::history::{BrokerExitReason, BrokerHostEvent, BrokerOrHostEvent, ClusterEvent};
 use crate::live::jwks;
 use crate::live::start_error::ClusterStartError;
-use crate::live::status::BrokerThreadPhase;
+use crate::live::status::BrokerThreadLifecycleState;
 use crate::live::supervisor::Supervisor;
 use crate::options::ClusterOptions;
 use kafkarium_command::Command;
@@ -114,20 +114,21 @@ impl LiveCluster {
             let unready = slots.iter().filter(|(_, slot)| !slot.status.is_serving());
             unready.map(|(id, slot)| (*id, slot.status.phase(), slot.status.is_suspended())).collect::<Vec<_>>()
         };
-        let has_ended =
-            |(_, phase, _): &(BrokerId, BrokerThreadPhase, bool)| matches!(phase, BrokerThreadPhase::Ended(_));
+        let has_ended = |(_, phase, _): &(BrokerId, BrokerThreadLifecycleState, bool)| {
+            matches!(phase, BrokerThreadLifecycleState::Ended(_))
+        };
         self.inner.wait_until(limit, || find_unready().iter().all(has_ended));
         let unready = find_unready();
         let is_final = unready.iter().all(has_ended);
         let any_serving = unready.len() < self.inner.lock_brokers().len();
-        let describe = |(id, phase, is_suspended): &(BrokerId, BrokerThreadPhase, bool)| match phase {
-            BrokerThreadPhase::Ended(BrokerExitReason::Crashed { message }) => {
+        let describe = |(id, phase, is_suspended): &(BrokerId, BrokerThreadLifecycleState, bool)| match phase {
+            BrokerThreadLifecycleState::Ended(BrokerExitReason::Crashed { message }) => {
                 format!("broker {id} crashed: {message}")
             }
-            BrokerThreadPhase::Ended(_) => format!("broker {id} is down"),
-            BrokerThreadPhase::Starting => format!("broker {id} still recovers its log"),
-            BrokerThreadPhase::Running if *is_suspended => format!("broker {id} is suspended"),
-            BrokerThreadPhase::Running => format!("broker {id} runs and is still fenced"),
+            BrokerThreadLifecycleState::Ended(_) => format!("broker {id} is down"),
+            BrokerThreadLifecycleState::Starting => format!("broker {id} still recovers its log"),
+            BrokerThreadLifecycleState::Running if *is_suspended => format!("broker {id} is suspended"),
+            BrokerThreadLifecycleState::Running => format!("broker {id} runs and is still fenced"),
         };
         let reasons: Vec<String> = unready.iter().map(describe).collect();
         if reasons.is_empty() {
@@ -143,11 +144,11 @@ impl LiveCluster {
         let (events, _) = self.events_after(*last_seen);
         *last_seen = events.last().map_or(*last_seen, |event| event.number);
         let recovers =
-            self.inner.lock_brokers().values().any(|slot| slot.status.phase() == BrokerThreadPhase::Starting);
+            self.inner.lock_brokers().values().any(|slot| slot.status.phase() == BrokerThreadLifecycleState::Starting);
         recovers
             || events
                 .iter()
-                .any(|event| matches!(&event.kind, ClusterEventKind::Broker(kind) if is_startup_progress(kind)))
+                .any(|event| matches!(&event.kind, BrokerOrHostEvent::Broker(kind) if is_startup_progress(kind)))
     }
 
     /// Waits until a broker answers on its port and is unfenced. False if that took longer than `limit`, or it has
@@ -158,7 +159,7 @@ impl LiveCluster {
             self.inner
                 .lock_brokers()
                 .get(&id)
-                .is_none_or(|slot| matches!(slot.status.phase(), BrokerThreadPhase::Ended(_)))
+                .is_none_or(|slot| matches!(slot.status.phase(), BrokerThreadLifecycleState::Ended(_)))
         };
         self.inner.wait_until(limit, || is_serving() || has_ended());
         is_serving()

@@ -7,7 +7,7 @@
 
 use kafkarium_engine::observe::{BrokerEvent, EventKind};
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::event_buffer::{EventBuffer, NumberedEvent};
+use kafkarium_observer::event_buffer::{NumberedEvent, RecentEventBuffer};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::peer::CausalEventId;
 use std::net::SocketAddr;
@@ -81,7 +81,7 @@ pub enum BrokerHostEvent {
 }
 
 #[derive(Debug, Clone, PartialEq)]
-pub enum ClusterEventKind {
+pub enum BrokerOrHostEvent {
     /// An event of a broker.
     Broker(EventKind),
     /// An event of the host.
@@ -99,7 +99,7 @@ pub struct ClusterEvent {
     pub cause: Option<CausalEventId>,
     /// When, in cluster time.
     pub at: Instant,
-    pub kind: ClusterEventKind,
+    pub kind: BrokerOrHostEvent,
 }
 
 impl NumberedEvent for ClusterEvent {
@@ -110,29 +110,29 @@ impl NumberedEvent for ClusterEvent {
 
 #[derive(Debug, Default)]
 struct LiveEventHistoryState {
-    events: EventBuffer<ClusterEvent, EVENTS_MAX>,
+    events: RecentEventBuffer<ClusterEvent, EVENTS_MAX>,
     /// Rises with every event and every change that a caller may wait for.
     version: u64,
 }
 
 /// The recent events of all brokers and of the host, in one order.
 #[derive(Debug, Default)]
-pub struct EventHistory {
+pub struct LiveClusterEventHistory {
     buffer: Mutex<LiveEventHistoryState>,
     changed: Condvar,
 }
 
-impl EventHistory {
+impl LiveClusterEventHistory {
     fn lock(&self) -> MutexGuard<'_, LiveEventHistoryState> {
         self.buffer.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Adds an event of a broker, unless it is progress. Returns whether it was added: then [`EventHistory::notify_waiters`] has to follow, once for many.
+    /// Adds an event of a broker, unless it is progress. Returns whether it was added: then [`LiveClusterEventHistory::notify_waiters`] has to follow, once for many.
     #[must_use]
     pub fn add_event(&self, event: BrokerEvent) -> bool {
         let is_stored = event.kind.is_state_change();
         if is_stored {
-            self.add(event.id, event.cause, event.at, ClusterEventKind::Broker(event.kind));
+            self.add(event.id, event.cause, event.at, BrokerOrHostEvent::Broker(event.kind));
         }
         is_stored
     }
@@ -144,11 +144,11 @@ impl EventHistory {
 
     /// Adds an event of the host, with an id that the observer gave.
     pub fn add_host_event(&self, id: CausalEventId, at: Instant, cause: Option<CausalEventId>, event: BrokerHostEvent) {
-        self.add(id, cause, at, ClusterEventKind::Host(event));
+        self.add(id, cause, at, BrokerOrHostEvent::Host(event));
         self.notify_waiters();
     }
 
-    fn add(&self, id: CausalEventId, cause: Option<CausalEventId>, at: Instant, kind: ClusterEventKind) {
+    fn add(&self, id: CausalEventId, cause: Option<CausalEventId>, at: Instant, kind: BrokerOrHostEvent) {
         let mut buffer = self.lock();
         let number = buffer.events.last_number() + 1;
         buffer.events.push(ClusterEvent { number, id, cause, at, kind });
@@ -186,7 +186,7 @@ mod tests {
 
     #[test]
     fn dropped_events_are_reported_as_a_gap() {
-        let history = EventHistory::default();
+        let history = LiveClusterEventHistory::default();
         for seq in 1..=3 {
             let id = CausalEventId { broker: CausalEventId::HOST, seq };
             history.add_host_event(id, Instant::ZERO, None, BrokerHostEvent::Paused { is_paused: true });

@@ -7,10 +7,10 @@
 
 use crate::live::ack_audit::AckAudit;
 use crate::live::clock::LiveClock;
-use crate::live::fd_limit::{self, ConnectionLimit};
-use crate::live::history::{BrokerHostEvent, EventHistory};
+use crate::live::fd_limit::{self, ClusterConnectionLimit};
+use crate::live::history::{BrokerHostEvent, LiveClusterEventHistory};
 use crate::live::jwks::JwksCache;
-use crate::live::mailbox::{BrokerMailbox, MailboxItem};
+use crate::live::mailbox::{BrokerMailbox, BrokerMailboxItem};
 use crate::live::observer_feed::LiveObserver;
 use crate::live::wire_capture::{WireRecorder, peer_message_key};
 use kafkarium_command::link_faults::{Link, LinkDeliveryDecision, LinkFaultTable, LinkFaults, MessageDropRule};
@@ -30,7 +30,7 @@ pub struct LiveHostState {
     /// Time.
     pub clock: LiveClock,
     /// What has happened.
-    pub history: EventHistory,
+    pub history: LiveClusterEventHistory,
     live_observer: Mutex<LiveObserver>,
     links: Mutex<(LinkFaultTable, Prng)>,
     /// Whether a link may have a fault: only then are links checked.
@@ -38,7 +38,7 @@ pub struct LiveHostState {
     peers: RwLock<PeerMailboxes>,
     next_id: AtomicU64,
     /// How many connections may be open.
-    pub connection_limit: ConnectionLimit,
+    pub connection_limit: ClusterConnectionLimit,
     /// The keys of the identity provider.
     pub jwks: Arc<JwksCache>,
     /// Records messages while they are in view.
@@ -70,13 +70,13 @@ impl LiveHostState {
     pub fn new(rng: Prng, observer: Observer) -> LiveHostState {
         LiveHostState {
             clock: LiveClock::default(),
-            history: EventHistory::default(),
+            history: LiveClusterEventHistory::default(),
             live_observer: Mutex::new(LiveObserver::new(observer)),
             links: Mutex::new((LinkFaultTable::default(), rng)),
             has_faults: AtomicBool::new(false),
             peers: RwLock::default(),
             next_id: AtomicU64::new(1),
-            connection_limit: ConnectionLimit::new(fd_limit::raise_fd_limit()),
+            connection_limit: ClusterConnectionLimit::new(fd_limit::raise_fd_limit()),
             jwks: Arc::default(),
             wire: WireRecorder::default(),
             ack_audit: AckAudit::default(),
@@ -134,7 +134,7 @@ impl LiveHostState {
         for other in others {
             other.drop_delayed_from(broker);
             if with_reset {
-                other.push(MailboxItem::LinkDown { peer: broker, cause });
+                other.push(BrokerMailboxItem::LinkDown { peer: broker, cause });
             }
         }
     }
@@ -174,7 +174,7 @@ impl LiveHostState {
         match links.decide_delivery((from, to), message, now, rng) {
             LinkDeliveryDecision::Now(message) => mailbox.push_peer(from, message, &self.clock),
             LinkDeliveryDecision::At(at, message) | LinkDeliveryDecision::Overtaken(at, message) => {
-                mailbox.push_at(at, MailboxItem::Peer { from, message })
+                mailbox.push_at(at, BrokerMailboxItem::Peer { from, message })
             }
             LinkDeliveryDecision::Held => key.into_iter().for_each(|key| self.wire.record_peer_held(now, from, key)),
             LinkDeliveryDecision::Lost => self.record_lost_message(key, from, "lost on the link"),
@@ -192,7 +192,7 @@ impl LiveHostState {
         if !peers.without_power.contains(&to)
             && let Some(sender) = peers.running.get(&from)
         {
-            sender.push(MailboxItem::LinkDown { peer: to, cause: None });
+            sender.push(BrokerMailboxItem::LinkDown { peer: to, cause: None });
         }
     }
 
@@ -309,7 +309,7 @@ mod tests {
             host.send_to_peer(one, two, PeerMessage::new(1, body));
             let mut items = Vec::new();
             sender.receive(&mut items, Some(Instant::ZERO), &host.clock);
-            matches!(items[..], [MailboxItem::LinkDown { peer: BrokerId(2), .. }])
+            matches!(items[..], [BrokerMailboxItem::LinkDown { peer: BrokerId(2), .. }])
         };
         assert!(gets_link_down(), "it was never started");
         host.change_link((two, one), |faults| faults.is_cut = true);

@@ -5,9 +5,9 @@
 //! Not here: a single broker that restarts. Then the leaders stay, as in Kafka, until `elect preferred` or the next
 //! check.
 
-use crate::execute::ClusterHost;
+use crate::execute::ClusterCommandHost;
 use crate::live::handle::LiveCluster;
-use crate::live::history::{BrokerHostEvent, ClusterEventKind};
+use crate::live::history::{BrokerHostEvent, BrokerOrHostEvent};
 use crate::live::mailbox::BrokerControlMessage;
 use kafkarium_command::values::PartitionArg;
 use kafkarium_command::{Command, ElectCommand};
@@ -86,7 +86,7 @@ impl LiveCluster {
     fn poll_broker_ended(&self, last_seen: &mut u64) -> bool {
         let (events, _) = self.events_after(*last_seen);
         *last_seen = events.last().map_or(*last_seen, |event| event.number);
-        events.iter().any(|event| matches!(event.kind, ClusterEventKind::Host(BrokerHostEvent::BrokerEnded { .. })))
+        events.iter().any(|event| matches!(event.kind, BrokerOrHostEvent::Host(BrokerHostEvent::BrokerEnded { .. })))
     }
 
     /// Asks the controller to elect them. Returns whether it was asked.

@@ -9,7 +9,7 @@ use crate::player::{LessonHost, LessonSession};
 use kafkarium_command::predicate::PredicateResult;
 use kafkarium_command::{ClusterPredicate, Command, Reply};
 use kafkarium_observer::lesson_model::Lesson;
-use kafkarium_observer::view::{LessonAction, LessonState, LessonView};
+use kafkarium_observer::view::{LessonReaderAction, LessonState, LessonView};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -61,7 +61,7 @@ struct SharedLessonView {
 /// The handle of a lesson that a thread plays on a live cluster.
 #[derive(Debug)]
 pub struct LiveLesson {
-    actions: Sender<LessonAction>,
+    actions: Sender<LessonReaderAction>,
     shared_view: Arc<Mutex<SharedLessonView>>,
 }
 
@@ -82,7 +82,7 @@ impl LiveLesson {
     }
 
     /// Takes an action of the reader. It waits while another one is executed.
-    pub(super) fn send_action(&self, action: LessonAction) {
+    pub(super) fn send_action(&self, action: LessonReaderAction) {
         // Without the thread the cluster is gone, and the console ends soon.
         let _ = self.actions.send(action);
     }
@@ -103,7 +103,7 @@ impl LiveLesson {
 fn run_lesson(
     mut progress: LessonSession,
     host: &mut LiveLessonHost,
-    actions: &Receiver<LessonAction>,
+    actions: &Receiver<LessonReaderAction>,
     shared_view: &Mutex<SharedLessonView>,
 ) {
     let show = |progress: &LessonSession| {
@@ -116,9 +116,9 @@ fn run_lesson(
     show(&progress);
     while let Ok(action) = actions.recv() {
         match (action, progress.state()) {
-            (LessonAction::Choose(choice), _) => progress.choose_answer(choice),
-            (LessonAction::Next, LessonState::Asking) => progress.reveal_answer(),
-            (LessonAction::Next, LessonState::Waiting) => {
+            (LessonReaderAction::Choose(choice), _) => progress.choose_answer(choice),
+            (LessonReaderAction::Next, LessonState::Asking) => progress.reveal_answer(),
+            (LessonReaderAction::Next, LessonState::Waiting) => {
                 progress.mark_read();
                 advance(&mut progress, host, &show);
                 // Keys that were pressed too early were not meant for the next step.

@@ -26,7 +26,7 @@ use std::sync::mpsc::Sender;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 
 /// An input of a broker.
-pub enum MailboxItem {
+pub enum BrokerMailboxItem {
     /// A client's request.
     Request {
         /// The connection for the response.
@@ -88,7 +88,7 @@ struct DelayedMailboxItem {
     at: Instant,
     /// Keeps the order of messages of one moment.
     number: u64,
-    item: MailboxItem,
+    item: BrokerMailboxItem,
 }
 
 impl PartialEq for DelayedMailboxItem {
@@ -113,13 +113,13 @@ impl Ord for DelayedMailboxItem {
 
 /// Whether an input is processed before others: messages of the quorum, heartbeats, and completed writes. Links may reorder messages, so no broker depends on
 /// their order.
-fn is_urgent(item: &MailboxItem) -> bool {
+fn is_urgent(item: &BrokerMailboxItem) -> bool {
     use PeerMessageBody::{Request, Response};
     use PeerRequest;
     use PeerResponse;
     match item {
-        MailboxItem::Store(StorageThreadEvent::Persisted { .. }) => true,
-        MailboxItem::Peer { message, .. } => matches!(
+        BrokerMailboxItem::Store(StorageThreadEvent::Persisted { .. }) => true,
+        BrokerMailboxItem::Peer { message, .. } => matches!(
             message.body,
             Request(
                 PeerRequest::Vote(_)
@@ -141,8 +141,8 @@ fn is_urgent(item: &MailboxItem) -> bool {
 
 #[derive(Default)]
 struct BrokerInputQueueState {
-    items: Vec<MailboxItem>,
-    urgent: Vec<MailboxItem>,
+    items: Vec<BrokerMailboxItem>,
+    urgent: Vec<BrokerMailboxItem>,
     delayed: BinaryHeap<Reverse<DelayedMailboxItem>>,
     last_number: u64,
     /// Messages and bytes that came from each peer.
@@ -191,7 +191,7 @@ impl BrokerMailbox {
     }
 
     /// Adds an input.
-    pub fn push(&self, item: MailboxItem) {
+    pub fn push(&self, item: BrokerMailboxItem) {
         let mut inner = self.lock();
         if !inner.is_closed {
             self.enqueue(&mut inner, item);
@@ -199,7 +199,7 @@ impl BrokerMailbox {
         }
     }
 
-    fn enqueue(&self, inner: &mut BrokerInputQueueState, item: MailboxItem) {
+    fn enqueue(&self, inner: &mut BrokerInputQueueState, item: BrokerMailboxItem) {
         if is_urgent(&item) {
             inner.urgent.push(item);
             self.has_urgent.store(true, Ordering::Release);
@@ -209,7 +209,7 @@ impl BrokerMailbox {
     }
 
     /// Adds inputs, after delayed ones that are due.
-    pub fn push_all(&self, items: &mut Vec<MailboxItem>, clock: &LiveClock) {
+    pub fn push_all(&self, items: &mut Vec<BrokerMailboxItem>, clock: &LiveClock) {
         let mut inner = self.lock();
         if inner.is_closed {
             items.clear();
@@ -232,7 +232,7 @@ impl BrokerMailbox {
             inner.release_delayed(clock.now());
         }
         inner.record_received(from, &message);
-        self.enqueue(&mut inner, MailboxItem::Peer { from, message });
+        self.enqueue(&mut inner, BrokerMailboxItem::Peer { from, message });
         self.notify(inner);
     }
 
@@ -242,12 +242,12 @@ impl BrokerMailbox {
     }
 
     /// Adds a message that arrives at a given time.
-    pub fn push_at(&self, at: Instant, item: MailboxItem) {
+    pub fn push_at(&self, at: Instant, item: BrokerMailboxItem) {
         let mut inner = self.lock();
         if !inner.is_closed {
             inner.last_number += 1;
             let number = inner.last_number;
-            if let MailboxItem::Peer { from, message } = &item {
+            if let BrokerMailboxItem::Peer { from, message } = &item {
                 inner.record_received(*from, message);
             }
             inner.delayed.push(Reverse(DelayedMailboxItem { at, number, item }));
@@ -284,7 +284,7 @@ impl BrokerMailbox {
     pub fn drop_delayed_from(&self, peer: BrokerId) {
         self.lock()
             .delayed
-            .retain(|Reverse(delayed)| !matches!(&delayed.item, MailboxItem::Peer { from, .. } if *from == peer));
+            .retain(|Reverse(delayed)| !matches!(&delayed.item, BrokerMailboxItem::Peer { from, .. } if *from == peer));
     }
 
     /// Returns new controls without waiting, between two steps.
@@ -298,7 +298,7 @@ impl BrokerMailbox {
     }
 
     /// Returns urgent inputs without waiting, between two steps.
-    pub fn take_urgent(&self) -> Vec<MailboxItem> {
+    pub fn take_urgent(&self) -> Vec<BrokerMailboxItem> {
         if !self.has_urgent.load(Ordering::Acquire) {
             return Vec::new();
         }
@@ -317,7 +317,7 @@ impl BrokerMailbox {
     }
 
     /// Waits for inputs, or until `wake_at`, and moves them into `items`.
-    pub fn receive(&self, items: &mut Vec<MailboxItem>, wake_at: Option<Instant>, clock: &LiveClock) {
+    pub fn receive(&self, items: &mut Vec<BrokerMailboxItem>, wake_at: Option<Instant>, clock: &LiveClock) {
         let mut inner = self.lock();
         loop {
             if !inner.controls.is_empty() {
@@ -374,15 +374,15 @@ mod tests {
         PeerMessage::new(n, PeerMessageBody::Request(PeerRequest::AllocateProducerIds(body)))
     }
 
-    fn peer(n: u64) -> MailboxItem {
-        MailboxItem::Peer { from: BrokerId(2), message: message(n) }
+    fn peer(n: u64) -> BrokerMailboxItem {
+        BrokerMailboxItem::Peer { from: BrokerId(2), message: message(n) }
     }
 
     fn taken(mailbox: &BrokerMailbox, clock: &LiveClock) -> Vec<u64> {
         let mut items = Vec::new();
         mailbox.receive(&mut items, None, clock);
-        let number = |item: &MailboxItem| match item {
-            MailboxItem::Peer { message, .. } => message.correlation_id,
+        let number = |item: &BrokerMailboxItem| match item {
+            BrokerMailboxItem::Peer { message, .. } => message.correlation_id,
             _ => panic!("a message"),
         };
         items.iter().map(number).collect()

@@ -49,9 +49,9 @@ mod wire_capture;
 
 pub use backend::LiveBackend;
 pub use handle::{ClusterNotReadyError, LiveCluster};
-pub use history::{BrokerExitReason, BrokerHostEvent, ClusterEvent, ClusterEventKind, FaultCategory};
+pub use history::{BrokerExitReason, BrokerHostEvent, BrokerOrHostEvent, ClusterEvent, FaultCategory};
 pub use lesson::{LiveLesson, LiveLessonHost};
 pub use security::HttpsConfig;
 pub use start_error::ClusterStartError;
-pub use status::BrokerThreadPhase;
+pub use status::BrokerThreadLifecycleState;
 pub use supervisor::Supervisor;

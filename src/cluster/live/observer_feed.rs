@@ -8,9 +8,9 @@
 use crate::live::client_processes::ClientProcessResolver;
 use crate::live::clock::LiveClock;
 use crate::live::history::{
-    BrokerExitReason, BrokerHostEvent, ClusterEvent, ClusterEventKind, EventHistory, FaultCategory,
+    BrokerExitReason, BrokerHostEvent, BrokerOrHostEvent, ClusterEvent, FaultCategory, LiveClusterEventHistory,
 };
-use crate::live::status::BrokerThreadPhase;
+use crate::live::status::BrokerThreadLifecycleState;
 use crate::live::supervisor::Supervisor;
 use crate::options::Durability;
 use kafkarium_engine::controller::image::MetadataImage;
@@ -18,7 +18,7 @@ use kafkarium_engine::io::StoreLogSummary;
 use kafkarium_engine::observe::{BrokerEvent, BrokerSnapshotScope, EventKind as BrokerEventKind};
 use kafkarium_observer::client_counters::ConnectionTrafficReport;
 use kafkarium_observer::cluster_api::ClusterReportScope;
-use kafkarium_observer::observation::file::Recording;
+use kafkarium_observer::observation::file::ClusterStateRecording;
 use kafkarium_observer::observation::recorder::ClusterStateRecorder;
 use kafkarium_observer::observation::{ClusterTime, DiskUsage, HostEventDescription, Observer, active_faults};
 use kafkarium_observer::view::{BrokerState, ClusterView, TimelineEventKind, ViewRequest, ViewTimeMode};
@@ -59,7 +59,7 @@ impl LiveObserver {
     }
 
     /// The recording up to now.
-    pub fn recording(&self) -> Option<Recording> {
+    pub fn recording(&self) -> Option<ClusterStateRecording> {
         self.recorder.as_ref().map(|recorder| recorder.to_recording(&self.observer))
     }
 
@@ -77,7 +77,12 @@ impl LiveObserver {
     }
 
     /// Reports the time and all new broker events to the observer. `newest` is the newest known metadata: events about a topic without a name wait for it.
-    pub fn catch_up(&mut self, clock: &LiveClock, history: &EventHistory, newest: Option<&Arc<MetadataImage>>) {
+    pub fn catch_up(
+        &mut self,
+        clock: &LiveClock,
+        history: &LiveClusterEventHistory,
+        newest: Option<&Arc<MetadataImage>>,
+    ) {
         let mode = if clock.is_paused() {
             ViewTimeMode::Paused { stale_ms: None }
         } else {
@@ -101,7 +106,7 @@ impl LiveObserver {
         }
         for event in events {
             self.last_event = event.number;
-            if let ClusterEventKind::Broker(kind) = event.kind {
+            if let BrokerOrHostEvent::Broker(kind) = event.kind {
                 self.observer.apply_event(&BrokerEvent { id: event.id, cause: event.cause, at: event.at, kind });
             }
         }
@@ -109,7 +114,7 @@ impl LiveObserver {
 
     /// Whether an event is about a topic that the observer does not know.
     fn has_unknown_topic(&self, event: &ClusterEvent) -> bool {
-        let ClusterEventKind::Broker(
+        let BrokerOrHostEvent::Broker(
             BrokerEventKind::LeaderElected { partition, .. } | BrokerEventKind::IsrChanged { partition, .. },
         ) = &event.kind
         else {
@@ -271,7 +276,7 @@ impl Supervisor {
         let mut dead = Vec::new();
         let mut disks = Vec::new();
         for (id, slot) in self.lock_brokers().iter() {
-            if matches!(slot.status.phase(), BrokerThreadPhase::Ended(_)) && !slot.logs.is_empty() {
+            if matches!(slot.status.phase(), BrokerThreadLifecycleState::Ended(_)) && !slot.logs.is_empty() {
                 dead.push((*id, Arc::clone(&slot.logs)));
             }
             disks.extend(slot.status.store_fault_control().map(|store| (*id, store.size_bytes())));

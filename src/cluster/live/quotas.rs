@@ -5,7 +5,7 @@
 //!
 //! Not here: which client has to wait, and for how long (`engine/quota`).
 
-use crate::live::client_link::BrokerClientLink;
+use crate::live::client_link::BrokerClientNetworkLink;
 use kafkarium_engine::quota::connections::ConnectionQuotas;
 use kafkarium_engine::quota::image::QuotaImage;
 use kafkarium_engine::quota::limit::QuotaType;
@@ -35,7 +35,7 @@ impl ConnectionMuteDeadline {
     }
 
     /// Waits until it is read again.
-    pub async fn wait_unmuted(&self, link: &BrokerClientLink) {
+    pub async fn wait_unmuted(&self, link: &BrokerClientNetworkLink) {
         loop {
             let until = self.0.load(Ordering::Relaxed);
             if until == 0 {

@@ -47,7 +47,7 @@ pub struct ManifestBroker {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct ClusterManifestData {
+struct StoredClusterRoster {
     cluster_id: String,
     /// How many log directories each broker has.
     #[serde(default = "default_log_dir_count", skip_serializing_if = "is_one")]
@@ -67,13 +67,13 @@ fn is_one(count: &u8) -> bool {
 
 /// The cluster id, the brokers and the initial voters of a cluster, stored in `cluster.json`.
 #[derive(Debug)]
-pub struct ClusterManifest {
+pub struct ClusterMembershipFile {
     path: Option<PathBuf>,
-    contents: ClusterManifestData,
+    contents: StoredClusterRoster,
     voters: BTreeMap<BrokerId, DirectoryId>,
 }
 
-impl ClusterManifest {
+impl ClusterMembershipFile {
     /// Reads the manifest of a folder, or creates one from the options. Ports are the options' if they name
     /// some.
     ///
@@ -84,7 +84,7 @@ impl ClusterManifest {
         keeps_files: bool,
         options: &ClusterOptions,
         rng: &mut Prng,
-    ) -> Result<ClusterManifest, ClusterManifestError> {
+    ) -> Result<ClusterMembershipFile, ClusterManifestError> {
         let path = folder.join(MANIFEST_FILE);
         let found = if keeps_files { read_manifest(&path)? } else { None };
         let mut contents = found.clone().unwrap_or_else(|| new_manifest(options, rng));
@@ -116,7 +116,7 @@ impl ClusterManifest {
         }
         let voters = contents.voters.iter().map(|(id, directory)| (BrokerId(*id), *directory)).collect();
         let is_stored = found.as_ref() == Some(&contents) && durable_file::matches_backup(&path);
-        let mut manifest = ClusterManifest { path: keeps_files.then_some(path), contents, voters };
+        let mut manifest = ClusterMembershipFile { path: keeps_files.then_some(path), contents, voters };
         if !is_stored {
             manifest.save()?;
         }
@@ -164,7 +164,7 @@ impl ClusterManifest {
         self.save()
     }
 
-    /// Replaces a broker's disk by an empty one with a new directory id. If this is interrupted, the next [`ClusterManifest::open`] completes it: an
+    /// Replaces a broker's disk by an empty one with a new directory id. If this is interrupted, the next [`ClusterMembershipFile::open`] completes it: an
     /// empty log under the old id would pass for a voter's.
     ///
     /// # Errors
@@ -216,7 +216,7 @@ fn wipe_marker_path(folder: &Path, id: BrokerId) -> PathBuf {
     folder.join(format!("broker-{id}.wiped"))
 }
 
-fn read_manifest(path: &Path) -> Result<Option<ClusterManifestData>, ClusterManifestError> {
+fn read_manifest(path: &Path) -> Result<Option<StoredClusterRoster>, ClusterManifestError> {
     durable_file::read_json_or_backup(path).map_err(|error| match error.kind() {
         io::ErrorKind::InvalidData => {
             ClusterManifestError::Damaged { path: path.to_owned(), reason: error.to_string() }
@@ -225,13 +225,13 @@ fn read_manifest(path: &Path) -> Result<Option<ClusterManifestData>, ClusterMani
     })
 }
 
-fn new_manifest(options: &ClusterOptions, rng: &mut Prng) -> ClusterManifestData {
+fn new_manifest(options: &ClusterOptions, rng: &mut Prng) -> StoredClusterRoster {
     let member =
         |n: u8| ManifestBroker { id: BrokerId(i32::from(n)), port: 0, directory: DirectoryId(rng.uuid()), rack: None };
     let brokers: Vec<ManifestBroker> = (1..=options.brokers).map(member).collect();
     let voters = brokers.iter().take(usize::from(options.voter_count())).map(|member| (member.id.0, member.directory));
     let voters = voters.collect();
-    ClusterManifestData {
+    StoredClusterRoster {
         cluster_id: format_cluster_id(rng.uuid()),
         log_dirs: default_log_dir_count(),
         brokers,
@@ -256,19 +256,19 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let mut rng = Prng::new(1);
         let options = ClusterOptions { first_port: 0, ..ClusterOptions::default() };
-        let mut first = ClusterManifest::open(folder.path(), true, &options, &mut rng).expect("made");
+        let mut first = ClusterMembershipFile::open(folder.path(), true, &options, &mut rng).expect("made");
         first.set_port(BrokerId(2), 4_711);
-        let mut again = ClusterManifest::open(folder.path(), true, &options, &mut rng).expect("read");
+        let mut again = ClusterMembershipFile::open(folder.path(), true, &options, &mut rng).expect("read");
         assert_eq!((again.contents.clone(), again.initial_voters().len()), (first.contents.clone(), 3));
         let directory = DirectoryId(rng.uuid());
         again.replace_disk(BrokerId(1), directory).expect("written");
         let options = ClusterOptions { brokers: 4, first_port: 9_092, ..options };
-        let grown = ClusterManifest::open(folder.path(), true, &options, &mut rng).expect("read");
+        let grown = ClusterMembershipFile::open(folder.path(), true, &options, &mut rng).expect("read");
         assert_eq!(grown.brokers().iter().map(|member| member.port).collect::<Vec<_>>(), [9_092, 9_093, 9_094, 9_095]);
         assert_eq!((grown.brokers()[0].directory, grown.initial_voters().len()), (directory, 3));
         assert!(grown.brokers().iter().all(|member| member.rack.is_none()));
         let racks = |options: &ClusterOptions| {
-            let manifest = ClusterManifest::open(folder.path(), true, options, &mut Prng::new(2)).expect("read");
+            let manifest = ClusterMembershipFile::open(folder.path(), true, options, &mut Prng::new(2)).expect("read");
             manifest.brokers().iter().map(|member| member.rack.clone().unwrap_or_default()).collect::<String>()
         };
         assert_eq!(racks(&ClusterOptions { racks: "a,b,c".parse().ok(), ..options.clone() }), "abca");
@@ -282,7 +282,7 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let open = |log_dirs| {
             let options = ClusterOptions { log_dirs, ..ClusterOptions::default() };
-            ClusterManifest::open(folder.path(), true, &options, &mut Prng::new(1))
+            ClusterMembershipFile::open(folder.path(), true, &options, &mut Prng::new(1))
                 .map(|manifest| manifest.log_dir_count())
         };
         let text = || std::fs::read_to_string(folder.path().join(MANIFEST_FILE)).expect("there");
@@ -299,16 +299,17 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let mut rng = Prng::new(1);
         let options = ClusterOptions { first_port: 0, ..ClusterOptions::default() };
-        let first = ClusterManifest::open(folder.path(), true, &options, &mut rng).expect("made");
+        let first = ClusterMembershipFile::open(folder.path(), true, &options, &mut rng).expect("made");
         let store = broker_directory(folder.path(), BrokerId(1));
         std::fs::create_dir(&store).expect("made");
         DataFile::create(&wipe_marker_path(folder.path(), BrokerId(1))).expect("made");
-        let again = ClusterManifest::open(folder.path(), true, &options, &mut rng).expect("read");
-        let directories =
-            |manifest: &ClusterManifest| manifest.brokers().iter().map(|member| member.directory).collect::<Vec<_>>();
+        let again = ClusterMembershipFile::open(folder.path(), true, &options, &mut rng).expect("read");
+        let directories = |manifest: &ClusterMembershipFile| {
+            manifest.brokers().iter().map(|member| member.directory).collect::<Vec<_>>()
+        };
         let (old, new) = (directories(&first), directories(&again));
         assert!(old[0] != new[0] && old[1..] == new[1..] && !store.exists());
-        let third = ClusterManifest::open(folder.path(), true, &options, &mut rng).expect("read");
+        let third = ClusterMembershipFile::open(folder.path(), true, &options, &mut rng).expect("read");
         assert_eq!(directories(&third), new, "once");
     }
 

@@ -14,8 +14,8 @@ use kafkarium_net::address::format_host_port;
 use kafkarium_net::blocking::BlockingConnection;
 use kafkarium_net::client_config::{ClientConfigOverrides, ClientProperties, SecurityProtocol};
 use kafkarium_net::config::ConnectionConfig;
-use kafkarium_observer::observation::active_faults::FaultDescription;
-use kafkarium_observer::view::FaultKind;
+use kafkarium_observer::observation::active_faults::ActiveFaultDescription;
+use kafkarium_observer::view::FaultGlyphKind;
 use kafkarium_protocol::ids::BrokerId;
 use rustls::ServerConfig;
 use rustls::pki_types::CertificateDer;
@@ -221,15 +221,20 @@ impl Supervisor {
     }
 
     /// Faults that keep clients out.
-    pub(super) fn auth_faults(&self) -> Vec<FaultDescription> {
+    pub(super) fn auth_faults(&self) -> Vec<ActiveFaultDescription> {
         let certificate = |id: &BrokerId| {
             let text = format!("certificate of {id} expired");
-            FaultDescription::new(FaultKind::Access, text, &format!("cert renew {id}"))
+            ActiveFaultDescription::new(FaultGlyphKind::Access, text, &format!("cert renew {id}"))
                 .with_broker_label(*id, "expired")
         };
-        let mut found: Vec<FaultDescription> = self.brokers_with_expired_certs().iter().map(certificate).collect();
+        let mut found: Vec<ActiveFaultDescription> =
+            self.brokers_with_expired_certs().iter().map(certificate).collect();
         found.extend(self.lock_faults().users.iter().map(|(name, fault)| {
-            FaultDescription::new(FaultKind::Access, format!("user {name} {fault}"), &format!("user restore {name}"))
+            ActiveFaultDescription::new(
+                FaultGlyphKind::Access,
+                format!("user {name} {fault}"),
+                &format!("user restore {name}"),
+            )
         }));
         found
     }

@@ -2,7 +2,7 @@
 //!
 //! Not here: reading and writing (`connection.rs`).
 
-use crate::live::client_link::BrokerClientLink;
+use crate::live::client_link::BrokerClientNetworkLink;
 use crate::live::connection::ClientConnection;
 use crate::live::flow_control::{ReadPauseGate, RequestMemoryPool};
 use crate::live::host::LiveHostState;
@@ -40,7 +40,7 @@ pub struct SocketServer {
     /// Whether it reads requests.
     pub read_gate: ReadPauseGate,
     /// The link between it and its clients.
-    pub link: Arc<BrokerClientLink>,
+    pub link: Arc<BrokerClientNetworkLink>,
     /// The longest frame it takes.
     pub splitter: FrameSplitter,
     /// The same before a client has logged in (`sasl.server.max.receive.size`).
@@ -63,7 +63,7 @@ impl SocketServer {
     pub fn new(
         host: Arc<LiveHostState>,
         mailbox: Arc<BrokerMailbox>,
-        link: Arc<BrokerClientLink>,
+        link: Arc<BrokerClientNetworkLink>,
         budget_bytes: usize,
         login_splitter: FrameSplitter,
         idle_max: Option<Duration>,

@@ -10,7 +10,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// The state of a broker's process.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub enum BrokerThreadPhase {
+pub enum BrokerThreadLifecycleState {
     /// It recovers its store.
     #[default]
     Starting,
@@ -20,8 +20,8 @@ pub enum BrokerThreadPhase {
 }
 
 #[derive(Default)]
-struct BrokerStatusInner {
-    phase: BrokerThreadPhase,
+struct LiveBrokerStatusFields {
+    phase: BrokerThreadLifecycleState,
     is_fenced: bool,
     is_controller: bool,
     is_suspended: bool,
@@ -31,31 +31,31 @@ struct BrokerStatusInner {
 /// The state of a broker's process, which other threads read without waiting for the broker.
 #[derive(Default)]
 pub struct SharedBrokerStatus {
-    inner: Mutex<BrokerStatusInner>,
+    inner: Mutex<LiveBrokerStatusFields>,
 }
 
 impl SharedBrokerStatus {
-    fn lock(&self) -> MutexGuard<'_, BrokerStatusInner> {
+    fn lock(&self) -> MutexGuard<'_, LiveBrokerStatusFields> {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Marks it as running. True if anything is new.
     pub fn set_running(&self, is_fenced: bool, is_controller: bool) -> bool {
         let mut inner = self.lock();
-        let is_new = inner.phase != BrokerThreadPhase::Running
+        let is_new = inner.phase != BrokerThreadLifecycleState::Running
             || (inner.is_fenced, inner.is_controller) != (is_fenced, is_controller);
-        inner.phase = BrokerThreadPhase::Running;
+        inner.phase = BrokerThreadLifecycleState::Running;
         (inner.is_fenced, inner.is_controller) = (is_fenced, is_controller);
         is_new
     }
 
     /// Sets the state of its process.
-    pub fn set_phase(&self, phase: BrokerThreadPhase) {
+    pub fn set_phase(&self, phase: BrokerThreadLifecycleState) {
         let mut inner = self.lock();
-        if phase != BrokerThreadPhase::Running {
+        if phase != BrokerThreadLifecycleState::Running {
             inner.is_controller = false;
         }
-        if matches!(phase, BrokerThreadPhase::Ended(_)) {
+        if matches!(phase, BrokerThreadLifecycleState::Ended(_)) {
             // An open store keeps the database locked.
             inner.store = None;
         }
@@ -63,14 +63,14 @@ impl SharedBrokerStatus {
     }
 
     /// The state of its process.
-    pub fn phase(&self) -> BrokerThreadPhase {
+    pub fn phase(&self) -> BrokerThreadLifecycleState {
         self.lock().phase.clone()
     }
 
     /// It runs, is not fenced and not suspended.
     pub fn is_serving(&self) -> bool {
         let inner = self.lock();
-        inner.phase == BrokerThreadPhase::Running && !inner.is_fenced && !inner.is_suspended
+        inner.phase == BrokerThreadLifecycleState::Running && !inner.is_fenced && !inner.is_suspended
     }
 
     /// Marks it as suspended, or not.

@@ -10,18 +10,18 @@ use crate::data_dir::DataDir;
 use crate::live::acceptor::{self, BrokerSockets};
 use crate::live::backend::ObserverThread;
 use crate::live::broker_thread::{BrokerThreadResult, BrokerThreadSetup, StoreLocation, run_broker};
-use crate::live::client_link::BrokerClientLink;
+use crate::live::client_link::BrokerClientNetworkLink;
 use crate::live::client_processes::ClientProcessResolver;
 use crate::live::clock::TICK_INTERVAL;
 use crate::live::extra_listener::{BrokerListener, ExtraListener};
 use crate::live::faults::LiveFaultState;
 use crate::live::history::{BrokerExitReason, BrokerHostEvent};
 use crate::live::host::LiveHostState;
-use crate::live::mailbox::{BrokerControlMessage, BrokerExitMode, BrokerMailbox, MailboxItem};
-use crate::live::roster::{self, ClusterManifest, ManifestBroker};
+use crate::live::mailbox::{BrokerControlMessage, BrokerExitMode, BrokerMailbox, BrokerMailboxItem};
+use crate::live::roster::{self, ClusterMembershipFile, ManifestBroker};
 use crate::live::socket_server::{SocketServer, login_splitter};
 use crate::live::start_error::ClusterStartError;
-use crate::live::status::{BrokerThreadPhase, SharedBrokerStatus};
+use crate::live::status::{BrokerThreadLifecycleState, SharedBrokerStatus};
 use crate::live::{jwks, login, ports};
 use crate::options::{ClusterOptions, DataDirLocation, Durability};
 use crate::racks::Racks;
@@ -29,7 +29,7 @@ use crate::security::state::{ClusterSecrets, SECURE_DEFAULTS, add_anonymous_supe
 use kafkarium_command::values::KeyValueArg;
 use kafkarium_engine::config::{BrokerConfig, ClusterConfig};
 use kafkarium_engine::controller::static_config::{set_static, validate_timeouts};
-use kafkarium_engine::io::{StoreLogSummary, WriteAndEventCounters};
+use kafkarium_engine::io::{StoreLogSummary, WriteAndEventSequences};
 use kafkarium_engine::observe::{BrokerSnapshot, BrokerSnapshotScope};
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
@@ -70,7 +70,7 @@ pub(super) struct BrokerHandle {
     thread: Option<JoinHandle<BrokerThreadResult>>,
     /// Its store while it is down, in mode `memory`.
     memory: Option<MemoryStore>,
-    seqs: WriteAndEventCounters,
+    seqs: WriteAndEventSequences,
     pub(super) skew_ms: Arc<AtomicI64>,
     /// When its state changed last.
     pub(super) since: Instant,
@@ -101,7 +101,7 @@ pub struct Supervisor {
     add_broker_lock: Mutex<()>,
     /// The cluster's own clients.
     pub(super) workload: WorkloadTasks,
-    manifest: Mutex<ClusterManifest>,
+    manifest: Mutex<ClusterMembershipFile>,
     rng: Mutex<Prng>,
     runtime: tokio::runtime::Runtime,
     ticker: Mutex<Option<JoinHandle<()>>>,
@@ -120,7 +120,7 @@ impl Supervisor {
         let mut rng = Prng::new(std::hash::RandomState::new().build_hasher().finish());
         let keeps_files = options.durability != Durability::Memory;
         data.upgrade_for_log_dirs(options.log_dirs.unwrap_or(1))?;
-        let manifest = ClusterManifest::open(data.folder(), keeps_files, &options, &mut rng)?;
+        let manifest = ClusterMembershipFile::open(data.folder(), keeps_files, &options, &mut rng)?;
         // Without the id, the cluster is still found by its folder.
         let _ = data.record_cluster_id(manifest.cluster_id());
         let mut config = cluster_config(&options, &manifest)?;
@@ -180,7 +180,7 @@ impl Supervisor {
         self.faults.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn lock_manifest(&self) -> MutexGuard<'_, ClusterManifest> {
+    pub(super) fn lock_manifest(&self) -> MutexGuard<'_, ClusterMembershipFile> {
         self.manifest.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -223,7 +223,7 @@ impl Supervisor {
             service: None,
             thread: None,
             memory: (self.options.durability == Durability::Memory).then(|| MemoryStore::new(limit)),
-            seqs: WriteAndEventCounters::default(),
+            seqs: WriteAndEventSequences::default(),
             skew_ms: Arc::default(),
             since: self.host.clock.now(),
             logs: Arc::default(),
@@ -242,7 +242,7 @@ impl Supervisor {
         let cause = self.host.emit(BrokerHostEvent::BrokerStarting { broker: id });
         (slot.status, slot.mailbox, slot.logs) = (Arc::default(), Arc::default(), Arc::default());
         let splitter = login_splitter(&self.config);
-        let link = Arc::new(BrokerClientLink::new(Arc::clone(&self.host), id));
+        let link = Arc::new(BrokerClientNetworkLink::new(Arc::clone(&self.host), id));
         let (host, mailbox) = (Arc::clone(&self.host), Arc::clone(&slot.mailbox));
         let idle_limit = idle_timeout(&self.config);
         let service = Arc::new(SocketServer::new(host, mailbox, link, REQUEST_MEMORY_BYTES, splitter, idle_limit));
@@ -282,7 +282,7 @@ impl Supervisor {
                     }
                 }
             });
-            status.set_phase(BrokerThreadPhase::Ended(end.reason.clone()));
+            status.set_phase(BrokerThreadLifecycleState::Ended(end.reason.clone()));
             host.history.mark_changed();
             end
         })?;
@@ -345,11 +345,11 @@ impl Supervisor {
                 slot.memory = memory;
                 slot.seqs = seqs;
                 slot.logs = logs.into();
-                slot.status.set_phase(BrokerThreadPhase::Ended(reason));
+                slot.status.set_phase(BrokerThreadLifecycleState::Ended(reason));
             }
             Err(_) => {
                 let message = "its thread ended without a result".to_owned();
-                slot.status.set_phase(BrokerThreadPhase::Ended(BrokerExitReason::Crashed { message }));
+                slot.status.set_phase(BrokerThreadLifecycleState::Ended(BrokerExitReason::Crashed { message }));
             }
         }
         slot.since = self.host.clock.now();
@@ -390,10 +390,10 @@ impl Supervisor {
             let slots = self.lock_brokers();
             let Some(slot) = slots.get(&id).filter(|slot| is_alive(slot)) else { return false };
             let cause = self.host.emit(BrokerHostEvent::BrokerStopping { broker: id });
-            slot.mailbox.push(MailboxItem::ControlledShutdown { cause: Some(cause) });
+            slot.mailbox.push(BrokerMailboxItem::ControlledShutdown { cause: Some(cause) });
             Arc::clone(&slot.status)
         };
-        if !self.wait_until(SHUTDOWN_TIMEOUT, || matches!(status.phase(), BrokerThreadPhase::Ended(_))) {
+        if !self.wait_until(SHUTDOWN_TIMEOUT, || matches!(status.phase(), BrokerThreadLifecycleState::Ended(_))) {
             return self.end_broker(id, BrokerExitMode::Close, BrokerExitReason::Stopped);
         }
         // The broker may have restarted meanwhile. Waiting for its new thread here would block its end.
@@ -543,7 +543,8 @@ impl Supervisor {
             return false;
         }
         for slot in self.lock_brokers().values() {
-            let silent = matches!(slot.status.phase(), BrokerThreadPhase::Ended(_)) || slot.status.is_suspended();
+            let silent =
+                matches!(slot.status.phase(), BrokerThreadLifecycleState::Ended(_)) || slot.status.is_suspended();
             if let Some(service) = slot.service.as_ref().filter(|_| !silent) {
                 service.read_gate.set_closed(is_paused);
             }
@@ -581,7 +582,7 @@ impl Supervisor {
         let receivers: Vec<Receiver<BrokerSnapshot>> = self
             .lock_brokers()
             .iter()
-            .filter(|(_, slot)| slot.status.phase() == BrokerThreadPhase::Running)
+            .filter(|(_, slot)| slot.status.phase() == BrokerThreadLifecycleState::Running)
             .filter_map(|(id, slot)| {
                 let (reply, receiver) = channel();
                 let scope = scopes.get(id).cloned().unwrap_or_default();
@@ -653,13 +654,13 @@ impl Drop for Supervisor {
 }
 
 pub(super) fn is_alive(slot: &BrokerHandle) -> bool {
-    slot.thread.is_some() && !matches!(slot.status.phase(), BrokerThreadPhase::Ended(_))
+    slot.thread.is_some() && !matches!(slot.status.phase(), BrokerThreadLifecycleState::Ended(_))
 }
 
 /// Binds every port before a broker starts. Returns the ports that are kept for brokers, too.
 fn bind_all_ports(
     options: &ClusterOptions,
-    manifest: &ClusterManifest,
+    manifest: &ClusterMembershipFile,
     extra_listeners: &[Arc<ExtraListener>],
 ) -> Result<(Vec<BrokerSockets>, Vec<ports::ReservedPort>), ClusterStartError> {
     let port_count = manifest.brokers().len();
@@ -686,7 +687,10 @@ fn bind_all_ports(
     Ok((listeners, reserved_ports))
 }
 
-fn cluster_config(options: &ClusterOptions, manifest: &ClusterManifest) -> Result<ClusterConfig, ClusterStartError> {
+fn cluster_config(
+    options: &ClusterOptions,
+    manifest: &ClusterMembershipFile,
+) -> Result<ClusterConfig, ClusterStartError> {
     let mut config = ClusterConfig::for_timing(options.timing, manifest.cluster_id(), manifest.brokers().len());
     let secured = if options.is_secure { &SECURE_DEFAULTS[..] } else { &[] };
     let secured = secured.iter().map(|(key, value)| KeyValueArg { key: (*key).to_owned(), value: (*value).to_owned() });

@@ -12,7 +12,7 @@
 use kafkarium_command::link_faults::estimated_size;
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::messages::{
-    CapturedBody, CapturedMessageHeader, InFlightMessageKey, MessageCaptureRing, RpcDirection,
+    CapturedMessageBody, CapturedMessageHeader, InFlightMessageKey, MessageCaptureRing, RpcDirection,
 };
 use kafkarium_observer::view::{CapturedMessageEndpoint, NetworkMessagesRequest, NetworkMessagesView};
 use kafkarium_protocol::batch::Batch;
@@ -30,7 +30,7 @@ const BODY_BYTES_MAX: usize = 16 * 1024;
 
 /// What happened to a message.
 enum CaptureEventKind {
-    Sent(CapturedMessageEndpoint, CapturedMessageEndpoint, Box<CapturedBody>),
+    Sent(CapturedMessageEndpoint, CapturedMessageEndpoint, Box<CapturedMessageBody>),
     Held,
     Arrived,
     Lost(&'static str),
@@ -119,8 +119,8 @@ impl WireRecorder {
     /// A broker sends a message to another. Call only while [`WireRecorder::is_enabled`].
     pub fn record_peer_sent(&self, at: Instant, from: BrokerId, to: BrokerId, message: &PeerMessage) {
         let body = match estimated_size(message) {
-            0..=BODY_BYTES_MAX_U64 => CapturedBody::Peer(message.clone()),
-            size => CapturedBody::Outline(CapturedMessageHeader::from_peer(message, size)),
+            0..=BODY_BYTES_MAX_U64 => CapturedMessageBody::Peer(message.clone()),
+            size => CapturedMessageBody::Outline(CapturedMessageHeader::from_peer(message, size)),
         };
         let kind = CaptureEventKind::Sent(
             CapturedMessageEndpoint::Broker(from),
@@ -161,8 +161,8 @@ impl WireRecorder {
         let key = client_message_key(connection, header, RpcDirection::Request);
         let bytes = request_record_bytes(request);
         let body = match bytes {
-            0..=BODY_BYTES_MAX => CapturedBody::Request(header.clone(), request.clone()),
-            _ => CapturedBody::Outline(CapturedMessageHeader::from_client(header, false, bytes)),
+            0..=BODY_BYTES_MAX => CapturedMessageBody::Request(header.clone(), request.clone()),
+            _ => CapturedMessageBody::Outline(CapturedMessageHeader::from_client(header, false, bytes)),
         };
         let kind = CaptureEventKind::Sent(
             client_endpoint(connection, header),
@@ -186,8 +186,8 @@ impl WireRecorder {
         let key = client_message_key(connection, header, RpcDirection::Response);
         let bytes = response_record_bytes(response);
         let body = match bytes {
-            0..=BODY_BYTES_MAX => CapturedBody::Response(header.clone(), response.clone()),
-            _ => CapturedBody::Outline(CapturedMessageHeader::from_client(header, true, bytes)),
+            0..=BODY_BYTES_MAX => CapturedMessageBody::Response(header.clone(), response.clone()),
+            _ => CapturedMessageBody::Outline(CapturedMessageHeader::from_client(header, true, bytes)),
         };
         let kind = CaptureEventKind::Sent(
             CapturedMessageEndpoint::Broker(broker),

@@ -4,7 +4,7 @@ use super::{LessonPlayer, build_interactive_sim, initial_timeline};
 use crate::sim::interactive::InteractiveSim;
 use kafkarium_command::parse_line;
 use kafkarium_lessons::{BUILTIN_LESSONS, lessons, parse_builtin};
-use kafkarium_observer::view::{ConsoleBackend, LessonAction, LessonState, ViewRequest, ViewTimeMode};
+use kafkarium_observer::view::{ConsoleBackend, LessonReaderAction, LessonState, ViewRequest, ViewTimeMode};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -39,7 +39,7 @@ fn time_passes_only_while_a_step_runs() {
     let before = fingerprint(&sim);
     sim.advance(Duration::from_secs(1));
     assert_eq!(fingerprint(&sim), before);
-    sim.handle_lesson_action(&LessonAction::Next);
+    sim.handle_lesson_action(&LessonReaderAction::Next);
     let view = sim.view(&ViewRequest::default());
     assert!(matches!(view.clock, ViewTimeMode::Live { .. }));
     let lesson = view.lesson.clone().expect("a lesson");
@@ -54,14 +54,14 @@ fn time_passes_only_while_a_step_runs() {
 #[test]
 fn after_time_travel_the_lesson_resumes_where_it_stopped() {
     let mut sim = sim();
-    sim.handle_lesson_action(&LessonAction::Next);
+    sim.handle_lesson_action(&LessonReaderAction::Next);
     run_until_paused(&mut sim);
     let there = fingerprint(&sim);
     assert!(execute_line(&mut sim, "rewind 100ms") && execute_line(&mut sim, "run 3s"));
     assert_ne!(fingerprint(&sim), there);
     assert!(sim.view(&ViewRequest::default()).lesson.clone().expect("a lesson").is_away);
     assert!(!execute_line(&mut sim, "kill 1"), "the world is the lesson's");
-    sim.handle_lesson_action(&LessonAction::Next);
+    sim.handle_lesson_action(&LessonReaderAction::Next);
     assert_eq!(fingerprint(&sim), there);
     assert!(sim.view(&ViewRequest::default()).lesson.clone().expect("a lesson").is_waiting(), "it waits as before");
 }
@@ -69,17 +69,17 @@ fn after_time_travel_the_lesson_resumes_where_it_stopped() {
 #[test]
 fn the_readers_changes_are_discarded_when_the_lesson_continues() {
     let mut sim = sim();
-    sim.handle_lesson_action(&LessonAction::Next);
+    sim.handle_lesson_action(&LessonReaderAction::Next);
     run_until_paused(&mut sim);
     let there = fingerprint(&sim);
-    sim.handle_lesson_action(&LessonAction::TryOut);
+    sim.handle_lesson_action(&LessonReaderAction::TryOut);
     assert!(execute_line(&mut sim, "kill 1,2,3"));
     sim.advance(Duration::from_secs(1));
     assert_ne!(fingerprint(&sim), there);
-    sim.handle_lesson_action(&LessonAction::Next);
+    sim.handle_lesson_action(&LessonReaderAction::Next);
     assert_eq!(fingerprint(&sim), there);
     for _ in 0..40 {
-        sim.handle_lesson_action(&LessonAction::Next);
+        sim.handle_lesson_action(&LessonReaderAction::Next);
         run_until_paused(&mut sim);
     }
     assert_eq!(sim.view(&ViewRequest::default()).lesson.clone().expect("a lesson").state, LessonState::Finished);
@@ -92,7 +92,7 @@ fn no_step_takes_long_to_watch() {
     for lesson in lessons().iter().filter(|lesson| long.contains(&lesson.name.as_str())) {
         let mut sim = build_interactive_sim(Arc::clone(lesson));
         for _ in 0..60 {
-            sim.handle_lesson_action(&LessonAction::Next);
+            sim.handle_lesson_action(&LessonReaderAction::Next);
             let watched = run_until_paused(&mut sim);
             assert!(watched < Duration::from_secs(20), "{}: {watched:?}", lesson.name);
         }

@@ -12,8 +12,8 @@ use kafkarium_observer::cluster_api::{ClusterApi, ClusterReport, ClusterReportSc
 use kafkarium_observer::command_history::ClusterCommandHistory;
 use kafkarium_observer::lesson_model::Lesson;
 use kafkarium_observer::view::{
-    ClusterView, ConsoleBackend, ConsoleCommandId, ConsoleCommandReply, DeleteCommandPreview, LessonAction,
-    NewScramCredential, PredictedEffect, SqlQueryState, TailId, TailUpdate, TopicSummary, TopicTailRequest,
+    ClusterView, ConsoleBackend, ConsoleCommandId, ConsoleCommandReply, DeleteCommandPreview, LessonReaderAction,
+    NewScramCredential, PredictedCommandEffect, SqlQueryState, TailId, TailUpdate, TopicSummary, TopicTailRequest,
     ViewRequest, ViewUpdateKind,
 };
 use serde_json::Value;
@@ -99,7 +99,7 @@ impl<P: ConsoleBackend> LessonBackend<P> {
     pub fn open_lesson(&mut self, lesson: Arc<Lesson>, allows_changes: bool) -> std::io::Result<()> {
         let mut sim = build_interactive_sim(lesson);
         if allows_changes {
-            sim.handle_lesson_action(&LessonAction::TryOut);
+            sim.handle_lesson_action(&LessonReaderAction::TryOut);
         }
         let lesson_sim = SimConsoleBackend::open(sim)?;
         self.base.set_sql_query(None);
@@ -155,7 +155,7 @@ impl<P: ConsoleBackend> ConsoleBackend for LessonBackend<P> {
         }
     }
 
-    fn predict_effect(&self, line: &str) -> Option<PredictedEffect> {
+    fn predict_effect(&self, line: &str) -> Option<PredictedCommandEffect> {
         self.current().predict_effect(line)
     }
 
@@ -227,9 +227,9 @@ impl<P: ConsoleBackend> ConsoleBackend for LessonBackend<P> {
         self.current().sql_state()
     }
 
-    fn apply_lesson_action(&mut self, action: LessonAction) {
+    fn apply_lesson_action(&mut self, action: LessonReaderAction) {
         match action {
-            LessonAction::Open(name) => match lessons().iter().find(|lesson| *lesson.name == *name) {
+            LessonReaderAction::Open(name) => match lessons().iter().find(|lesson| *lesson.name == *name) {
                 Some(lesson) => {
                     if let Err(error) = self.open_lesson(Arc::clone(lesson), false) {
                         self.push_error_reply(format!("learn {name}"), error.to_string());
@@ -237,7 +237,7 @@ impl<P: ConsoleBackend> ConsoleBackend for LessonBackend<P> {
                 }
                 None => self.push_error_reply(format!("learn {name}"), format!("there is no lesson {name}")),
             },
-            LessonAction::Leave if self.lesson_sim.is_some() => {
+            LessonReaderAction::Leave if self.lesson_sim.is_some() => {
                 self.lesson_sim = None;
                 self.switch_api(None);
                 self.has_switched = true;
@@ -261,13 +261,13 @@ mod tests {
         let request = ViewRequest::default();
         let before = backend.view(&request);
         assert!((before.brokers.len(), before.lesson.is_none()) == (5, true));
-        backend.apply_lesson_action(LessonAction::Open("leader-failover".into()));
+        backend.apply_lesson_action(LessonReaderAction::Open("leader-failover".into()));
         assert_eq!(backend.poll_change(), ViewUpdateKind::State);
         let lesson = backend.view(&request);
         assert_eq!((lesson.brokers.len(), lesson.lesson.as_ref().map(|lesson| lesson.scene)), (3, Some(0)));
-        backend.apply_lesson_action(LessonAction::Leave);
+        backend.apply_lesson_action(LessonReaderAction::Leave);
         assert_eq!(backend.view(&request), before);
-        backend.apply_lesson_action(LessonAction::Open("nothing".into()));
+        backend.apply_lesson_action(LessonReaderAction::Open("nothing".into()));
         assert!(matches!(
             &backend.take_replies()[..],
             [ConsoleCommandReply { outcome: ConsoleCommandOutcome::Failed { .. }, .. }]

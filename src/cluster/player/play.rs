@@ -9,7 +9,7 @@
 use super::host::LessonHost;
 use kafkarium_command::{Command, Reply};
 use kafkarium_observer::lesson_model::{
-    Lesson, LessonCommandBlock, LessonPart, LessonScriptAction, LessonScriptLine, LessonTextSpan, Paragraph,
+    Lesson, LessonCommandBlock, LessonSceneElement, LessonScriptAction, LessonScriptLine, LessonTextSpan, Paragraph,
     ShownLessonPart,
 };
 use std::fmt;
@@ -98,13 +98,13 @@ impl LessonPlayer {
             steps.push(LessonStepIndex::Scene(scene_at));
             for (part_at, part) in scene.parts.iter().enumerate() {
                 match part {
-                    LessonPart::Commands(block) => {
+                    LessonSceneElement::Commands(block) => {
                         steps.extend((0..block.lines.len()).map(|line| LessonStepIndex::Line(scene_at, part_at, line)));
                     }
-                    LessonPart::Text(_) | LessonPart::Question(_) => {
+                    LessonSceneElement::Text(_) | LessonSceneElement::Question(_) => {
                         steps.push(LessonStepIndex::Part(scene_at, part_at))
                     }
-                    LessonPart::HiddenCommands(_) => asides.push((steps.len(), scene_at, part_at)),
+                    LessonSceneElement::HiddenCommands(_) => asides.push((steps.len(), scene_at, part_at)),
                 }
             }
         }
@@ -136,12 +136,16 @@ impl LessonPlayer {
         match *step {
             LessonStepIndex::Scene(_) => LessonStepKind::Scene,
             LessonStepIndex::Part(scene, part) => match &self.lesson.scenes[scene].parts[part] {
-                LessonPart::Question(_) => LessonStepKind::Question,
-                LessonPart::Text(_) | LessonPart::Commands(_) | LessonPart::HiddenCommands(_) => LessonStepKind::Text,
+                LessonSceneElement::Question(_) => LessonStepKind::Question,
+                LessonSceneElement::Text(_)
+                | LessonSceneElement::Commands(_)
+                | LessonSceneElement::HiddenCommands(_) => LessonStepKind::Text,
             },
             LessonStepIndex::Line(scene, part, line) => match &self.lesson.scenes[scene].parts[part] {
-                LessonPart::Commands(block) => LessonStepKind::Line(&block.lines[line]),
-                LessonPart::Text(_) | LessonPart::Question(_) | LessonPart::HiddenCommands(_) => {
+                LessonSceneElement::Commands(block) => LessonStepKind::Line(&block.lines[line]),
+                LessonSceneElement::Text(_)
+                | LessonSceneElement::Question(_)
+                | LessonSceneElement::HiddenCommands(_) => {
                     unreachable!("only a block has lines")
                 }
             },
@@ -190,12 +194,14 @@ impl LessonPlayer {
         let shown = match step {
             LessonStepIndex::Scene(scene) => Ok(ShownLessonPart::LessonScene(lesson.scenes[scene].title.clone())),
             LessonStepIndex::Part(scene, part) => match &lesson.scenes[scene].parts[part] {
-                LessonPart::Text(paragraph) => self.play_paragraph(paragraph, host),
-                LessonPart::Question(question) => Ok(ShownLessonPart::Question(question.clone())),
-                LessonPart::Commands(_) | LessonPart::HiddenCommands(_) => unreachable!("only text and questions"),
+                LessonSceneElement::Text(paragraph) => self.play_paragraph(paragraph, host),
+                LessonSceneElement::Question(question) => Ok(ShownLessonPart::Question(question.clone())),
+                LessonSceneElement::Commands(_) | LessonSceneElement::HiddenCommands(_) => {
+                    unreachable!("only text and questions")
+                }
             },
             LessonStepIndex::Line(scene, part, line) => {
-                let LessonPart::Commands(block) = &lesson.scenes[scene].parts[part] else {
+                let LessonSceneElement::Commands(block) = &lesson.scenes[scene].parts[part] else {
                     unreachable!("only a block has lines")
                 };
                 self.play_line(block, line, host)
@@ -212,7 +218,7 @@ impl LessonPlayer {
         let first = self.asides.partition_point(|(after, ..)| *after < self.play_next);
         let here = self.asides[first..].iter().take_while(|(after, ..)| *after == self.play_next);
         for (_, scene, part) in here.copied().collect::<Vec<(usize, usize, usize)>>() {
-            let LessonPart::HiddenCommands(block) = &lesson.scenes[scene].parts[part] else {
+            let LessonSceneElement::HiddenCommands(block) = &lesson.scenes[scene].parts[part] else {
                 unreachable!("only asides are kept")
             };
             let mut copy = host.fork();

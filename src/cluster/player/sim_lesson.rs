@@ -13,7 +13,7 @@ use crate::sim::run::timeline::SimTimeline;
 use kafkarium_command::{ClusterPredicate, Command};
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::lesson_model::{Lesson, LessonScriptAction};
-use kafkarium_observer::view::{LessonAction, LessonState, LessonView};
+use kafkarium_observer::view::{LessonReaderAction, LessonState, LessonView};
 use std::sync::Arc;
 
 /// A line runs at its own speed for this much virtual time, in milliseconds; after that, ever faster.
@@ -92,7 +92,7 @@ impl SimLesson {
         };
         self.checkpoints.truncate(last + 1);
         self.restore_checkpoint(timeline);
-        self.handle_action(&LessonAction::Next, timeline);
+        self.handle_action(&LessonReaderAction::Next, timeline);
     }
 
     /// Completes the running line at once, for a reader who skips it.
@@ -158,21 +158,21 @@ impl SimLessonDriver for SimLesson {
         self.saved_timeline.get_or_insert_with(|| Box::new(timeline.clone()));
     }
 
-    fn handle_action(&mut self, action: &LessonAction, timeline: &mut SimTimeline) {
-        if *action == LessonAction::TryOut {
+    fn handle_action(&mut self, action: &LessonReaderAction, timeline: &mut SimTimeline) {
+        if *action == LessonReaderAction::TryOut {
             self.allows_changes = !self.allows_changes;
             return;
         }
         if let Some(left) = self.saved_timeline.take() {
             *timeline = *left;
             // A reader who comes back first sees where the lesson was.
-            if !matches!(action, LessonAction::Choose(_)) {
+            if !matches!(action, LessonReaderAction::Choose(_)) {
                 return;
             }
         }
         match action {
-            LessonAction::Choose(choice) => self.progress.choose_answer(*choice),
-            LessonAction::Next => match self.progress.state() {
+            LessonReaderAction::Choose(choice) => self.progress.choose_answer(*choice),
+            LessonReaderAction::Next => match self.progress.state() {
                 LessonState::Asking => {
                     self.save_checkpoint(timeline);
                     self.progress.reveal_answer();
@@ -185,13 +185,13 @@ impl SimLessonDriver for SimLesson {
                 LessonState::Running(_) => self.finish_line(timeline),
                 LessonState::Finished | LessonState::Broken(_) => {}
             },
-            LessonAction::Back => self.restore_checkpoint(timeline),
-            LessonAction::Restart => {
+            LessonReaderAction::Back => self.restore_checkpoint(timeline),
+            LessonReaderAction::Restart => {
                 self.checkpoints.truncate(1);
                 self.restore_checkpoint(timeline);
             }
-            LessonAction::Replay => self.replay_last_step(timeline),
-            LessonAction::TryOut | LessonAction::Open(_) | LessonAction::Leave => {}
+            LessonReaderAction::Replay => self.replay_last_step(timeline),
+            LessonReaderAction::TryOut | LessonReaderAction::Open(_) | LessonReaderAction::Leave => {}
         }
     }
 
@@ -274,8 +274,8 @@ mod tests {
     fn play_to_end(lesson: &mut SimLesson, timeline: &mut SimTimeline) -> usize {
         let mut stops = 0;
         while !matches!(lesson.view(timeline.now()).state, LessonState::Finished | LessonState::Broken(_)) {
-            lesson.handle_action(&LessonAction::Choose(1), timeline);
-            lesson.handle_action(&LessonAction::Next, timeline);
+            lesson.handle_action(&LessonReaderAction::Choose(1), timeline);
+            lesson.handle_action(&LessonReaderAction::Next, timeline);
             run(lesson, timeline);
             stops += 1;
             assert!(stops < 100, "it never ends");
@@ -304,17 +304,17 @@ mod tests {
         let before = timeline.now();
         lesson.advance_to(before + Duration::from_secs(5), &mut timeline);
         assert_eq!(timeline.now(), before, "no time passes while it waits");
-        lesson.handle_action(&LessonAction::Next, &mut timeline);
+        lesson.handle_action(&LessonReaderAction::Next, &mut timeline);
         assert!(
             matches!(lesson.view(timeline.now()).state, LessonState::Running(line) if line.starts_with("wait isr"))
         );
         run(&mut lesson, &mut timeline);
         assert_eq!(lesson.view(timeline.now()).state, LessonState::Waiting, "what a step ends with is read first");
-        lesson.handle_action(&LessonAction::Next, &mut timeline);
+        lesson.handle_action(&LessonReaderAction::Next, &mut timeline);
         assert_eq!(lesson.view(timeline.now()).state, LessonState::Asking);
         assert_eq!(lesson.view(timeline.now()).focus, LessonFocus::Partition(PartitionName::new("orders", 0)));
-        lesson.handle_action(&LessonAction::Choose(0), &mut timeline);
-        lesson.handle_action(&LessonAction::Next, &mut timeline);
+        lesson.handle_action(&LessonReaderAction::Choose(0), &mut timeline);
+        lesson.handle_action(&LessonReaderAction::Next, &mut timeline);
         let view = lesson.view(timeline.now());
         let page = view.pages.last().expect("a page");
         assert_eq!((view.state, view.score, page.is_revealed), (LessonState::Waiting, (0, 1), true));
@@ -327,13 +327,13 @@ mod tests {
         let stops = play_to_end(&mut lesson, &mut timeline);
         let end = (lesson.view(timeline.now()), timeline.now(), timeline.world().trace.hash());
         for _ in 0..stops {
-            lesson.handle_action(&LessonAction::Back, &mut timeline);
+            lesson.handle_action(&LessonReaderAction::Back, &mut timeline);
         }
         assert_eq!((lesson.view(timeline.now()), timeline.now()), first);
-        lesson.handle_action(&LessonAction::Back, &mut timeline);
+        lesson.handle_action(&LessonReaderAction::Back, &mut timeline);
         play_to_end(&mut lesson, &mut timeline);
         assert_eq!((lesson.view(timeline.now()), timeline.now(), timeline.world().trace.hash()), end);
-        lesson.handle_action(&LessonAction::Restart, &mut timeline);
+        lesson.handle_action(&LessonReaderAction::Restart, &mut timeline);
         assert_eq!((lesson.view(timeline.now()), timeline.now()), first);
     }
 }

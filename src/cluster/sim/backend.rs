@@ -11,8 +11,8 @@ use kafkarium_engine::panics::catch_expected;
 use kafkarium_observer::cluster_api::{ClusterApi, ClusterReport, ClusterReportScope, EventPage};
 use kafkarium_observer::command_history::ClusterCommandHistory;
 use kafkarium_observer::view::{
-    ClusterView, ConsoleBackend, ConsoleCommandId, ConsoleCommandReply, LessonAction, PredictedEffect, TailId,
-    TailUpdate, TopicSummary, TopicTailRequest, ViewRequest, ViewUpdateKind,
+    ClusterView, ConsoleBackend, ConsoleCommandId, ConsoleCommandReply, LessonReaderAction, PredictedCommandEffect,
+    TailId, TailUpdate, TopicSummary, TopicTailRequest, ViewRequest, ViewUpdateKind,
 };
 use std::any::Any;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -197,7 +197,7 @@ impl ConsoleBackend for SimConsoleBackend {
         self.shared.lock_sim().take_replies()
     }
 
-    fn predict_effect(&self, line: &str) -> Option<PredictedEffect> {
+    fn predict_effect(&self, line: &str) -> Option<PredictedCommandEffect> {
         self.shared.lock_sim().predict_effect(line)
     }
 
@@ -250,7 +250,7 @@ impl ConsoleBackend for SimConsoleBackend {
         self.shared.lock_sim().poll_read_only_reply()
     }
 
-    fn apply_lesson_action(&mut self, action: LessonAction) {
+    fn apply_lesson_action(&mut self, action: LessonReaderAction) {
         // After a panic nothing is left to do.
         let _ = self.shared.try_with_sim(|sim| sim.apply_lesson_action(action));
         self.shared.woken.notify_all();

@@ -52,7 +52,7 @@ impl AclJson {
 
 /// The user, mechanism and iterations of a SCRAM credential, without the password.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CredentialJson {
+pub struct ScramCredentialJson {
     pub user: String,
     /// `SCRAM-SHA-512`.
     pub mechanism: String,

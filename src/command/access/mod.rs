@@ -8,7 +8,7 @@ mod json;
 
 pub use commands::{AclChangeArgs, AclCommand, QuotaCommand, QuotaTarget, ScramUserCommand};
 pub(super) use help::COMMAND_HELP;
-pub use json::{AclJson, CredentialJson, QuotaJson};
+pub use json::{AclJson, QuotaJson, ScramCredentialJson};
 
 use super::display::quote_word as quoted;
 use kafkarium_engine::access::acl::{Acl, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD};

@@ -3,7 +3,7 @@
 //! Invariants: each step moves a replica from a broker to one that has at least two fewer, so the steps end. No step
 //! puts a replica into a rack that already has one of the partition, unless it comes from such a rack.
 
-use super::{ClusterReplicaPlacement, PartitionPlacement};
+use super::{ClusterReplicaPlacement, CurrentPartitionPlacement};
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -67,7 +67,7 @@ impl<'a> ReplicaBalancer<'a> {
     /// The present assignment, sorted by topic.
     pub(super) fn new(
         layout: &'a ClusterReplicaPlacement,
-        current: &[&PartitionPlacement],
+        current: &[&CurrentPartitionPlacement],
         allowed: BTreeSet<BrokerId>,
     ) -> ReplicaBalancer<'a> {
         let (mut topic_of, mut topic_partitions) = (Vec::new(), Vec::<Vec<usize>>::new());
@@ -143,7 +143,7 @@ impl<'a> ReplicaBalancer<'a> {
     }
 
     /// Removes replicas until there are `count`: first those not in sync, then those that share a rack, then those on the fullest broker.
-    pub(super) fn remove_replicas(&mut self, index: usize, current: &PartitionPlacement, count: usize) {
+    pub(super) fn remove_replicas(&mut self, index: usize, current: &CurrentPartitionPlacement, count: usize) {
         while self.assignments[index].len() > count.max(1) {
             let leader = current.leader.filter(|leader| self.assignments[index].contains(leader));
             let leader = leader.unwrap_or(self.assignments[index][0]);
@@ -176,7 +176,7 @@ impl<'a> ReplicaBalancer<'a> {
     pub(super) fn reassign_drained(
         &mut self,
         index: usize,
-        current: &PartitionPlacement,
+        current: &CurrentPartitionPlacement,
         moves_replicas: bool,
         leader_counts: &mut CountPerBroker,
     ) -> Vec<BrokerId> {

@@ -20,7 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The present state of a partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PartitionPlacement {
+pub struct CurrentPartitionPlacement {
     /// Its name.
     pub partition: PartitionArg,
     /// The replicas after the current moves, the preferred leader first.
@@ -37,7 +37,7 @@ pub struct ClusterReplicaPlacement {
     /// The running brokers, and their racks.
     pub brokers: BTreeMap<BrokerId, Option<String>>,
     /// Every partition, ordered by name.
-    pub partitions: Vec<PartitionPlacement>,
+    pub partitions: Vec<CurrentPartitionPlacement>,
 }
 
 /// The wanted assignment.
@@ -90,8 +90,8 @@ impl ReassignmentGoal<'_> {
 }
 
 impl ClusterReplicaPlacement {
-    fn topic_partitions(&self, name: &str) -> Result<Vec<&PartitionPlacement>, String> {
-        let current: Vec<&PartitionPlacement> =
+    fn topic_partitions(&self, name: &str) -> Result<Vec<&CurrentPartitionPlacement>, String> {
+        let current: Vec<&CurrentPartitionPlacement> =
             self.partitions.iter().filter(|placed| placed.partition.topic == name).collect();
         if current.is_empty() { Err(format!("there is no topic {name}")) } else { Ok(current) }
     }
@@ -101,7 +101,7 @@ impl ClusterReplicaPlacement {
     /// # Errors
     /// Why it is impossible.
     pub fn plan_moves(&self, goal: &ReassignmentGoal<'_>) -> Result<Vec<PartitionMove>, String> {
-        let placed: Vec<(&PartitionPlacement, Vec<BrokerId>)> = match goal {
+        let placed: Vec<(&CurrentPartitionPlacement, Vec<BrokerId>)> = match goal {
             ReassignmentGoal::Spread { topics, over } => self.plan_spread(topics, *over)?,
             ReassignmentGoal::Drain { brokers, only_leaders } => self.plan_drain(brokers, *only_leaders)?,
             ReassignmentGoal::ReplicationFactor { topic, count } => self.plan_replication_factor(topic, *count)?,
@@ -128,8 +128,8 @@ impl ClusterReplicaPlacement {
         &self,
         topics: &[String],
         over: Option<&[BrokerId]>,
-    ) -> Result<Vec<(&PartitionPlacement, Vec<BrokerId>)>, String> {
-        let mut current: Vec<&PartitionPlacement> = Vec::new();
+    ) -> Result<Vec<(&CurrentPartitionPlacement, Vec<BrokerId>)>, String> {
+        let mut current: Vec<&CurrentPartitionPlacement> = Vec::new();
         for name in topics {
             current.extend(self.topic_partitions(name)?);
         }
@@ -168,7 +168,7 @@ impl ClusterReplicaPlacement {
         &self,
         brokers: &[BrokerId],
         only_leaders: bool,
-    ) -> Result<Vec<(&PartitionPlacement, Vec<BrokerId>)>, String> {
+    ) -> Result<Vec<(&CurrentPartitionPlacement, Vec<BrokerId>)>, String> {
         let holds = |id: &BrokerId| self.partitions.iter().any(|placed| placed.replicas.contains(id));
         if let Some(unknown) = brokers.iter().find(|id| !self.brokers.contains_key(id) && !holds(id)) {
             return Err(format!("there is no broker {unknown}"));
@@ -177,9 +177,10 @@ impl ClusterReplicaPlacement {
         if others.is_empty() {
             return Err("no other broker runs that could take over".to_owned());
         }
-        let all: Vec<&PartitionPlacement> = self.partitions.iter().collect();
+        let all: Vec<&CurrentPartitionPlacement> = self.partitions.iter().collect();
         let mut balancer = ReplicaBalancer::new(self, &all, others);
-        let is_touched = |placed: &PartitionPlacement| placed.replicas.iter().any(|replica| brokers.contains(replica));
+        let is_touched =
+            |placed: &CurrentPartitionPlacement| placed.replicas.iter().any(|replica| brokers.contains(replica));
         let mut leads = BTreeMap::new();
         for leader in all.iter().filter(|placed| !is_touched(placed)).filter_map(|placed| placed.leader) {
             *leads.entry(leader).or_default() += 1;
@@ -194,9 +195,9 @@ impl ClusterReplicaPlacement {
         &self,
         topic: &str,
         wanted: usize,
-    ) -> Result<Vec<(&PartitionPlacement, Vec<BrokerId>)>, String> {
+    ) -> Result<Vec<(&CurrentPartitionPlacement, Vec<BrokerId>)>, String> {
         self.topic_partitions(topic)?;
-        let all: Vec<&PartitionPlacement> = self.partitions.iter().collect();
+        let all: Vec<&CurrentPartitionPlacement> = self.partitions.iter().collect();
         let mut balancer = ReplicaBalancer::new(self, &all, self.brokers.keys().copied().collect());
         let mut placed = Vec::new();
         for (index, current) in all.iter().enumerate().filter(|(_, current)| current.partition.topic == topic) {

@@ -3,7 +3,7 @@
 //!
 //! Not here: the plan itself (`placement`), and its execution (`admin::moves`).
 
-use super::{ClusterReplicaPlacement, PartitionPlacement};
+use super::{ClusterReplicaPlacement, CurrentPartitionPlacement};
 use crate::values::{format_counted_noun, join_ids};
 use crate::{PartitionArg, ReassignOptions};
 use kafkarium_engine::time::format_duration;
@@ -20,7 +20,7 @@ const NAMES_MAX: usize = 3;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PartitionMove {
     /// Its present state.
-    pub current: PartitionPlacement,
+    pub current: CurrentPartitionPlacement,
     /// Its new replicas, the preferred leader first.
     pub to: Vec<BrokerId>,
 }

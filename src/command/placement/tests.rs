@@ -9,14 +9,20 @@ fn ids(ids: &[i32]) -> Vec<BrokerId> {
     ids.iter().map(|id| BrokerId(*id)).collect()
 }
 
-fn placed(topic: &str, number: i32, replicas: &[i32], in_sync: &[i32]) -> PartitionPlacement {
+fn placed(topic: &str, number: i32, replicas: &[i32], in_sync: &[i32]) -> CurrentPartitionPlacement {
     let partition = PartitionArg { topic: topic.to_owned(), partition: number };
     let (replicas, in_sync) = (ids(replicas), ids(in_sync));
-    PartitionPlacement { partition, replicas, leader: in_sync.first().copied(), in_sync, size_bytes: Some(1_000_000) }
+    CurrentPartitionPlacement {
+        partition,
+        replicas,
+        leader: in_sync.first().copied(),
+        in_sync,
+        size_bytes: Some(1_000_000),
+    }
 }
 
 /// Brokers from 1 on, each in the rack of its letter; a blank means none.
-fn layout(racks: &str, partitions: Vec<PartitionPlacement>) -> ClusterReplicaPlacement {
+fn layout(racks: &str, partitions: Vec<CurrentPartitionPlacement>) -> ClusterReplicaPlacement {
     let racks = racks.chars().zip(1..);
     let brokers = racks.map(|(rack, id)| (BrokerId(id), Some(rack.to_string()).filter(|rack| rack != " ")));
     ClusterReplicaPlacement { brokers: brokers.collect(), partitions }
@@ -50,7 +56,7 @@ fn broker_counts(layout: &ClusterReplicaPlacement, topic: &str) -> (Vec<usize>, 
 
 #[test]
 fn a_remaining_in_sync_replica_leads_before_anything_is_copied() {
-    let to = |current: PartitionPlacement, brokers: &str, line: &str| {
+    let to = |current: CurrentPartitionPlacement, brokers: &str, line: &str| {
         let moves = plan(&layout(brokers, vec![current]), line).expect("a plan");
         moves.into_iter().next().map(|planned| planned.to)
     };
@@ -116,11 +122,12 @@ fn a_partly_executed_plan_is_continued_not_restarted() {
 #[test]
 fn replicas_are_in_racks_of_their_own_while_there_are_enough() {
     let rack = |layout: &ClusterReplicaPlacement, broker: &BrokerId| layout.brokers[broker].clone();
-    let racks = |layout: &ClusterReplicaPlacement, placed: &PartitionPlacement| {
+    let racks = |layout: &ClusterReplicaPlacement, placed: &CurrentPartitionPlacement| {
         placed.replicas.iter().map(|broker| rack(layout, broker)).collect::<BTreeSet<_>>().len()
     };
     // 1, 2, 3 are in one rack, 4 and 5 in two others.
-    let all: Vec<PartitionPlacement> = (0..9).map(|number| placed("orders", number, &[1, 2, 3], &[1, 2, 3])).collect();
+    let all: Vec<CurrentPartitionPlacement> =
+        (0..9).map(|number| placed("orders", number, &[1, 2, 3], &[1, 2, 3])).collect();
     let crowded = layout("aaabc", all);
     let apart = apply_moves(&crowded, &plan(&crowded, "spread").expect("a plan"));
     assert!(apart.partitions.iter().all(|placed| racks(&apart, placed) == 3), "{apart:?}");
@@ -128,7 +135,7 @@ fn replicas_are_in_racks_of_their_own_while_there_are_enough() {
     // Broker 5's replicas can only move to racks that have one.
     let drained = apply_moves(&apart, &plan(&apart, "drain 5").expect("a plan"));
     assert!(drained.partitions.iter().all(|placed| racks(&drained, placed) == 2));
-    let one: Vec<PartitionPlacement> = (0..4).map(|number| placed("small", number, &[1], &[1])).collect();
+    let one: Vec<CurrentPartitionPlacement> = (0..4).map(|number| placed("small", number, &[1], &[1])).collect();
     let one = layout("aabb", one);
     let two = apply_moves(&one, &plan(&one, "topic replicate small 2").expect("a plan"));
     assert!(two.partitions.iter().all(|placed| racks(&two, placed) == 2 && placed.replicas[0] == BrokerId(1)));
@@ -137,7 +144,7 @@ fn replicas_are_in_racks_of_their_own_while_there_are_enough() {
 
 #[test]
 fn more_and_fewer_replicas_leave_the_leader_where_it_is() {
-    let current = PartitionPlacement { leader: Some(BrokerId(3)), ..placed("orders", 0, &[1, 2, 3], &[1, 3]) };
+    let current = CurrentPartitionPlacement { leader: Some(BrokerId(3)), ..placed("orders", 0, &[1, 2, 3], &[1, 3]) };
     let three = layout("    ", vec![current]);
     let to =
         |line: &str| plan(&three, line).map(|moves| moves.into_iter().map(|planned| planned.to).collect::<Vec<_>>());
@@ -163,7 +170,7 @@ fn copies_on_brokers_that_are_down_stay_where_they_are() {
 
 #[test]
 fn a_plan_reports_its_cost() {
-    let all: Vec<PartitionPlacement> = (0..4).map(|number| placed("orders", number, &[1, 2], &[1, 2])).collect();
+    let all: Vec<CurrentPartitionPlacement> = (0..4).map(|number| placed("orders", number, &[1, 2], &[1, 2])).collect();
     let four = layout("   ", [all, vec![placed("pay", 0, &[1, 2], &[1])]].concat());
     let plan_for = |line: &str| {
         let command = parse_line(line).expect("a command");

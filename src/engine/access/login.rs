@@ -14,7 +14,7 @@
 //! Not here: the frames without headers that follow SaslHandshake version 0. The host passes them as SaslAuthenticate.
 
 use crate::access::acl::AclPrincipalAndHost;
-use crate::access::failure::{LoginError, LoginFailure};
+use crate::access::failure::{BrokerLoginFailure, LoginError};
 use crate::access::sasl_exchange::{self, SaslServerState, SaslStepResult, SaslVerificationSources};
 use crate::access::{ListenerAuth, LoginCredentialKind, SecuredConnectionInfo, oauthbearer, principal_mapping};
 use crate::observe::EventKind;
@@ -67,7 +67,7 @@ fn format_address(host: IpAddr) -> String {
 
 /// The state of a connection.
 #[derive(Debug, Clone)]
-enum AuthState {
+enum ConnectionAuthenticationState {
     New {
         has_versions: bool,
     },
@@ -112,7 +112,7 @@ pub(super) struct AuthContext<'a> {
 pub(super) struct AuthSession {
     info: Arc<SecuredConnectionInfo>,
     client: Arc<ClientPrincipalAndHost>,
-    state: AuthState,
+    state: ConnectionAuthenticationState,
     /// The mechanism of its login.
     mechanism: Option<SaslMechanism>,
     /// When the login expires.
@@ -120,21 +120,24 @@ pub(super) struct AuthSession {
     /// When its last repeated login started.
     last_reauth_at: Option<Instant>,
     /// A failure that is not reported yet, with the requested mechanism.
-    failure: Option<(Option<SaslMechanism>, LoginFailure)>,
+    failure: Option<(Option<SaslMechanism>, BrokerLoginFailure)>,
 }
 
 impl AuthSession {
     /// A new connection. `mapping_rules` determine the principal of its certificate.
     pub fn new(info: Arc<SecuredConnectionInfo>, mapping_rules: &str) -> AuthSession {
         let mut client = ClientPrincipalAndHost::anonymous(Some(info.host));
-        let (mut state, mut failure) = (AuthState::Authenticated, None);
+        let (mut state, mut failure) = (ConnectionAuthenticationState::Authenticated, None);
         match (&info.auth, &info.certificate) {
-            (ListenerAuth::Sasl { .. }, _) => state = AuthState::New { has_versions: false },
+            (ListenerAuth::Sasl { .. }, _) => state = ConnectionAuthenticationState::New { has_versions: false },
             (ListenerAuth::None, Some(subject)) => match principal_mapping::principal_name(subject, mapping_rules) {
                 Some(name) => {
                     (client.principal, client.credential_kind) = (format!("User:{name}"), LoginCredentialKind::Own)
                 }
-                None => (state, failure) = (AuthState::Closing, Some((None, LoginError::UnmappedCertificate.into()))),
+                None => {
+                    (state, failure) =
+                        (ConnectionAuthenticationState::Closing, Some((None, LoginError::UnmappedCertificate.into())))
+                }
             },
             (ListenerAuth::None, None) => {}
         }
@@ -156,17 +159,17 @@ impl AuthSession {
 
     /// Whether the client may send every request.
     pub fn is_logged_in(&self) -> bool {
-        matches!(self.state, AuthState::Authenticated)
+        matches!(self.state, ConnectionAuthenticationState::Authenticated)
     }
 
     /// The event for a failure in the last call of [`AuthSession::on_request`].
     pub fn take_failure(&mut self) -> Option<EventKind> {
-        let (mechanism, LoginFailure { error, user }) = self.failure.take()?;
+        let (mechanism, BrokerLoginFailure { error, user }) = self.failure.take()?;
         Some(EventKind::AuthenticationFailed { host: self.client.host.clone(), mechanism, user, error })
     }
 
     /// Records a failure for its event. A client that has logged in before is known by that login.
-    fn record_failure(&mut self, mechanism: Option<SaslMechanism>, failure: impl Into<LoginFailure>) {
+    fn record_failure(&mut self, mechanism: Option<SaslMechanism>, failure: impl Into<BrokerLoginFailure>) {
         let mut failure = failure.into();
         let previous = self.mechanism.and(self.client.principal.strip_prefix("User:"));
         failure.user = failure.user.or_else(|| previous.map(str::to_owned));
@@ -175,28 +178,28 @@ impl AuthSession {
 
     /// Checks a request before any other part of the broker.
     pub fn on_request(&mut self, context: &mut AuthContext, version: i16, request: &Request) -> SaslRequestDecision {
-        match (request, std::mem::replace(&mut self.state, AuthState::Closing)) {
-            (_, AuthState::Closing) => SaslRequestDecision::Close,
+        match (request, std::mem::replace(&mut self.state, ConnectionAuthenticationState::Closing)) {
+            (_, ConnectionAuthenticationState::Closing) => SaslRequestDecision::Close,
             (Request::SaslHandshake(handshake), state) => self.on_handshake(context, &handshake.mechanism, state),
-            (_, AuthState::Authenticated) => self.serve_unless_expired(context.now),
-            (Request::ApiVersions(_), AuthState::New { has_versions: false }) => {
-                self.state = AuthState::New { has_versions: true };
+            (_, ConnectionAuthenticationState::Authenticated) => self.serve_unless_expired(context.now),
+            (Request::ApiVersions(_), ConnectionAuthenticationState::New { has_versions: false }) => {
+                self.state = ConnectionAuthenticationState::New { has_versions: true };
                 SaslRequestDecision::Serve(Arc::clone(&self.client))
             }
-            (Request::SaslAuthenticate(message), AuthState::Exchange(mechanism, exchange)) => {
+            (Request::SaslAuthenticate(message), ConnectionAuthenticationState::Exchange(mechanism, exchange)) => {
                 self.on_authenticate(context, version, &message.auth_bytes, mechanism, exchange)
             }
-            (Request::SaslAuthenticate(_), AuthState::MechanismMismatch(requested)) => {
+            (Request::SaslAuthenticate(_), ConnectionAuthenticationState::MechanismMismatch(requested)) => {
                 self.record_failure(Some(requested), LoginError::MechanismChanged);
                 let previous = self.mechanism.map_or("none", SaslMechanism::name);
                 reject_login(format!(
                     "SASL mechanism '{requested}' requested by client is not supported for re-authentication of mechanism '{previous}'"
                 ))
             }
-            (Request::SaslAuthenticate(_), AuthState::Rejected) => {
+            (Request::SaslAuthenticate(_), ConnectionAuthenticationState::Rejected) => {
                 reject_login(oauthbearer::INVALID_TOKEN_RESPONSE.to_owned())
             }
-            (_, AuthState::Rejected) => SaslRequestDecision::Close,
+            (_, ConnectionAuthenticationState::Rejected) => SaslRequestDecision::Close,
             _ => {
                 self.record_failure(None, LoginError::UnexpectedRequest);
                 SaslRequestDecision::Close
@@ -209,13 +212,18 @@ impl AuthSession {
             self.record_failure(self.mechanism, LoginError::SessionExpired);
             return SaslRequestDecision::Close;
         }
-        self.state = AuthState::Authenticated;
+        self.state = ConnectionAuthenticationState::Authenticated;
         SaslRequestDecision::Serve(Arc::clone(&self.client))
     }
 
     /// Handles SaslHandshake, which selects a mechanism.
-    fn on_handshake(&mut self, context: &AuthContext, requested: &str, state: AuthState) -> SaslRequestDecision {
-        let is_reauth = matches!(state, AuthState::Authenticated);
+    fn on_handshake(
+        &mut self,
+        context: &AuthContext,
+        requested: &str,
+        state: ConnectionAuthenticationState,
+    ) -> SaslRequestDecision {
+        let is_reauth = matches!(state, ConnectionAuthenticationState::Authenticated);
         let ListenerAuth::Sasl { mechanisms } = &self.info.auth else { return self.serve_unless_expired(context.now) };
         let response = |error: ErrorCode, mechanisms: &[SaslMechanism]| {
             let names = mechanisms.iter().map(|mechanism| StrBytes::from_static_str(mechanism.name())).collect();
@@ -224,14 +232,16 @@ impl AuthSession {
         };
         match state {
             // A login that does not expire is not repeated: the request is handled like any other.
-            AuthState::Authenticated if self.expires_at.is_none() => return self.serve_unless_expired(context.now),
-            AuthState::Authenticated
+            ConnectionAuthenticationState::Authenticated if self.expires_at.is_none() => {
+                return self.serve_unless_expired(context.now);
+            }
+            ConnectionAuthenticationState::Authenticated
                 if self.last_reauth_at.is_some_and(|last| context.now < last.plus_millis(MIN_REAUTH_INTERVAL_MS)) =>
             {
                 return self.serve_unless_expired(context.now);
             }
-            AuthState::Authenticated => self.last_reauth_at = Some(context.now),
-            AuthState::New { .. } => {}
+            ConnectionAuthenticationState::Authenticated => self.last_reauth_at = Some(context.now),
+            ConnectionAuthenticationState::New { .. } => {}
             _ => {
                 self.record_failure(None, LoginError::UnexpectedRequest);
                 return SaslRequestDecision::RespondAndClose(response(ErrorCode::IllegalSaslState, &[]));
@@ -245,8 +255,8 @@ impl AuthSession {
             return SaslRequestDecision::RespondAndClose(response(ErrorCode::UnsupportedSaslMechanism, &supported));
         };
         self.state = match is_reauth && self.mechanism != Some(mechanism) {
-            true => AuthState::MechanismMismatch(mechanism),
-            false => AuthState::Exchange(mechanism, exchange),
+            true => ConnectionAuthenticationState::MechanismMismatch(mechanism),
+            false => ConnectionAuthenticationState::Exchange(mechanism, exchange),
         };
         SaslRequestDecision::Respond(response(ErrorCode::None, &supported))
     }
@@ -264,7 +274,7 @@ impl AuthSession {
         let (user, final_message, until_ms, credential_kind) =
             match exchange.handle_message(auth_bytes, &context.credentials, &(context.nonce)(), context.wall_ms) {
                 Ok(SaslStepResult::Challenge(challenge, exchange)) => {
-                    self.state = AuthState::Exchange(mechanism, exchange);
+                    self.state = ConnectionAuthenticationState::Exchange(mechanism, exchange);
                     return SaslRequestDecision::Respond(response(challenge).into());
                 }
                 Ok(SaslStepResult::Authenticated { user, final_message, until_ms, credential_kind }) => {
@@ -273,7 +283,7 @@ impl AuthSession {
                 // The client gets a challenge first (RFC 7628, 3.2.2), and may close the connection at once.
                 Err(failure) if mechanism == SaslMechanism::OauthBearer => {
                     self.record_failure(Some(mechanism), failure);
-                    self.state = AuthState::Rejected;
+                    self.state = ConnectionAuthenticationState::Rejected;
                     return SaslRequestDecision::Respond(response(oauthbearer::INVALID_TOKEN_RESPONSE.into()).into());
                 }
                 Err(failure) => {
@@ -295,7 +305,7 @@ impl AuthSession {
         let max_reauth_ms = Some(context.max_reauth_ms).filter(|max_ms| *max_ms > 0);
         let lifetime_ms = credential_ms.into_iter().chain(max_reauth_ms).min().map(|ms| ms.min(LIFETIME_MAX_MS));
         self.expires_at = lifetime_ms.map(|lifetime_ms| context.now.plus_millis(lifetime_ms));
-        self.state = AuthState::Authenticated;
+        self.state = ConnectionAuthenticationState::Authenticated;
         let mut response = response(final_message);
         if version >= 1 {
             response.session_lifetime_ms = i64::try_from(lifetime_ms.unwrap_or(0)).unwrap_or(i64::MAX);

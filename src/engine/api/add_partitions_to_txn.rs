@@ -2,7 +2,7 @@
 //! version 3 a client names the partitions of one transaction. From version 4 on a broker names those of several, or
 //! asks whether they were added (KIP-890).
 
-use crate::api::{RequestContext, TransactionCoordinatorRequest};
+use crate::api::{RequestContext, TxnCoordinatorRequestHandler};
 use crate::broker::Broker;
 use crate::controller::image::MetadataImage;
 use crate::coordinator::CoordinatorContext;
@@ -10,7 +10,7 @@ use crate::io::Ctx;
 use crate::mutant::Mutant;
 use crate::txn::metadata::{EPOCH_BUMP_VERSION, TopicPartition};
 use crate::txn::responses::txn_error_for_version;
-use crate::txn::{AddPartitionsRequester, AddPartitionsResult, TransactionCoordinators, TxnWriteFollowUp};
+use crate::txn::{AddPartitionsRequestOrigin, AddPartitionsResult, TransactionCoordinators, TxnWriteFollowUp};
 use indexmap::IndexMap;
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use kafka_protocol::messages::{
@@ -30,7 +30,7 @@ use std::sync::Arc;
 const BROKERS_FROM: i16 = 4;
 
 /// Adds partitions for a client, or for a broker that uses the public API.
-impl TransactionCoordinatorRequest for AddPartitionsToTxnRequest {
+impl TxnCoordinatorRequestHandler for AddPartitionsToTxnRequest {
     fn handle(
         txns: &mut TransactionCoordinators,
         cx: &mut Ctx,
@@ -64,7 +64,7 @@ impl TransactionCoordinatorRequest for AddPartitionsToTxnRequest {
             txns,
             cx,
             context,
-            AddPartitionsRequester::Client(token, header.version),
+            AddPartitionsRequestOrigin::Client(token, header.version),
             client_version,
             &requested,
         );
@@ -84,7 +84,7 @@ impl Broker {
     pub(crate) fn add_partitions_to_txn(
         &mut self,
         cx: &mut Ctx,
-        origin: AddPartitionsRequester,
+        origin: AddPartitionsRequestOrigin,
         requested: WireRequest,
     ) {
         self.with_txns(cx, |txns, cx, context| {
@@ -97,7 +97,7 @@ fn add_or_verify_partitions(
     txns: &mut TransactionCoordinators,
     cx: &mut Ctx,
     context: &mut CoordinatorContext,
-    origin: AddPartitionsRequester,
+    origin: AddPartitionsRequestOrigin,
     client_version: i16,
     requested: &[WireRequest],
 ) {
@@ -108,7 +108,7 @@ fn add_or_verify_partitions(
     let mut results: Vec<AddPartitionsResult> = requested.iter().map(empty_result).collect();
     let mut is_refused = vec![false; requested.len()];
     for (at, requested) in requested.iter().enumerate().filter(|(_, requested)| !requested.verify_only) {
-        let is_client = matches!(origin, AddPartitionsRequester::Client(_, version) if version < BROKERS_FROM);
+        let is_client = matches!(origin, AddPartitionsRequestOrigin::Client(_, version) if version < BROKERS_FROM);
         is_refused[at] = reject_invalid_partitions(context.env.image, requested, is_client, &mut results[at]);
     }
     let request = txns.shared.begin_add_partitions(origin, results);

@@ -5,7 +5,7 @@
 //! does not have yet is remembered, with the error `REPLICA_NOT_AVAILABLE`.
 
 use crate::api::describe_log_dirs::find_log_dir;
-use crate::api::{ReplicaHandler, RequestContext};
+use crate::api::{ReplicaRequestHandler, RequestContext};
 use crate::io::Ctx;
 use crate::replica::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, resolve_topic_id};
 use kafka_protocol::messages::alter_replica_log_dirs_response::{
@@ -15,7 +15,7 @@ use kafka_protocol::messages::{AlterReplicaLogDirsRequest, AlterReplicaLogDirsRe
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::PartitionId;
 
-impl ReplicaHandler for AlterReplicaLogDirsRequest {
+impl ReplicaRequestHandler for AlterReplicaLogDirsRequest {
     fn handle(
         replicas: &mut ReplicaManager,
         cx: &mut Ctx,

@@ -1,7 +1,7 @@
 //! ApiVersions (key 18), v0 to v4: the supported APIs, and the finalized features. A version that is too high is
 //! answered with a v0 body and error 35 (KIP-511).
 
-use crate::api::{BrokerWideRequestHandler, MetadataView, RequestContext};
+use crate::api::{BrokerMetadataContext, BrokerWideRequestHandler, RequestContext};
 use crate::broker::Broker;
 use crate::controller::features::FEATURES;
 use crate::io::Ctx;
@@ -28,7 +28,7 @@ fn is_valid_software_name(name: &str) -> bool {
 
 /// The response with the table and the finalized features.
 fn build_response(
-    &MetadataView { image, .. }: &MetadataView,
+    &BrokerMetadataContext { image, .. }: &BrokerMetadataContext,
     header: &RequestHeader,
     request: &ApiVersionsRequest,
 ) -> Response {

@@ -13,7 +13,7 @@ use crate::access::acl::{Operation, ResourceType};
 use crate::access::delegation::{DelegationSecretKey, DelegationToken, split_principal};
 use crate::access::login::ClientPrincipalAndHost;
 use crate::access::rules::Authorizer;
-use crate::api::{BrokerWideRequestHandler, MetadataView, RequestContext};
+use crate::api::{BrokerMetadataContext, BrokerWideRequestHandler, RequestContext};
 use crate::broker::Broker;
 use crate::io::Ctx;
 use bytes::Bytes;
@@ -32,7 +32,7 @@ const REQUESTER_FROM: i16 = 3;
 /// # Errors
 /// The reason for the refusal.
 pub(crate) fn check_token_requester<'a>(
-    view: &MetadataView<'a>,
+    view: &BrokerMetadataContext<'a>,
     caller: &'a RequestContext,
 ) -> Result<(&'a DelegationSecretKey, &'a ClientPrincipalAndHost), ErrorCode> {
     let key = view.config.clients.tokens.key.as_ref().ok_or(ErrorCode::DelegationTokenAuthDisabled)?;
@@ -41,7 +41,10 @@ pub(crate) fn check_token_requester<'a>(
 }
 
 /// The rights of a client, if they are limited.
-pub(crate) fn authorizer_for<'a>(view: &MetadataView<'a>, caller: &'a RequestContext) -> Option<Authorizer<'a>> {
+pub(crate) fn authorizer_for<'a>(
+    view: &BrokerMetadataContext<'a>,
+    caller: &'a RequestContext,
+) -> Option<Authorizer<'a>> {
     Authorizer::for_client(view.image, view.config, caller.client.as_deref())
 }
 
@@ -55,7 +58,7 @@ impl BrokerWideRequestHandler for DescribeDelegationTokenRequest {
 }
 
 fn describe_tokens(
-    view: &MetadataView,
+    view: &BrokerMetadataContext,
     caller: &RequestContext,
     request: &DescribeDelegationTokenRequest,
 ) -> Result<DescribeDelegationTokenResponse, ErrorCode> {

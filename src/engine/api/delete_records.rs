@@ -3,7 +3,7 @@
 //! Invariant: no record at or above the high watermark is deleted. The response is sent when the log start offset of
 //! every in-sync replica has reached the requested one (KIP-107). Internal topics keep their records.
 
-use crate::api::{ReplicaHandler, RequestContext};
+use crate::api::{ReplicaRequestHandler, RequestContext};
 use crate::io::Ctx;
 use crate::replica::purgatory::{DelayedOperationResponse, ParkedRequestPartition, PurgatoryCondition};
 use crate::replica::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, resolve_topic_id};
@@ -17,7 +17,7 @@ use kafkarium_protocol::topic_names;
 const HIGH_WATERMARK: i64 = -1;
 
 /// Raises log start offsets, and responds when the followers have done so too.
-impl ReplicaHandler for DeleteRecordsRequest {
+impl ReplicaRequestHandler for DeleteRecordsRequest {
     fn handle(
         replicas: &mut ReplicaManager,
         cx: &mut Ctx,

@@ -2,7 +2,7 @@
 
 use crate::access::acl::Acl;
 use crate::access::filter::AclBindingFilter;
-use crate::api::{MetadataHandler, MetadataView};
+use crate::api::{BrokerMetadataContext, MetadataBackedRequestHandler};
 use kafka_protocol::messages::describe_acls_response::{AclDescription, DescribeAclsResource};
 use kafka_protocol::messages::{DescribeAclsRequest, DescribeAclsResponse};
 use kafka_protocol::protocol::StrBytes;
@@ -16,8 +16,12 @@ pub(crate) fn error_response(error: ErrorCode, message: &'static str) -> Describ
 }
 
 /// Responds with the ACLs that match the filter, by resource.
-impl MetadataHandler for DescribeAclsRequest {
-    fn handle(&MetadataView { image, config, .. }: &MetadataView, _header: &RequestHeader, request: &Self) -> Response {
+impl MetadataBackedRequestHandler for DescribeAclsRequest {
+    fn handle(
+        &BrokerMetadataContext { image, config, .. }: &BrokerMetadataContext,
+        _header: &RequestHeader,
+        request: &Self,
+    ) -> Response {
         if !config.has_authorizer {
             return error_response(ErrorCode::SecurityDisabled, "No Authorizer is configured on the broker").into();
         }

@@ -1,6 +1,6 @@
 //! DescribeClientQuotas (key 48, versions 0 and 1, KIP-546): the quotas of the entities that a filter matches (`ClientQuotasImage.describe`).
 
-use crate::api::{MetadataHandler, MetadataView};
+use crate::api::{BrokerMetadataContext, MetadataBackedRequestHandler};
 use crate::quota::limit::{QuotaEntity, QuotaLimit, QuotaType};
 use kafka_protocol::messages::describe_client_quotas_request::ComponentData;
 use kafka_protocol::messages::describe_client_quotas_response::{EntityData, EntryData, ValueData};
@@ -16,8 +16,12 @@ const DEFAULT: i8 = 1;
 const SPECIFIED: i8 = 2;
 
 /// Responds with the quotas that match the filter.
-impl MetadataHandler for DescribeClientQuotasRequest {
-    fn handle(&MetadataView { image, .. }: &MetadataView, _header: &RequestHeader, request: &Self) -> Response {
+impl MetadataBackedRequestHandler for DescribeClientQuotasRequest {
+    fn handle(
+        &BrokerMetadataContext { image, .. }: &BrokerMetadataContext,
+        _header: &RequestHeader,
+        request: &Self,
+    ) -> Response {
         let response = DescribeClientQuotasResponse::default();
         let filter = match QuotaFilter::new(&request.components, request.strict) {
             Ok(filter) => filter,

@@ -3,7 +3,7 @@
 //! Controllers have no listener of their own, so a request for the endpoints of controllers gets the error that this is
 //! a broker (KIP-919).
 
-use crate::api::{MetadataHandler, MetadataView, visible};
+use crate::api::{BrokerMetadataContext, MetadataBackedRequestHandler, visible};
 use kafka_protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use kafka_protocol::messages::{BrokerId as WireBrokerId, DescribeClusterRequest, DescribeClusterResponse};
 use kafka_protocol::protocol::StrBytes;
@@ -13,9 +13,9 @@ use kafkarium_protocol::error::ErrorCode;
 const BROKERS: i8 = 1;
 const CONTROLLERS: i8 = 2;
 
-impl MetadataHandler for DescribeClusterRequest {
+impl MetadataBackedRequestHandler for DescribeClusterRequest {
     fn handle(
-        &MetadataView { image, config, controller, .. }: &MetadataView,
+        &BrokerMetadataContext { image, config, controller, .. }: &BrokerMetadataContext,
         header: &RequestHeader,
         request: &Self,
     ) -> Response {

@@ -4,7 +4,7 @@
 //! As in Kafka, a broker describes only itself, and clients send the request to that broker. There are no loggers, so
 //! their list is empty.
 
-use crate::api::{MetadataHandler, MetadataView};
+use crate::api::{BrokerMetadataContext, MetadataBackedRequestHandler};
 use crate::config::ClusterConfig;
 use crate::controller::config_entries::{self, ConfigEntry};
 use crate::controller::image::MetadataImage;
@@ -24,9 +24,9 @@ use std::collections::BTreeSet;
 /// The loggers of a broker (`ConfigResource.Type.BROKER_LOGGER`).
 const BROKER_LOGGER: i8 = 8;
 
-impl MetadataHandler for DescribeConfigsRequest {
+impl MetadataBackedRequestHandler for DescribeConfigsRequest {
     fn handle(
-        &MetadataView { image, config, broker, .. }: &MetadataView,
+        &BrokerMetadataContext { image, config, broker, .. }: &BrokerMetadataContext,
         header: &RequestHeader,
         request: &Self,
     ) -> Response {

@@ -2,7 +2,7 @@
 //! (KIP-113, KIP-827). The names of the directories and the sizes of their disks are constants, because the engine uses no
 //! files.
 
-use crate::api::{ReplicaHandler, RequestContext};
+use crate::api::{ReplicaRequestHandler, RequestContext};
 use crate::io::Ctx;
 use crate::replica::partition::Replica;
 use crate::replica::{ReplicaEnv, ReplicaManager};
@@ -60,7 +60,7 @@ fn describe_logs(
 }
 
 /// Responds with the requested logs, or all.
-impl ReplicaHandler for DescribeLogDirsRequest {
+impl ReplicaRequestHandler for DescribeLogDirsRequest {
     fn handle(
         replicas: &mut ReplicaManager,
         cx: &mut Ctx,

@@ -3,7 +3,7 @@
 //! Any replica answers, not only the leader (`Partition.activeProducerState`), because
 //! `kafka-transactions find-hanging --broker-id` asks a broker for all its partitions.
 
-use crate::api::{ReplicaHandler, RequestContext};
+use crate::api::{ReplicaRequestHandler, RequestContext};
 use crate::io::Ctx;
 use crate::replica::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, resolve_topic_id};
 use kafka_protocol::messages::describe_producers_response::{PartitionResponse, ProducerState, TopicResponse};
@@ -16,7 +16,7 @@ use kafkarium_protocol::topic_names;
 use std::collections::BTreeSet;
 
 /// Responds with the producers in this broker's replicas.
-impl ReplicaHandler for DescribeProducersRequest {
+impl ReplicaRequestHandler for DescribeProducersRequest {
     fn handle(
         replicas: &mut ReplicaManager,
         cx: &mut Ctx,

@@ -3,7 +3,7 @@
 //! Invariant: pages have no gaps and no repetitions as long as topics do not change. Topics are ordered by name,
 //! partitions by number, and the cursor is the first partition of the next page.
 
-use crate::api::{MetadataHandler, MetadataView, visible};
+use crate::api::{BrokerMetadataContext, MetadataBackedRequestHandler, visible};
 use crate::controller::configs;
 use crate::controller::image::{MetadataImage, TopicImage};
 use crate::controller::record::PartitionState;
@@ -19,9 +19,9 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::topic_names;
 use std::collections::BTreeSet;
 
-impl MetadataHandler for DescribeTopicPartitionsRequest {
+impl MetadataBackedRequestHandler for DescribeTopicPartitionsRequest {
     fn handle(
-        &MetadataView { image, config, broker, .. }: &MetadataView,
+        &BrokerMetadataContext { image, config, broker, .. }: &BrokerMetadataContext,
         _header: &RequestHeader,
         request: &Self,
     ) -> Response {

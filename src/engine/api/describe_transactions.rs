@@ -1,6 +1,6 @@
 //! DescribeTransactions (key 65, version 0): the committed state of transactional ids (KIP-664).
 
-use crate::api::{RequestContext, TransactionCoordinatorRequest};
+use crate::api::{RequestContext, TxnCoordinatorRequestHandler};
 use crate::coordinator::CoordinatorContext;
 use crate::io::Ctx;
 use crate::txn::TransactionCoordinators;
@@ -14,7 +14,7 @@ use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
 
 /// Responds with the state of each transactional id.
-impl TransactionCoordinatorRequest for DescribeTransactionsRequest {
+impl TxnCoordinatorRequestHandler for DescribeTransactionsRequest {
     fn handle(
         txns: &mut TransactionCoordinators,
         cx: &mut Ctx,

@@ -2,7 +2,7 @@
 //! iterations.
 
 use crate::access::scram::{ScramCredential, mechanism_code};
-use crate::api::{MetadataHandler, MetadataView};
+use crate::api::{BrokerMetadataContext, MetadataBackedRequestHandler};
 use kafka_protocol::messages::describe_user_scram_credentials_response::{
     CredentialInfo, DescribeUserScramCredentialsResult,
 };
@@ -17,8 +17,12 @@ const DUPLICATE_USER_MESSAGE: &str = "Cannot describe SCRAM credentials for the 
 const UNKNOWN_USER_MESSAGE: &str = "Attempt to describe a user credential that does not exist";
 
 /// Responds with the requested users, or all.
-impl MetadataHandler for DescribeUserScramCredentialsRequest {
-    fn handle(&MetadataView { image, .. }: &MetadataView, _header: &RequestHeader, request: &Self) -> Response {
+impl MetadataBackedRequestHandler for DescribeUserScramCredentialsRequest {
+    fn handle(
+        &BrokerMetadataContext { image, .. }: &BrokerMetadataContext,
+        _header: &RequestHeader,
+        request: &Self,
+    ) -> Response {
         let users = &image.access.users;
         // An empty list requests all users, like a missing one.
         let requested = request.users.as_ref().filter(|users| !users.is_empty());

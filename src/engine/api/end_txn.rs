@@ -1,7 +1,7 @@
 //! EndTxn (key 26, versions 0 to 5): commits or aborts a transaction. The response is sent when the decision is
 //! committed; the markers follow. From version 5 on the producer continues with a new epoch (KIP-890).
 
-use crate::api::{RequestContext, TransactionCoordinatorRequest};
+use crate::api::{RequestContext, TxnCoordinatorRequestHandler};
 use crate::coordinator::CoordinatorContext;
 use crate::io::Ctx;
 use crate::mutant::Mutant;
@@ -14,7 +14,7 @@ use kafkarium_protocol::error::ErrorCode;
 /// The first version whose clients use transaction version 2.
 const TRANSACTION_V2_FROM: i16 = 5;
 
-impl TransactionCoordinatorRequest for EndTxnRequest {
+impl TxnCoordinatorRequestHandler for EndTxnRequest {
     fn handle(
         txns: &mut TransactionCoordinators,
         cx: &mut Ctx,

@@ -9,7 +9,7 @@
 
 use crate::access::rules::Authorizer;
 use crate::api::list_offsets::is_valid_isolation_level;
-use crate::api::{ReplicaHandler, RequestContext};
+use crate::api::{ReplicaRequestHandler, RequestContext};
 use crate::controller::image::MetadataImage;
 use crate::io::Ctx;
 use crate::mutant::Mutant;
@@ -31,7 +31,7 @@ use std::collections::BTreeMap;
 const IDS_FROM: i16 = 13;
 
 /// Responds to a fetch, at once or when there are enough records.
-impl ReplicaHandler for FetchRequest {
+impl ReplicaRequestHandler for FetchRequest {
     fn handle(
         replicas: &mut ReplicaManager,
         cx: &mut Ctx,

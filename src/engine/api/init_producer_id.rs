@@ -4,7 +4,7 @@
 //! Deviation: keeping a prepared transaction (KIP-939) is refused with UNSUPPORTED_VERSION, as in Kafka until it
 //! supports this.
 
-use crate::api::{RequestContext, TransactionCoordinatorRequest};
+use crate::api::{RequestContext, TxnCoordinatorRequestHandler};
 use crate::coordinator::CoordinatorContext;
 use crate::io::{Ctx, RequestToken};
 use crate::txn::metadata::{InitProducerOutcome, InitProducerParams, NO_EPOCH, NO_PRODUCER, TransactionMetadata};
@@ -17,7 +17,7 @@ use kafkarium_protocol::error::ErrorCode;
 use std::sync::Arc;
 
 /// Responds at once, after the commit, or when the controller has sent the next block.
-impl TransactionCoordinatorRequest for InitProducerIdRequest {
+impl TxnCoordinatorRequestHandler for InitProducerIdRequest {
     fn handle(
         txns: &mut TransactionCoordinators,
         cx: &mut Ctx,

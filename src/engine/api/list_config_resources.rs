@@ -1,7 +1,7 @@
 //! ListConfigResources (key 74, KIP-1142): the resources with a configuration. Version 0 returns the subscriptions of
 //! client metrics.
 
-use crate::api::{MetadataHandler, MetadataView};
+use crate::api::{BrokerMetadataContext, MetadataBackedRequestHandler};
 use crate::controller::record::ConfigResource as ImageResource;
 use crate::telemetry::subscriptions;
 use kafka_protocol::messages::list_config_resources_response::ConfigResource;
@@ -17,8 +17,12 @@ const CLIENT_METRICS: i8 = 16;
 const GROUP: i8 = 32;
 const KINDS: [i8; 5] = [TOPIC, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP];
 
-impl MetadataHandler for ListConfigResourcesRequest {
-    fn handle(&MetadataView { image, .. }: &MetadataView, header: &RequestHeader, request: &Self) -> Response {
+impl MetadataBackedRequestHandler for ListConfigResourcesRequest {
+    fn handle(
+        &BrokerMetadataContext { image, .. }: &BrokerMetadataContext,
+        header: &RequestHeader,
+        request: &Self,
+    ) -> Response {
         let kinds = match &request.resource_types[..] {
             _ if header.version == 0 => &[CLIENT_METRICS][..],
             [] => &KINDS,

@@ -4,7 +4,7 @@
 //! Invariant: a new leader returns an error until its high watermark has reached its epoch, so that offsets never
 //! decrease (KIP-207). There is no tiered storage: all records are local.
 
-use crate::api::{ReplicaHandler, RequestContext};
+use crate::api::{ReplicaRequestHandler, RequestContext};
 use crate::io::Ctx;
 use crate::replica::partition::Replica;
 use crate::replica::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, resolve_topic_id};
@@ -34,7 +34,7 @@ struct ListedOffset {
 }
 
 /// Responds with the requested offsets.
-impl ReplicaHandler for ListOffsetsRequest {
+impl ReplicaRequestHandler for ListOffsetsRequest {
     fn handle(
         replicas: &mut ReplicaManager,
         cx: &mut Ctx,

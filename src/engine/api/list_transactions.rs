@@ -1,7 +1,7 @@
 //! ListTransactions (key 66, versions 0 to 2): the transactional ids that a broker coordinates, filtered by state,
 //! producer, duration (KIP-994) and a regular expression for their names (KIP-1152).
 
-use crate::api::{RequestContext, TransactionCoordinatorRequest};
+use crate::api::{RequestContext, TxnCoordinatorRequestHandler};
 use crate::coordinator::CoordinatorContext;
 use crate::io::Ctx;
 use crate::pattern;
@@ -15,7 +15,7 @@ use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::error::ErrorCode;
 
 /// Responds with all transactions that match the filters.
-impl TransactionCoordinatorRequest for ListTransactionsRequest {
+impl TxnCoordinatorRequestHandler for ListTransactionsRequest {
     fn handle(
         txns: &mut TransactionCoordinators,
         cx: &mut Ctx,

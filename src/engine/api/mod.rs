@@ -83,7 +83,7 @@ pub(crate) use request_context::RequestContext;
 
 /// What every broker knows about the cluster.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct MetadataView<'a> {
+pub(crate) struct BrokerMetadataContext<'a> {
     /// The metadata that it has applied.
     pub image: &'a MetadataImage,
     /// The configuration that all brokers share.
@@ -95,18 +95,18 @@ pub(crate) struct MetadataView<'a> {
 }
 
 /// A request that every broker handles from its metadata.
-pub(crate) trait MetadataHandler {
-    fn handle(view: &MetadataView, header: &RequestHeader, request: &Self) -> Response;
+pub(crate) trait MetadataBackedRequestHandler {
+    fn handle(view: &BrokerMetadataContext, header: &RequestHeader, request: &Self) -> Response;
 }
 
 /// A request that the replicas on a broker handle, at once or later.
-pub(crate) trait ReplicaHandler {
+pub(crate) trait ReplicaRequestHandler {
     fn handle(replicas: &mut ReplicaManager, cx: &mut Ctx, env: &ReplicaEnv, caller: &RequestContext, request: &Self);
 }
 
 impl ReplicaManager {
     /// Handles a client's request about replicas.
-    pub(crate) fn handle_request<R: ReplicaHandler>(
+    pub(crate) fn handle_request<R: ReplicaRequestHandler>(
         &mut self,
         cx: &mut Ctx,
         rpc: &mut RpcTracker,
@@ -130,7 +130,7 @@ pub(crate) trait GroupRequestHandler {
 }
 
 /// A request that transaction coordinators handle, at once or later.
-pub(crate) trait TransactionCoordinatorRequest {
+pub(crate) trait TxnCoordinatorRequestHandler {
     fn handle(
         txns: &mut TransactionCoordinators,
         cx: &mut Ctx,
@@ -141,7 +141,7 @@ pub(crate) trait TransactionCoordinatorRequest {
 }
 
 /// A request that the leaders of share partitions handle, at once or later.
-pub(crate) trait SharePartitionHandler {
+pub(crate) trait SharePartitionRequestHandler {
     fn handle(
         shares: &mut SharePartitionManager,
         cx: &mut Ctx,
@@ -164,9 +164,9 @@ pub(crate) trait ToErrorResponse {
 }
 
 /// An admin request that the active controller decides.
-pub(crate) trait ControllerHandler: ToErrorResponse {
+pub(crate) trait ControllerRequestHandler: ToErrorResponse {
     /// The checks of the receiving broker before it forwards the request.
-    fn validate_on_broker(&self, _view: &MetadataView, _caller: &RequestContext) -> Option<Response> {
+    fn validate_on_broker(&self, _view: &BrokerMetadataContext, _caller: &RequestContext) -> Option<Response> {
         None
     }
     /// Decides the request. The response waits until the records are committed.
@@ -181,20 +181,26 @@ pub(crate) trait QuorumAdminRequestHandler: ToErrorResponse {
 /// One function for each part in the API table.
 mod dispatch {
     use super::{
-        BrokerWideRequestHandler, ControllerHandler, GroupRequestHandler, MetadataHandler, QuorumAdminRequestHandler,
-        ReplicaHandler, RequestContext, SharePartitionHandler, TransactionCoordinatorRequest,
+        BrokerWideRequestHandler, ControllerRequestHandler, GroupRequestHandler, MetadataBackedRequestHandler,
+        QuorumAdminRequestHandler, ReplicaRequestHandler, RequestContext, SharePartitionRequestHandler,
+        TxnCoordinatorRequestHandler,
     };
     use crate::api::raft_voters::VoterChangeApiRequest;
     use crate::broker::Broker;
     use crate::io::Ctx;
     use kafkarium_protocol::codec::AdminRequest;
 
-    pub fn image<R: MetadataHandler>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {
+    pub fn image<R: MetadataBackedRequestHandler>(
+        broker: &mut Broker,
+        cx: &mut Ctx,
+        caller: RequestContext,
+        request: R,
+    ) {
         let response = R::handle(&broker.metadata_view(), &caller.header, &request);
         cx.respond(caller.token, response);
     }
 
-    pub fn replicas<R: ReplicaHandler>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {
+    pub fn replicas<R: ReplicaRequestHandler>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {
         broker.call_replica_manager(cx, |replicas, cx, rpc, env| {
             replicas.handle_request(cx, rpc, env, &caller, &request)
         });
@@ -204,7 +210,7 @@ mod dispatch {
         broker.with_groups(cx, |groups, cx, context| R::handle(groups, cx, context, &caller, &request));
     }
 
-    pub fn transactions<R: TransactionCoordinatorRequest>(
+    pub fn transactions<R: TxnCoordinatorRequestHandler>(
         broker: &mut Broker,
         cx: &mut Ctx,
         caller: RequestContext,
@@ -213,7 +219,12 @@ mod dispatch {
         broker.with_txns(cx, |txns, cx, context| R::handle(txns, cx, context, &caller, &request));
     }
 
-    pub fn shares<R: SharePartitionHandler>(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: R) {
+    pub fn shares<R: SharePartitionRequestHandler>(
+        broker: &mut Broker,
+        cx: &mut Ctx,
+        caller: RequestContext,
+        request: R,
+    ) {
         broker.with_share_partitions(cx, |shares, cx, context| R::handle(shares, cx, context, &caller, &request));
     }
 
@@ -221,7 +232,7 @@ mod dispatch {
         R::handle(broker, cx, caller, request);
     }
 
-    pub fn controller<R: ControllerHandler + Into<AdminRequest>>(
+    pub fn controller<R: ControllerRequestHandler + Into<AdminRequest>>(
         broker: &mut Broker,
         cx: &mut Ctx,
         caller: RequestContext,
@@ -267,8 +278,13 @@ for_each_api!(define_routes);
 
 impl Broker {
     /// What this broker knows about the cluster.
-    pub(crate) fn metadata_view(&self) -> MetadataView<'_> {
+    pub(crate) fn metadata_view(&self) -> BrokerMetadataContext<'_> {
         let controller = self.controller_id();
-        MetadataView { image: &self.image, config: &self.config.cluster, broker: self.config.broker, controller }
+        BrokerMetadataContext {
+            image: &self.image,
+            config: &self.config.cluster,
+            broker: self.config.broker,
+            controller,
+        }
     }
 }

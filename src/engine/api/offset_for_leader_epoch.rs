@@ -1,7 +1,7 @@
 //! OffsetForLeaderEpoch (key 23, versions 2 to 4): the end offset of a leader epoch (KIP-101, KIP-279, KIP-320), for
 //! consumers that check whether their records were truncated. Followers get it with their fetches (KIP-595).
 
-use crate::api::{ReplicaHandler, RequestContext};
+use crate::api::{ReplicaRequestHandler, RequestContext};
 use crate::io::Ctx;
 use crate::replica::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, resolve_topic_id};
 use kafka_protocol::messages::offset_for_leader_epoch_request::OffsetForLeaderPartition;
@@ -12,7 +12,7 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{EpochEnd, PartitionId};
 
 /// Responds with the largest epoch that is not above the requested one, and its end offset.
-impl ReplicaHandler for OffsetForLeaderEpochRequest {
+impl ReplicaRequestHandler for OffsetForLeaderEpochRequest {
     fn handle(
         replicas: &mut ReplicaManager,
         cx: &mut Ctx,

@@ -20,7 +20,7 @@ use crate::replica::purgatory::{
 };
 use crate::replica::verification::TxnVerificationResults;
 use crate::replica::{ReplicaEnv, ReplicaManager, resolve_topic_id};
-use crate::txn::verification::{DeferredTxnRequest, TransactionalClientWrite};
+use crate::txn::verification::{DeferredTxnRequest, TransactionalWriteRequest};
 use kafka_protocol::messages::produce_response::{
     BatchIndexAndErrorMessage, PartitionProduceResponse, TopicProduceResponse,
 };
@@ -34,8 +34,10 @@ const IDS_FROM: i16 = 13;
 
 impl BrokerWideRequestHandler for ProduceRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
-        broker
-            .verify_and_execute(cx, DeferredTxnRequest { caller, request: TransactionalClientWrite::Produce(request) });
+        broker.verify_and_execute(
+            cx,
+            DeferredTxnRequest { caller, request: TransactionalWriteRequest::Produce(request) },
+        );
     }
 }
 

@@ -2,7 +2,7 @@
 //! response is sent when this is stored.
 
 use crate::api::share_fetch::member_key;
-use crate::api::{RequestContext, SharePartitionHandler};
+use crate::api::{RequestContext, SharePartitionRequestHandler};
 use crate::coordinator::CoordinatorContext;
 use crate::io::Ctx;
 use crate::share::in_flight::AcknowledgementBatch;
@@ -15,7 +15,7 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{PartitionId, TopicId};
 
 /// Responds when the acknowledgements are stored.
-impl SharePartitionHandler for ShareAcknowledgeRequest {
+impl SharePartitionRequestHandler for ShareAcknowledgeRequest {
     fn handle(
         shares: &mut SharePartitionManager,
         cx: &mut Ctx,

@@ -1,7 +1,7 @@
 //! ShareFetch (key 78, versions 1 and 2, KIP-932): a member of a share group acknowledges its records, and gets new
 //! ones. From version 2 on it can limit the number of records exactly (KIP-1206), and renew its locks (KIP-1222).
 
-use crate::api::{RequestContext, SharePartitionHandler};
+use crate::api::{RequestContext, SharePartitionRequestHandler};
 use crate::controller::features::SHARE_VERSION;
 use crate::coordinator::CoordinatorContext;
 use crate::io::Ctx;
@@ -18,7 +18,7 @@ use kafkarium_protocol::newer_versions::{ACQUIRE_MODE, FETCH_IS_RENEW_ACK};
 use std::sync::Arc;
 
 /// Responds at once, or when there are records.
-impl SharePartitionHandler for ShareFetchRequest {
+impl SharePartitionRequestHandler for ShareFetchRequest {
     fn handle(
         shares: &mut SharePartitionManager,
         cx: &mut Ctx,

@@ -11,7 +11,7 @@ use crate::coordinator::CoordinatorContext;
 use crate::group::GroupCoordinators;
 use crate::io::Ctx;
 use crate::share::state_client::{
-    MultiShareStateOp, ShareOffsetsQuery, ShareStateExchange, ShareStateOperationPurpose,
+    DescribeShareOffsetsGroup, MultiShareStateOp, ShareStateExchange, ShareStateOperationPurpose,
 };
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::{
@@ -41,7 +41,7 @@ impl BrokerWideRequestHandler for m::DescribeShareGroupOffsetsRequest {
                 .groups
                 .iter()
                 .map(|requested| resolve_partitions(groups, context, requested))
-                .collect::<Vec<ShareOffsetsQuery>>()
+                .collect::<Vec<DescribeShareOffsetsGroup>>()
         });
         let mut requests = Vec::new();
         for group in &groups {
@@ -62,8 +62,8 @@ fn resolve_partitions(
     groups: &mut GroupCoordinators,
     context: &CoordinatorContext,
     requested: &m::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup,
-) -> ShareOffsetsQuery {
-    let refused = |error| ShareOffsetsQuery { id: requested.group_id.clone(), error, partitions: Vec::new() };
+) -> DescribeShareOffsetsGroup {
+    let refused = |error| DescribeShareOffsetsGroup { id: requested.group_id.clone(), error, partitions: Vec::new() };
     let shard = match groups.shard_for_read(context, &requested.group_id) {
         Ok(shard) => shard,
         Err(error) => return refused(error),
@@ -98,19 +98,19 @@ fn resolve_partitions(
             partitions
         }
     };
-    ShareOffsetsQuery { partitions, ..refused(ErrorCode::None) }
+    DescribeShareOffsetsGroup { partitions, ..refused(ErrorCode::None) }
 }
 
 /// The response to DescribeShareGroupOffsets.
 pub(crate) fn build_describe_response(
     broker: &Broker,
     version: i16,
-    groups: &[ShareOffsetsQuery],
+    groups: &[DescribeShareOffsetsGroup],
     results: &[ShareStateExchange],
 ) -> m::DescribeShareGroupOffsetsResponse {
     let states = results.iter().map(|(requested, state)| ((Arc::clone(&requested.group), requested.partition), state));
     let states: BTreeMap<(Arc<str>, PartitionId), &ShareStateResponse> = states.collect();
-    let group = |group: &ShareOffsetsQuery| {
+    let group = |group: &DescribeShareOffsetsGroup| {
         let id: Arc<str> = Arc::from(group.id.as_str());
         let mut topics: Vec<described::DescribeShareGroupOffsetsResponseTopic> = Vec::new();
         for (name, number, partition_id) in &group.partitions {

@@ -11,7 +11,7 @@ use crate::group::{self, GroupOperationResult, GroupWriteFollowUp};
 use crate::io::Ctx;
 use crate::mutant::Mutant;
 use crate::replica::verification::{TxnVerificationRequest, TxnVerificationResults, VerificationGuard, is_enabled};
-use crate::txn::verification::{DeferredTxnRequest, TransactionalClientWrite};
+use crate::txn::verification::{DeferredTxnRequest, TransactionalWriteRequest};
 use kafka_protocol::messages::txn_offset_commit_request::TxnOffsetCommitRequestPartition;
 use kafka_protocol::messages::txn_offset_commit_response::{
     TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
@@ -39,7 +39,7 @@ impl BrokerWideRequestHandler for TxnOffsetCommitRequest {
     fn handle(broker: &mut Broker, cx: &mut Ctx, caller: RequestContext, request: Self) {
         broker.verify_and_execute(
             cx,
-            DeferredTxnRequest { caller, request: TransactionalClientWrite::TxnOffsetCommit(request) },
+            DeferredTxnRequest { caller, request: TransactionalWriteRequest::TxnOffsetCommit(request) },
         );
     }
 }

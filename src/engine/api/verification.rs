@@ -7,8 +7,8 @@ use crate::io::Ctx;
 use crate::replica::resolve_topic_id;
 use crate::replica::verification::{TxnVerificationRequest, TxnVerificationResults};
 use crate::rpc::RpcPurpose;
-use crate::txn::verification::{DeferredTxnRequest, PendingTxnVerification, TransactionalClientWrite};
-use crate::txn::{AddPartitionsRequester, coordinator_of};
+use crate::txn::verification::{DeferredTxnRequest, PendingTxnVerification, TransactionalWriteRequest};
+use crate::txn::{AddPartitionsRequestOrigin, coordinator_of};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::PartitionId;
 use kafkarium_protocol::peer::{AddPartitionsToTxnRequest, PeerRequest};
@@ -29,10 +29,10 @@ impl Broker {
         }
         let version = deferred.caller.header.version;
         let verification = match &deferred.request {
-            TransactionalClientWrite::Produce(request) => self.call_replica_manager(cx, |replicas, _, _, env| {
+            TransactionalWriteRequest::Produce(request) => self.call_replica_manager(cx, |replicas, _, _, env| {
                 replicas.begin_produce_verification(env, version, request)
             }),
-            TransactionalClientWrite::TxnOffsetCommit(request) => {
+            TransactionalWriteRequest::TxnOffsetCommit(request) => {
                 txn_offset_commit::build_verification_request(self, cx, version, request)
             }
         };
@@ -49,10 +49,10 @@ impl Broker {
         verified: &TxnVerificationResults,
     ) {
         match request {
-            TransactionalClientWrite::Produce(request) => {
+            TransactionalWriteRequest::Produce(request) => {
                 produce::append_verified(self, cx, &caller, request, verified)
             }
-            TransactionalClientWrite::TxnOffsetCommit(request) => {
+            TransactionalWriteRequest::TxnOffsetCommit(request) => {
                 txn_offset_commit::commit_verified(self, cx, &caller, &request, verified);
             }
         }
@@ -85,7 +85,7 @@ impl Broker {
                 self.on_verification_result(cx, number, Some(results));
             }
             Some(coordinator) if coordinator == self.config.broker => {
-                self.add_partitions_to_txn(cx, AddPartitionsRequester::Local(number), request);
+                self.add_partitions_to_txn(cx, AddPartitionsRequestOrigin::Local(number), request);
             }
             Some(coordinator) => {
                 let timeout_ms = self.config.cluster.peer_request_timeout_ms;

@@ -2,7 +2,7 @@
 //! the same error (Kafka's `getErrorResponse`), for requests that found no controller in time.
 
 use crate::access::login::ANONYMOUS;
-use crate::api::{ControllerHandler, ToErrorResponse};
+use crate::api::{ControllerRequestHandler, ToErrorResponse};
 use crate::controller::admin_context::ControllerRequestContext;
 use crate::controller::{alter_configs, brokers, elections, features, reassign, topics};
 use kafka_protocol::messages as m;
@@ -39,7 +39,7 @@ fn error_message(error: ErrorCode) -> Option<StrBytes> {
     Some(StrBytes::from_static_str(error.name()))
 }
 
-impl ControllerHandler for m::CreateTopicsRequest {
+impl ControllerRequestHandler for m::CreateTopicsRequest {
     fn decide(&self, context: &mut ControllerRequestContext) -> Response {
         Response::CreateTopics(topics::create_topics(context, self))
     }
@@ -58,7 +58,7 @@ impl ToErrorResponse for m::CreateTopicsRequest {
     }
 }
 
-impl ControllerHandler for m::DeleteTopicsRequest {
+impl ControllerRequestHandler for m::DeleteTopicsRequest {
     fn decide(&self, context: &mut ControllerRequestContext) -> Response {
         Response::DeleteTopics(topics::delete_topics(context, self))
     }
@@ -76,7 +76,7 @@ impl ToErrorResponse for m::DeleteTopicsRequest {
     }
 }
 
-impl ControllerHandler for m::CreatePartitionsRequest {
+impl ControllerRequestHandler for m::CreatePartitionsRequest {
     fn decide(&self, context: &mut ControllerRequestContext) -> Response {
         Response::CreatePartitions(topics::create_partitions(context, self))
     }
@@ -95,7 +95,7 @@ impl ToErrorResponse for m::CreatePartitionsRequest {
     }
 }
 
-impl ControllerHandler for m::AlterConfigsRequest {
+impl ControllerRequestHandler for m::AlterConfigsRequest {
     fn decide(&self, context: &mut ControllerRequestContext) -> Response {
         Response::AlterConfigs(alter_configs::alter_legacy(context.draft, self))
     }
@@ -115,7 +115,7 @@ impl ToErrorResponse for m::AlterConfigsRequest {
     }
 }
 
-impl ControllerHandler for m::IncrementalAlterConfigsRequest {
+impl ControllerRequestHandler for m::IncrementalAlterConfigsRequest {
     fn decide(&self, context: &mut ControllerRequestContext) -> Response {
         Response::IncrementalAlterConfigs(alter_configs::alter_incremental(context.draft, self))
     }
@@ -135,7 +135,7 @@ impl ToErrorResponse for m::IncrementalAlterConfigsRequest {
     }
 }
 
-impl ControllerHandler for m::ElectLeadersRequest {
+impl ControllerRequestHandler for m::ElectLeadersRequest {
     fn decide(&self, context: &mut ControllerRequestContext) -> Response {
         Response::ElectLeaders(elections::elect_leaders(context.draft, context.version, self))
     }
@@ -183,25 +183,25 @@ impl_top_level_error! {
     RemoveRaftVoterRequest => RemoveRaftVoter, RemoveRaftVoterResponse;
 }
 
-impl ControllerHandler for m::AlterPartitionReassignmentsRequest {
+impl ControllerRequestHandler for m::AlterPartitionReassignmentsRequest {
     fn decide(&self, context: &mut ControllerRequestContext) -> Response {
         Response::AlterPartitionReassignments(reassign::alter_reassignments(context.draft, context.version, self))
     }
 }
 
-impl ControllerHandler for m::ListPartitionReassignmentsRequest {
+impl ControllerRequestHandler for m::ListPartitionReassignmentsRequest {
     fn decide(&self, context: &mut ControllerRequestContext) -> Response {
         Response::ListPartitionReassignments(reassign::list_reassignments(context.draft.image, self))
     }
 }
 
-impl ControllerHandler for m::UnregisterBrokerRequest {
+impl ControllerRequestHandler for m::UnregisterBrokerRequest {
     fn decide(&self, context: &mut ControllerRequestContext) -> Response {
         Response::UnregisterBroker(brokers::unregister(context.sessions, context.draft, self))
     }
 }
 
-impl ControllerHandler for m::UpdateFeaturesRequest {
+impl ControllerRequestHandler for m::UpdateFeaturesRequest {
     fn decide(&self, context: &mut ControllerRequestContext) -> Response {
         Response::UpdateFeatures(features::update_features(context.draft, context.version, self))
     }

@@ -1,6 +1,6 @@
 //! What the controller gives to the handler of an admin request.
 
-use crate::controller::brokers::BrokerSessions;
+use crate::controller::brokers::BrokerHeartbeatSessions;
 use crate::controller::decision_builder::ControllerDecisionBuilder;
 use crate::prng::Prng;
 use crate::quota::mutations::PartitionMutationBudget;
@@ -10,7 +10,7 @@ pub(crate) struct ControllerRequestContext<'a, 'i> {
     /// The decision in progress.
     pub(super) draft: &'a mut ControllerDecisionBuilder<'i>,
     /// Which brokers are alive.
-    pub(super) sessions: &'a mut BrokerSessions,
+    pub(super) sessions: &'a mut BrokerHeartbeatSessions,
     /// Randomness: topic ids, placement.
     pub(super) rng: &'a mut Prng,
     /// How many partitions may be created and deleted for the client.

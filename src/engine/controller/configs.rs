@@ -26,7 +26,7 @@ const STREAMS_STANDBYS: &str = "streams.num.standby.replicas";
 
 /// The timeouts of a consumer group (KIP-848).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct GroupTimeouts {
+pub struct GroupHeartbeatTimeouts {
     /// How often members send heartbeats, in milliseconds.
     pub heartbeat_interval_ms: u64,
     /// How long a silent member stays in the group, in milliseconds.
@@ -193,10 +193,10 @@ pub fn topic_config_for_broker(
 
 /// How often members of a consumer group send heartbeats, and how long a silent one stays, in milliseconds: the group's own configuration, else the brokers'
 /// (`GroupMetadataManager.consumerGroupSessionTimeoutMs`).
-pub fn consumer_group_timeouts(image: &MetadataImage, cluster: &ClusterConfig, group: &str) -> GroupTimeouts {
+pub fn consumer_group_timeouts(image: &MetadataImage, cluster: &ClusterConfig, group: &str) -> GroupHeartbeatTimeouts {
     let own = if image.configs.is_empty() { None } else { image.configs.get(&ConfigResource::Group(group.to_owned())) };
     let value = |name: &str| own.and_then(|own| own.get(name)).and_then(|value| value.trim().parse().ok());
-    GroupTimeouts {
+    GroupHeartbeatTimeouts {
         heartbeat_interval_ms: value(GROUP_HEARTBEAT).unwrap_or(cluster.group_consumer_heartbeat_interval_ms),
         session_timeout_ms: value(GROUP_SESSION).unwrap_or(cluster.group_consumer_session_timeout_ms),
     }
@@ -206,7 +206,7 @@ pub fn consumer_group_timeouts(image: &MetadataImage, cluster: &ClusterConfig, g
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ResolvedStreamsConfig {
     /// The timeouts of its members.
-    pub timeouts: GroupTimeouts,
+    pub timeouts: GroupHeartbeatTimeouts,
     /// How many standby replicas each stateful task has.
     pub standbys: usize,
     /// How long a new group waits for more members, in milliseconds.
@@ -217,7 +217,7 @@ pub struct ResolvedStreamsConfig {
 pub fn streams_group_settings(image: &MetadataImage, cluster: &ClusterConfig, group: &str) -> ResolvedStreamsConfig {
     let own = if image.configs.is_empty() { None } else { image.configs.get(&ConfigResource::Group(group.to_owned())) };
     let value = |name: &str| own.and_then(|own| own.get(name)).and_then(|value| value.trim().parse::<u64>().ok());
-    let timeouts = GroupTimeouts {
+    let timeouts = GroupHeartbeatTimeouts {
         heartbeat_interval_ms: value(STREAMS_HEARTBEAT).unwrap_or(cluster.streams.heartbeat_interval_ms),
         session_timeout_ms: value(STREAMS_SESSION).unwrap_or(cluster.streams.session_timeout_ms),
     };

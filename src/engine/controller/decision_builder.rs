@@ -8,7 +8,7 @@ use crate::config::ClusterConfig;
 use crate::controller::image::{ELIGIBLE_LEADER_REPLICAS, MetadataImage};
 use crate::controller::partition_change::{PartitionChangeBuilder, PartitionChangeResult, PartitionElectionRules};
 use crate::controller::record::{MetadataRecord, PartitionState};
-use crate::controller::{ControllerDecision, ControllerReply, configs};
+use crate::controller::{ControllerDecision, ControllerDecisionResponse, configs};
 use crate::observe::{EventKind, PartitionElectionReason};
 use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
 use std::collections::{BTreeMap, VecDeque};
@@ -269,7 +269,7 @@ impl<'a> ControllerDecisionBuilder<'a> {
     }
 
     /// The decision, and what it leaves for later.
-    pub fn finish(self, reply: Option<ControllerReply>) -> (ControllerDecision, Vec<LeaderAndIsrSweep>) {
+    pub fn finish(self, reply: Option<ControllerDecisionResponse>) -> (ControllerDecision, Vec<LeaderAndIsrSweep>) {
         (
             ControllerDecision { records: self.records, reply, events: self.events, responds_at_once: false },
             self.deferred_sweeps,

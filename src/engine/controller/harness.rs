@@ -1,13 +1,13 @@
 //! A controller for tests: its records are applied at once, as if a quorum of one broker had committed them.
 
-use crate::api::ControllerHandler;
+use crate::api::ControllerRequestHandler;
 use crate::config::{ClusterConfig, Timing};
 use crate::controller::admin::AdminRequestOrigin;
 use crate::controller::damaged::OrphanLog;
 use crate::controller::image::{BrokerImage, MetadataDelta, MetadataImage};
 use crate::controller::record::{MetadataRecord, PartitionState, decode, encode};
 use crate::controller::{
-    Controller, ControllerDecision, ControllerDecisionContext, ControllerReply, ControllerRequest,
+    Controller, ControllerDecision, ControllerDecisionContext, ControllerDecisionResponse, ControllerRequest,
 };
 use crate::prng::Prng;
 use crate::time::Instant;
@@ -145,20 +145,24 @@ impl ControllerHarness {
         reply.into_peer().expect("a broker is answered")
     }
 
-    pub fn send_admin_request(&mut self, api: ApiKey, request: &dyn ControllerHandler) -> Response {
+    pub fn send_admin_request(&mut self, api: ApiKey, request: &dyn ControllerRequestHandler) -> Response {
         let header =
             RequestHeader { api, version: api.max_version(), correlation_id: 1, client_id: None, client_host: None };
         self.send_admin_with_header(&header, request)
     }
 
-    pub fn send_admin_with_header(&mut self, header: &RequestHeader, request: &dyn ControllerHandler) -> Response {
+    pub fn send_admin_with_header(
+        &mut self,
+        header: &RequestHeader,
+        request: &dyn ControllerRequestHandler,
+    ) -> Response {
         let principal = self.principal.clone();
         let user = principal.trim_start_matches("User:");
         let client_id = header.client_id.as_deref().unwrap_or_default();
         let requester = AdminRequestOrigin { version: header.version, principal: &principal, user, client_id };
         self.decide(|controller, env| controller.handle_admin_request(env, requester, request));
         match self.last_decision.reply.clone() {
-            Some(ControllerReply::Client(response)) => response,
+            Some(ControllerDecisionResponse::Client(response)) => response,
             other => panic!("a client is answered, not {other:?}"),
         }
     }

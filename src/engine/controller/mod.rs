@@ -43,12 +43,12 @@ mod harness;
 #[cfg(test)]
 mod model_tests;
 
-use crate::api::ControllerHandler;
+use crate::api::ControllerRequestHandler;
 use crate::config::ClusterConfig;
 use crate::controller::admin::AdminRequestOrigin;
 use crate::controller::admin_context::ControllerRequestContext;
 pub(crate) use crate::controller::broker_request::ControllerRequest;
-use crate::controller::brokers::BrokerSessions;
+use crate::controller::brokers::BrokerHeartbeatSessions;
 use crate::controller::decision_builder::{ControllerDecisionBuilder, IsrSweepCause, LeaderAndIsrSweep};
 use crate::controller::image::{MetadataDelta, MetadataImage};
 use crate::controller::record::{ConfigResource, MetadataRecord};
@@ -82,19 +82,19 @@ pub struct ControllerDecisionContext<'a> {
 
 /// The response of a decision.
 #[derive(Debug, Clone, PartialEq)]
-pub enum ControllerReply {
+pub enum ControllerDecisionResponse {
     /// To a broker.
     Peer(PeerResponse),
     /// To a client, through the broker that forwarded its request.
     Client(Response),
 }
 
-impl ControllerReply {
+impl ControllerDecisionResponse {
     /// The response, if it is for a broker.
     pub fn into_peer(self) -> Option<PeerResponse> {
         match self {
-            ControllerReply::Peer(response) => Some(response),
-            ControllerReply::Client(_) => None,
+            ControllerDecisionResponse::Peer(response) => Some(response),
+            ControllerDecisionResponse::Client(_) => None,
         }
     }
 }
@@ -105,7 +105,7 @@ pub struct ControllerDecision {
     /// Records to append, all or none, in this order.
     pub records: Vec<MetadataRecord>,
     /// The response, sent once everything appended up to here is committed.
-    pub reply: Option<ControllerReply>,
+    pub reply: Option<ControllerDecisionResponse>,
     /// Events to report.
     pub events: Vec<EventKind>,
     /// The response depends on nothing uncommitted, so it need not wait (heartbeats that change nothing).
@@ -116,7 +116,7 @@ pub struct ControllerDecision {
 #[derive(Debug, Clone)]
 pub struct Controller {
     image: MetadataImage,
-    broker_sessions: BrokerSessions,
+    broker_sessions: BrokerHeartbeatSessions,
     next_balance: Option<Instant>,
     next_unclean_election: Instant,
     /// When to look for expired delegation tokens, if there are any.
@@ -139,7 +139,8 @@ impl Controller {
             features::bootstrap_cluster(&mut draft);
         }
         let (decision, _) = draft.finish(None);
-        let broker_sessions = BrokerSessions::from_image(&image, env.now, env.config.broker_session_timeout_ms);
+        let broker_sessions =
+            BrokerHeartbeatSessions::from_image(&image, env.now, env.config.broker_session_timeout_ms);
         let next_balance = next_balance_at(env);
         let next_unclean_election = env.now.plus_millis(elections::unclean_interval_ms(env.config));
         // The previous controller may have ended in the middle of one.
@@ -195,7 +196,7 @@ impl Controller {
                 PeerResponse::AllocateProducerIds(producer_ids::allocate(&mut draft, request))
             }
         };
-        let finished = draft.finish(Some(ControllerReply::Peer(response)));
+        let finished = draft.finish(Some(ControllerDecisionResponse::Peer(response)));
         let mut decision = self.queue_sweeps(env.now, finished);
         decision.responds_at_once = is_heartbeat && decision.records.is_empty();
         decision
@@ -219,7 +220,7 @@ impl Controller {
         &mut self,
         env: &mut ControllerDecisionContext,
         requester: AdminRequestOrigin,
-        request: &dyn ControllerHandler,
+        request: &dyn ControllerRequestHandler,
     ) -> ControllerDecision {
         let mut draft = ControllerDecisionBuilder::new(&self.image, &self.sweeps, env.config, env.next_offset);
         let sessions = &mut self.broker_sessions;
@@ -245,7 +246,7 @@ impl Controller {
         if let Some(field) = response.throttle_ms().filter(|_| throttle_ms > 0) {
             *field = throttle_ms;
         }
-        let finished = draft.finish(Some(ControllerReply::Client(response)));
+        let finished = draft.finish(Some(ControllerDecisionResponse::Client(response)));
         let decision = self.queue_sweeps(env.now, finished);
         if decision.records.iter().any(enables_unclean_elections) {
             // Kafka waits up to five minutes, but the client expects the election at once.

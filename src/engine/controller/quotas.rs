@@ -4,7 +4,7 @@
 //!
 //! Deviation: an address has to be literal. Kafka resolves host names.
 
-use crate::api::{ControllerHandler, ToErrorResponse};
+use crate::api::{ControllerRequestHandler, ToErrorResponse};
 use crate::controller::admin_context::ControllerRequestContext;
 use crate::controller::alter_configs::ApiError;
 use crate::controller::record::MetadataRecord;
@@ -27,7 +27,7 @@ impl ToErrorResponse for AlterClientQuotasRequest {
     }
 }
 
-impl ControllerHandler for AlterClientQuotasRequest {
+impl ControllerRequestHandler for AlterClientQuotasRequest {
     fn decide(&self, context: &mut ControllerRequestContext) -> Response {
         let mut seen = BTreeSet::new();
         let mut records = Vec::new();

@@ -23,15 +23,15 @@ pub fn put_string(to: &mut BytesMut, text: &str) {
 
 /// Reads fields one after another. Each fails if its bytes are not there.
 #[derive(Debug)]
-pub struct CoordinatorRecordReader<'a> {
+pub struct CoordinatorRecordFieldReader<'a> {
     bytes: &'a [u8],
     is_flexible: bool,
 }
 
-impl<'a> CoordinatorRecordReader<'a> {
+impl<'a> CoordinatorRecordFieldReader<'a> {
     /// A key, which is never flexible.
-    pub fn for_key(bytes: &'a [u8]) -> CoordinatorRecordReader<'a> {
-        CoordinatorRecordReader { bytes, is_flexible: false }
+    pub fn for_key(bytes: &'a [u8]) -> CoordinatorRecordFieldReader<'a> {
+        CoordinatorRecordFieldReader { bytes, is_flexible: false }
     }
 
     /// The version of a value, and a reader for the rest. From a version on, lengths are compact and fields may be
@@ -42,8 +42,8 @@ impl<'a> CoordinatorRecordReader<'a> {
     pub fn for_value(
         bytes: &'a [u8],
         flexible_from: i16,
-    ) -> Result<(i16, CoordinatorRecordReader<'a>), CoordinatorDecodeError> {
-        let mut from = CoordinatorRecordReader { bytes, is_flexible: false };
+    ) -> Result<(i16, CoordinatorRecordFieldReader<'a>), CoordinatorDecodeError> {
+        let mut from = CoordinatorRecordFieldReader { bytes, is_flexible: false };
         let version = from.read_i16()?;
         // A later version may only add tagged fields (KIP-915).
         if version < 0 {
@@ -54,8 +54,8 @@ impl<'a> CoordinatorRecordReader<'a> {
     }
 
     /// The bytes of a tagged field.
-    pub fn for_tagged_field(bytes: &'a [u8]) -> CoordinatorRecordReader<'a> {
-        CoordinatorRecordReader { bytes, is_flexible: true }
+    pub fn for_tagged_field(bytes: &'a [u8]) -> CoordinatorRecordFieldReader<'a> {
+        CoordinatorRecordFieldReader { bytes, is_flexible: true }
     }
 
     /// One byte.

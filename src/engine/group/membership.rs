@@ -2,7 +2,7 @@
 //! removal of members whose timers expire.
 
 use crate::coordinator::{CoordinatorContext, DeferredResponse};
-use crate::group::consumer::timers::GroupRuntimeState;
+use crate::group::consumer::timers::InMemoryGroupState;
 use crate::group::record::GroupRecord;
 use crate::group::shard::GroupShard;
 use crate::group::{GroupOperationResult, GroupWriteFollowUp, ModernGroupKind};
@@ -56,7 +56,7 @@ impl GroupOperationResult {
 }
 
 impl GroupShard {
-    fn runtime_mut(&mut self, kind: ModernGroupKind, id: &str) -> Option<&mut GroupRuntimeState> {
+    fn runtime_mut(&mut self, kind: ModernGroupKind, id: &str) -> Option<&mut InMemoryGroupState> {
         match kind {
             ModernGroupKind::Consumer => self.consumers.get_mut(id),
             ModernGroupKind::Share => self.shares.get_mut(id).map(|group| &mut group.timers),

@@ -29,7 +29,7 @@ pub mod streams;
 #[cfg(test)]
 pub(crate) mod tests;
 
-use crate::controller::configs::{GroupTimeouts, consumer_group_timeouts};
+use crate::controller::configs::{GroupHeartbeatTimeouts, consumer_group_timeouts};
 use crate::controller::image::MetadataImage;
 pub use crate::coordinator::hash_to_partition;
 use crate::coordinator::{CoordinatorContext, CoordinatorShards};
@@ -69,7 +69,7 @@ pub(crate) enum ModernGroupKind {
 
 impl CoordinatorContext<'_> {
     /// The timeouts of a consumer group.
-    pub(crate) fn group_timeouts(&self, group: &str) -> GroupTimeouts {
+    pub(crate) fn group_timeouts(&self, group: &str) -> GroupHeartbeatTimeouts {
         consumer_group_timeouts(self.env.image, self.env.config, group)
     }
 }

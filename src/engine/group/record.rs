@@ -7,7 +7,7 @@
 //! unknown type is no error, because a later broker may have written it.
 
 use crate::coordinator::fields::{
-    CoordinatorDecodeError, CoordinatorRecordReader, put_legacy_string, put_string, put_varint,
+    CoordinatorDecodeError, CoordinatorRecordFieldReader, put_legacy_string, put_string, put_varint,
 };
 use crate::group::consumer::record::ConsumerGroupRecord;
 use crate::group::share::record::ShareGroupRecord;
@@ -152,7 +152,7 @@ impl GroupRecord {
     /// # Errors
     /// If the bytes do not match their type and version.
     pub fn read(key: &[u8], value: Option<&[u8]>) -> Result<Option<GroupRecord>, CoordinatorDecodeError> {
-        let mut key = CoordinatorRecordReader::for_key(key);
+        let mut key = CoordinatorRecordFieldReader::for_key(key);
         let kind = key.read_i16()?;
         if OFFSET_KEYS.contains(&kind) {
             let (group, topic, partition) = (key.read_string()?, key.read_string()?, key.read_i32()?);
@@ -210,7 +210,7 @@ fn write_offset(value: &CommittedOffset) -> Bytes {
 }
 
 fn read_offset(bytes: &[u8]) -> Result<CommittedOffset, CoordinatorDecodeError> {
-    let (version, mut from) = CoordinatorRecordReader::for_value(bytes, FLEXIBLE_FROM)?;
+    let (version, mut from) = CoordinatorRecordFieldReader::for_value(bytes, FLEXIBLE_FROM)?;
     let offset = from.read_i64()?;
     let leader_epoch = if version >= 3 { from.read_i32()? } else { -1 };
     let metadata = from.read_string()?;
@@ -251,7 +251,7 @@ fn write_group(value: &ClassicGroupMetadata) -> Bytes {
 }
 
 fn read_group(bytes: &[u8]) -> Result<ClassicGroupMetadata, CoordinatorDecodeError> {
-    let (version, mut from) = CoordinatorRecordReader::for_value(bytes, FLEXIBLE_FROM)?;
+    let (version, mut from) = CoordinatorRecordFieldReader::for_value(bytes, FLEXIBLE_FROM)?;
     let protocol_type = from.read_string()?;
     let generation = from.read_i32()?;
     let protocol = from.read_nullable_string()?;
@@ -266,7 +266,10 @@ fn read_group(bytes: &[u8]) -> Result<ClassicGroupMetadata, CoordinatorDecodeErr
     Ok(ClassicGroupMetadata { protocol_type, generation, protocol, leader, state_since_ms, members })
 }
 
-fn read_member(version: i16, from: &mut CoordinatorRecordReader) -> Result<GenerationMember, CoordinatorDecodeError> {
+fn read_member(
+    version: i16,
+    from: &mut CoordinatorRecordFieldReader,
+) -> Result<GenerationMember, CoordinatorDecodeError> {
     let member = from.read_string()?;
     let instance = if version >= 3 { from.read_nullable_string()? } else { None };
     let (client_id, client_host) = (from.read_string()?, from.read_string()?);

@@ -12,7 +12,7 @@ use crate::coordinator::{CoordinatorContext, CoordinatorPartition, CoordinatorSh
 use crate::group::classic::{ClassicGroup, ClassicGroupState};
 use crate::group::consumer::image::{ConsumerGroupImage, ConsumerGroupState};
 use crate::group::consumer::record::ConsumerGroupRecord;
-use crate::group::consumer::timers::GroupRuntimeState;
+use crate::group::consumer::timers::InMemoryGroupState;
 use crate::group::image::{GroupImageChange, GroupShardImage};
 use crate::group::member::JoinGroupParams;
 use crate::group::outcome::{ClassicGroupEnv, GroupOperationResult, GroupWriteFollowUp};
@@ -21,7 +21,7 @@ use crate::group::share::ShareGroupRuntime;
 use crate::group::share::image::ShareGroupImage;
 use crate::group::share::record::ShareGroupRecord;
 use crate::group::shared_state::CrossShardGroupState;
-use crate::group::streams::StreamsGroupRuntime;
+use crate::group::streams::StreamsGroupTransientState;
 use crate::group::streams::image::StreamsGroupImage;
 use crate::group::streams::record::StreamsGroupRecord;
 use crate::group::{ModernGroupKind, OFFSETS_TOPIC, offsets, responses};
@@ -54,11 +54,11 @@ pub struct GroupShard {
     uncommitted: VecDeque<(i64, GroupImageChange)>,
     pub(super) classic_groups: BTreeMap<Arc<str>, ClassicGroup>,
     /// Consumer groups; their names do not occur in `groups`.
-    pub(super) consumers: BTreeMap<Arc<str>, GroupRuntimeState>,
+    pub(super) consumers: BTreeMap<Arc<str>, InMemoryGroupState>,
     /// Share groups; their names do not occur in the other maps.
     pub(super) shares: BTreeMap<Arc<str>, ShareGroupRuntime>,
     /// Streams groups; their names do not occur in the other maps.
-    pub(super) streams: BTreeMap<Arc<str>, StreamsGroupRuntime>,
+    pub(super) streams: BTreeMap<Arc<str>, StreamsGroupTransientState>,
     due: TimerQueue<Arc<str>>,
     retention_at: Instant,
     /// Groups of DeleteGroups requests that are done: request, index in it, error.
@@ -149,7 +149,7 @@ impl GroupShard {
     pub(super) fn reschedule(&mut self, id: &Arc<str>) {
         let classic = self.classic_groups.get(id).and_then(ClassicGroup::next_due);
         let deadline = classic
-            .or_else(|| self.consumers.get(id).and_then(GroupRuntimeState::next_due))
+            .or_else(|| self.consumers.get(id).and_then(InMemoryGroupState::next_due))
             .or_else(|| self.shares.get(id).and_then(|group| group.timers.next_due()))
             .or_else(|| self.streams.get(id).and_then(|group| group.timers.next_due()));
         self.due.set(id, deadline);
@@ -242,7 +242,7 @@ impl GroupShard {
             {
                 let session_timeout_ms = context.group_timeouts(id).session_timeout_ms;
                 let image = self.appended.group(id).map(|group| group.consumer.clone()).unwrap_or_default();
-                self.consumers.insert(Arc::clone(id), GroupRuntimeState::load(&image, cx.now, session_timeout_ms));
+                self.consumers.insert(Arc::clone(id), InMemoryGroupState::load(&image, cx.now, session_timeout_ms));
             }
             GroupRecord::Share { record: ShareGroupRecord::Epoch(None), .. } => {
                 self.shares.remove(id);
@@ -259,7 +259,7 @@ impl GroupShard {
             GroupRecord::Streams { record: StreamsGroupRecord::Epoch(Some(_)), .. }
                 if !self.streams.contains_key(id) =>
             {
-                self.streams.insert(Arc::clone(id), StreamsGroupRuntime::default());
+                self.streams.insert(Arc::clone(id), StreamsGroupTransientState::default());
             }
             GroupRecord::Offset { value: Some(_), .. } if !self.has_group(id) => {
                 self.classic_groups.insert(Arc::clone(id), ClassicGroup::new(Arc::clone(id)));
@@ -553,7 +553,7 @@ impl CoordinatorShard for GroupShard {
         for (id, image) in self.appended.groups() {
             if image.consumer.exists() {
                 let session_timeout_ms = context.group_timeouts(id).session_timeout_ms;
-                let group = GroupRuntimeState::load(&image.consumer, cx.now, session_timeout_ms);
+                let group = InMemoryGroupState::load(&image.consumer, cx.now, session_timeout_ms);
                 self.consumers.insert(Arc::clone(id), group);
                 continue;
             }
@@ -567,8 +567,10 @@ impl CoordinatorShard for GroupShard {
             if image.streams.exists() {
                 let session_timeout_ms =
                     streams_group_settings(context.env.image, context.env.config, id).timeouts.session_timeout_ms;
-                self.streams
-                    .insert(Arc::clone(id), StreamsGroupRuntime::load(&image.streams, cx.now, session_timeout_ms));
+                self.streams.insert(
+                    Arc::clone(id),
+                    StreamsGroupTransientState::load(&image.streams, cx.now, session_timeout_ms),
+                );
                 continue;
             }
             let group = match &image.metadata {

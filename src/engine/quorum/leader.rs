@@ -12,7 +12,7 @@ use crate::controller::record::MetadataRecord;
 use crate::io::{Ctx, LogReadError, Wake};
 use crate::mutant::Mutant;
 use crate::observe::EventKind;
-use crate::quorum::log::{FetchOffsetValidation, last_voter_change};
+use crate::quorum::log::{QuorumFetchOffsetValidation, last_voter_change};
 use crate::quorum::voters::{VoterChangeError, VoterSet, VoterSetHistory};
 use crate::quorum::{Quorum, QuorumConfig, QuorumRoleState, SentQuorumRequest, log};
 use crate::rpc::RpcTracker;
@@ -475,8 +475,8 @@ impl Quorum {
             RpcTracker::send_response(cx, from, correlation_id, PeerResponse::QuorumFetch(self.fetch_response(error)));
             return;
         }
-        let is_valid =
-            self.log.validate_fetch(request.fetch_offset, request.last_fetched_epoch) == FetchOffsetValidation::Valid;
+        let is_valid = self.log.validate_fetch(request.fetch_offset, request.last_fetched_epoch)
+            == QuorumFetchOffsetValidation::Valid;
         let (end, wait_ms) =
             (self.log.end_offset(), u64::from(request.max_wait_ms).min(self.settings.fetch_wait_max_ms));
         let (directory, is_recovering) = (request.directory, request.is_in_doubt);
@@ -551,17 +551,17 @@ impl Quorum {
     ) -> Result<Option<QuorumFetchResponse>, LogReadError> {
         let mut response = self.fetch_response(ErrorCode::None);
         match self.log.validate_fetch(request.fetch_offset, request.last_fetched_epoch) {
-            FetchOffsetValidation::Diverging(end) => response.diverging_epoch = Some(end),
-            FetchOffsetValidation::NeedsSnapshot => {
+            QuorumFetchOffsetValidation::Diverging(end) => response.diverging_epoch = Some(end),
+            QuorumFetchOffsetValidation::NeedsSnapshot => {
                 response.snapshot = self.snapshots.last().copied();
                 assert!(response.snapshot.is_some(), "a log that was trimmed starts at a snapshot");
             }
-            FetchOffsetValidation::Valid if request.fetch_offset < self.log.end_offset() => {
+            QuorumFetchOffsetValidation::Valid if request.fetch_offset < self.log.end_offset() => {
                 response.batches =
                     cx.log_reader().read(LogId::METADATA, request.fetch_offset, self.settings.fetch_max_bytes)?;
             }
-            FetchOffsetValidation::Valid if request.high_watermark < self.high_watermark => {}
-            FetchOffsetValidation::Valid => return Ok(None),
+            QuorumFetchOffsetValidation::Valid if request.high_watermark < self.high_watermark => {}
+            QuorumFetchOffsetValidation::Valid => return Ok(None),
         }
         Ok(Some(response))
     }

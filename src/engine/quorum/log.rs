@@ -24,7 +24,7 @@ const TOPIC: &str = "__cluster_metadata";
 
 /// The result of a leader's validation of a fetch position.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum FetchOffsetValidation {
+pub(super) enum QuorumFetchOffsetValidation {
     /// The fetcher's log is a prefix of ours.
     Valid,
     /// The logs differ before it: the fetcher truncates.
@@ -192,21 +192,25 @@ impl MetadataLog {
 
     /// Validates the position of a fetcher whose last record has `last_epoch`
     /// (`KafkaRaftClient.validateOffsetAndEpoch`).
-    pub(super) fn validate_fetch(&self, fetch_offset: i64, last_epoch: i32) -> FetchOffsetValidation {
+    pub(super) fn validate_fetch(&self, fetch_offset: i64, last_epoch: i32) -> QuorumFetchOffsetValidation {
         if fetch_offset < self.start {
-            return FetchOffsetValidation::NeedsSnapshot;
+            return QuorumFetchOffsetValidation::NeedsSnapshot;
         }
         if fetch_offset == self.start {
             let is_same = self.start == 0 || self.epoch_before(self.start) == last_epoch;
-            return if is_same { FetchOffsetValidation::Valid } else { FetchOffsetValidation::NeedsSnapshot };
+            return if is_same {
+                QuorumFetchOffsetValidation::Valid
+            } else {
+                QuorumFetchOffsetValidation::NeedsSnapshot
+            };
         }
         let ours = self.end_of_epoch(last_epoch);
         if ours.epoch == last_epoch && ours.end_offset >= fetch_offset {
-            FetchOffsetValidation::Valid
+            QuorumFetchOffsetValidation::Valid
         } else if ours.end_offset < self.start || (ours.end_offset == self.start && self.start > 0) {
-            FetchOffsetValidation::NeedsSnapshot
+            QuorumFetchOffsetValidation::NeedsSnapshot
         } else {
-            FetchOffsetValidation::Diverging(ours)
+            QuorumFetchOffsetValidation::Diverging(ours)
         }
     }
 
@@ -404,13 +408,25 @@ mod tests {
     fn fetch_positions_are_validated_by_epoch_and_offset() {
         let mut harness = StepHarness::new(1);
         let log = create_log(&mut harness, &[1, 1, 3, 5]);
-        assert_eq!(log.validate_fetch(0, 0), FetchOffsetValidation::Valid);
-        assert_eq!(log.validate_fetch(8, 5), FetchOffsetValidation::Valid);
-        assert_eq!(log.validate_fetch(4, 1), FetchOffsetValidation::Valid);
-        assert_eq!(log.validate_fetch(6, 1), FetchOffsetValidation::Diverging(EpochEnd { epoch: 1, end_offset: 4 }));
-        assert_eq!(log.validate_fetch(6, 2), FetchOffsetValidation::Diverging(EpochEnd { epoch: 1, end_offset: 4 }));
-        assert_eq!(log.validate_fetch(9, 5), FetchOffsetValidation::Diverging(EpochEnd { epoch: 5, end_offset: 8 }));
-        assert_eq!(log.validate_fetch(3, 0), FetchOffsetValidation::Diverging(EpochEnd { epoch: 0, end_offset: 0 }));
+        assert_eq!(log.validate_fetch(0, 0), QuorumFetchOffsetValidation::Valid);
+        assert_eq!(log.validate_fetch(8, 5), QuorumFetchOffsetValidation::Valid);
+        assert_eq!(log.validate_fetch(4, 1), QuorumFetchOffsetValidation::Valid);
+        assert_eq!(
+            log.validate_fetch(6, 1),
+            QuorumFetchOffsetValidation::Diverging(EpochEnd { epoch: 1, end_offset: 4 })
+        );
+        assert_eq!(
+            log.validate_fetch(6, 2),
+            QuorumFetchOffsetValidation::Diverging(EpochEnd { epoch: 1, end_offset: 4 })
+        );
+        assert_eq!(
+            log.validate_fetch(9, 5),
+            QuorumFetchOffsetValidation::Diverging(EpochEnd { epoch: 5, end_offset: 8 })
+        );
+        assert_eq!(
+            log.validate_fetch(3, 0),
+            QuorumFetchOffsetValidation::Diverging(EpochEnd { epoch: 0, end_offset: 0 })
+        );
         assert_eq!(log.truncation_point(EpochEnd { epoch: 3, end_offset: 5 }), 5);
         assert_eq!(log.truncation_point(EpochEnd { epoch: 4, end_offset: 9 }), 6);
     }
@@ -423,10 +439,10 @@ mod tests {
         harness.step(|cx| log.trim(cx, snapshot, true));
         for log in [&log, &recovered(&harness.store, &[snapshot])] {
             assert_eq!((log.start_offset(), log.end_offset(), log.last_epoch(), log.epoch_before(4)), (4, 8, 5, 3));
-            assert_eq!(log.validate_fetch(4, 3), FetchOffsetValidation::Valid);
-            assert_eq!(log.validate_fetch(4, 1), FetchOffsetValidation::NeedsSnapshot);
-            assert_eq!(log.validate_fetch(3, 3), FetchOffsetValidation::NeedsSnapshot);
-            assert_eq!(log.validate_fetch(6, 2), FetchOffsetValidation::NeedsSnapshot);
+            assert_eq!(log.validate_fetch(4, 3), QuorumFetchOffsetValidation::Valid);
+            assert_eq!(log.validate_fetch(4, 1), QuorumFetchOffsetValidation::NeedsSnapshot);
+            assert_eq!(log.validate_fetch(3, 3), QuorumFetchOffsetValidation::NeedsSnapshot);
+            assert_eq!(log.validate_fetch(6, 2), QuorumFetchOffsetValidation::NeedsSnapshot);
         }
         harness.step(|cx| log.truncate(cx, 4, true));
         assert_eq!((log.last_epoch(), log.end_offset()), (3, 4), "an empty log still knows what comes before it");

@@ -41,7 +41,7 @@ impl QuotaWindows {
 }
 
 #[derive(Debug, Clone)]
-struct RateSample {
+struct QuotaRateSample {
     start_ms: u64,
     last_ms: u64,
     amount: u128,
@@ -50,15 +50,15 @@ struct RateSample {
 /// A rate of usage, measured in samples of one window each (Kafka's `SampledRate`).
 #[derive(Debug, Clone, Default)]
 pub struct SampledRate {
-    samples: VecDeque<RateSample>,
+    samples: VecDeque<QuotaRateSample>,
 }
 
 impl SampledRate {
     /// Adds usage.
     pub fn record(&mut self, windows: QuotaWindows, now_ms: u64, amount: u128) {
-        let is_complete = |sample: &RateSample| now_ms.saturating_sub(sample.start_ms) >= windows.size_ms();
+        let is_complete = |sample: &QuotaRateSample| now_ms.saturating_sub(sample.start_ms) >= windows.size_ms();
         if self.samples.back().is_none_or(is_complete) {
-            self.samples.push_back(RateSample { start_ms: now_ms, last_ms: now_ms, amount: 0 });
+            self.samples.push_back(QuotaRateSample { start_ms: now_ms, last_ms: now_ms, amount: 0 });
             // One sample more than windows, because the oldest can overlap with them.
             if self.samples.len() as u64 > windows.count.saturating_add(1) {
                 self.samples.pop_front();

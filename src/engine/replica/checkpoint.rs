@@ -6,7 +6,7 @@
 //! the higher one.
 
 use super::ReplicaManager;
-use super::timers::{ReplicaTimer, ReplicaTimerQueue};
+use super::timers::{ReplicaManagerTimer, ReplicaTimerQueue};
 use crate::io::{Ctx, DIR_META_PREFIX, LogReader, StorageOp, dir_meta_key};
 use crate::time::Instant;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
@@ -67,7 +67,7 @@ impl HighWatermarkCheckpoint {
         if self.due.is_none() {
             let at = now.plus_millis(INTERVAL_MS);
             self.due = Some(at);
-            timers.set(at, ReplicaTimer::Checkpoint);
+            timers.set(at, ReplicaManagerTimer::Checkpoint);
         }
     }
 
@@ -135,7 +135,7 @@ impl ReplicaManager {
     /// Writes what has changed.
     pub(super) fn checkpoint_high_watermarks(&mut self, cx: &mut Ctx) {
         if let Some(at) = self.checkpoint.due.take() {
-            self.timers.cancel(at, ReplicaTimer::Checkpoint);
+            self.timers.cancel(at, ReplicaManagerTimer::Checkpoint);
         }
         self.checkpoint.is_urgent = false;
         for id in std::mem::take(&mut self.checkpoint.changed) {

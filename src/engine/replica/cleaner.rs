@@ -5,7 +5,7 @@
 //! wait. Leaders and followers compact their own logs, so two replicas can differ in the removed records, but not in
 //! those that both have. A log that cannot be read is skipped until the next start, as in Kafka.
 
-use super::timers::ReplicaTimer;
+use super::timers::ReplicaManagerTimer;
 use super::{ReplicaEnv, ReplicaManager};
 use crate::io::Ctx;
 use crate::log::{CleaningPass, CleaningStepResult};
@@ -41,7 +41,7 @@ impl ReplicaManager {
             None if env.config.cleaner_enabled && self.begin_cleaning(cx) => PAUSE_MS,
             None => env.config.cleaner_backoff_ms,
         };
-        self.timers.set(cx.now.plus_millis(pause_ms), ReplicaTimer::Cleaner);
+        self.timers.set(cx.now.plus_millis(pause_ms), ReplicaManagerTimer::Cleaner);
     }
 
     /// Returns whether to continue at once, with this log or the next.

@@ -17,7 +17,7 @@
 //! `replica.fetch.wait.max.ms`.
 
 use super::partition::ReplicaRoleState;
-use super::timers::ReplicaTimer;
+use super::timers::ReplicaManagerTimer;
 use super::{ReplicaEnv, ReplicaManager};
 use crate::io::Ctx;
 use crate::mutant::Mutant;
@@ -237,7 +237,7 @@ impl ReplicaManager {
                 fetcher.reset_session();
                 let at = cx.now.plus_millis(env.config.replica_fetch_backoff_ms);
                 fetcher.not_before = Some(at);
-                self.timers.set(at, ReplicaTimer::Fetcher(leader));
+                self.timers.set(at, ReplicaManagerTimer::Fetcher(leader));
             }
         }
     }
@@ -445,7 +445,7 @@ impl ReplicaManager {
             let errors = fetcher.errors.entry(id).or_default();
             let at = cx.now.plus_millis(backoff_ms(*errors, env.config.replica_fetch_backoff_ms));
             *errors = errors.saturating_add(1);
-            self.timers.set(at, ReplicaTimer::FetchPartition(leader, id));
+            self.timers.set(at, ReplicaManagerTimer::FetchPartition(leader, id));
         }
     }
 }

@@ -6,7 +6,7 @@
 //! changed partitions, so an idle fetch costs the same with any number of them. Records are returned by reference, also
 //! before they are persisted here.
 
-use super::timers::ReplicaTimer;
+use super::timers::ReplicaManagerTimer;
 use super::{ReplicaEnv, ReplicaManager, RequiredReplicaRole, leader_hint};
 use crate::io::{Ctx, LogReader};
 use crate::mutant::Mutant;
@@ -198,7 +198,7 @@ impl ReplicaManager {
         let max_bytes = usize::try_from(request.max_bytes).unwrap_or(usize::MAX);
         let peer = self.follower_sessions.get_mut(&from).expect("just opened");
         peer.parked = Some(ParkedFollowerFetch { correlation_id, deadline, max_bytes });
-        self.timers.set(deadline, ReplicaTimer::PeerFetch(from));
+        self.timers.set(deadline, ReplicaManagerTimer::PeerFetch(from));
         self.touched_followers.insert(from);
     }
 
@@ -383,7 +383,7 @@ impl ReplicaManager {
             self.deactivate_for_follower(id, follower);
         }
         if let Some(parked) = peer.parked {
-            self.timers.cancel(parked.deadline, ReplicaTimer::PeerFetch(follower));
+            self.timers.cancel(parked.deadline, ReplicaManagerTimer::PeerFetch(follower));
         }
     }
 
@@ -437,7 +437,7 @@ impl ReplicaManager {
             self.follower_sessions.insert(follower, peer);
             return;
         };
-        self.timers.cancel(parked.deadline, ReplicaTimer::PeerFetch(follower));
+        self.timers.cancel(parked.deadline, ReplicaManagerTimer::PeerFetch(follower));
         peer.is_urgent = false;
         let mut responses = std::mem::take(&mut peer.responses);
         self.read_ready_partitions(cx, follower, &mut peer, parked.max_bytes, &mut responses);

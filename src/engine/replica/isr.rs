@@ -6,7 +6,7 @@
 //! a success.
 
 use super::partition::ReplicaRoleState;
-use super::timers::ReplicaTimer;
+use super::timers::ReplicaManagerTimer;
 use super::{ReplicaEnv, ReplicaManager};
 use crate::io::Ctx;
 use crate::mutant::Mutant;
@@ -141,7 +141,7 @@ impl ReplicaManager {
             }
             ErrorCode::IneligibleReplica | ErrorCode::OperationNotAttempted => {
                 leader.pending_isr = None;
-                self.timers.set(cx.now.plus_millis(env.config.replica_fetch_backoff_ms), ReplicaTimer::Isr(id));
+                self.timers.set(cx.now.plus_millis(env.config.replica_fetch_backoff_ms), ReplicaManagerTimer::Isr(id));
                 self.raise_high_watermark(cx, env, id);
             }
             // Fenced, outdated, unknown: newer metadata will arrive. It is safe to ask again: the epochs in the request
@@ -245,7 +245,8 @@ impl ReplicaManager {
     fn back_off_isr(&mut self, cx: &Ctx, env: &ReplicaEnv) {
         if !self.isr_changes.is_backing_off {
             self.isr_changes.is_backing_off = true;
-            self.timers.set(cx.now.plus_millis(env.config.replica_fetch_backoff_ms), ReplicaTimer::AlterPartition);
+            self.timers
+                .set(cx.now.plus_millis(env.config.replica_fetch_backoff_ms), ReplicaManagerTimer::AlterPartition);
         }
     }
 

@@ -89,7 +89,7 @@ pub(crate) struct PendingIsrChange {
 
 /// One partition of a parked request, waiting for an offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct OffsetWaiter {
+pub(crate) struct PartitionOffsetWaiter {
     pub offset: i64,
     /// The request.
     pub parked: u64,
@@ -114,11 +114,11 @@ pub(crate) struct PartitionLeaderState {
     /// It was reported that too few replicas are in sync for writes.
     pub reported_under_min_isr: bool,
     /// Produce requests that wait for the high watermark to reach an offset.
-    pub waits_replicated: BTreeSet<OffsetWaiter>,
+    pub waits_replicated: BTreeSet<PartitionOffsetWaiter>,
     /// Produce requests that wait for the log to be persisted up to an offset.
-    pub waits_persisted: BTreeSet<OffsetWaiter>,
+    pub waits_persisted: BTreeSet<PartitionOffsetWaiter>,
     /// DeleteRecords requests that wait for every in-sync log to start at an offset.
-    pub waits_deleted: BTreeSet<OffsetWaiter>,
+    pub waits_deleted: BTreeSet<PartitionOffsetWaiter>,
 }
 
 impl PartitionLeaderState {

@@ -4,7 +4,7 @@
 //! those whose time has come, so idle partitions cost nothing. A step handles a limited number of them.
 
 use super::partition::{MaintenanceDeadlines, Replica};
-use super::timers::ReplicaTimer;
+use super::timers::ReplicaManagerTimer;
 use super::{PRODUCER_CHECK_INTERVAL_MS, ReplicaEnv, ReplicaManager};
 use crate::io::Ctx;
 use crate::log::CleaningPriority;
@@ -121,7 +121,7 @@ impl ReplicaManager {
     }
 
     /// After a round: the next one, at once if there was more than a portion to do.
-    fn schedule_next_round(&mut self, now: Instant, interval_ms: u64, timer: ReplicaTimer, is_done: bool) {
+    fn schedule_next_round(&mut self, now: Instant, interval_ms: u64, timer: ReplicaManagerTimer, is_done: bool) {
         self.timers.set(if is_done { now.plus_millis(interval_ms) } else { now.just_after() }, timer);
     }
 
@@ -129,8 +129,8 @@ impl ReplicaManager {
     /// for the rest.
     pub(super) fn run_retention(&mut self, cx: &mut Ctx, env: &ReplicaEnv, is_own: bool) {
         let (interval_ms, timer) = match is_own {
-            true => (env.config.own_retention_check_interval_ms, ReplicaTimer::OwnRetention),
-            false => (env.config.retention_check_interval_ms, ReplicaTimer::Retention),
+            true => (env.config.own_retention_check_interval_ms, ReplicaManagerTimer::OwnRetention),
+            false => (env.config.retention_check_interval_ms, ReplicaManagerTimer::Retention),
         };
         self.reschedule_touched(cx);
         let wall_ms = cx.wall.0;
@@ -196,7 +196,7 @@ impl ReplicaManager {
 
     /// Removes producers that were inactive for `producer.id.expiration.ms`.
     pub(super) fn expire_producers(&mut self, cx: &mut Ctx, env: &ReplicaEnv) {
-        self.timers.set(cx.now.plus_millis(PRODUCER_CHECK_INTERVAL_MS), ReplicaTimer::Producers);
+        self.timers.set(cx.now.plus_millis(PRODUCER_CHECK_INTERVAL_MS), ReplicaManagerTimer::Producers);
         self.reschedule_touched(cx);
         for id in self.maintenance.with_producers.clone() {
             let Some(replica) = self.partitions.get_mut(&id) else { continue };
@@ -217,7 +217,7 @@ impl ReplicaManager {
             }
         }
         let is_done = self.maintenance.needs_checkpoint.is_empty();
-        self.schedule_next_round(cx.now, LOG_CHECKPOINT_INTERVAL_MS, ReplicaTimer::LogCheckpoints, is_done);
+        self.schedule_next_round(cx.now, LOG_CHECKPOINT_INTERVAL_MS, ReplicaManagerTimer::LogCheckpoints, is_done);
     }
 
     /// The log that needs compaction most, if one does.

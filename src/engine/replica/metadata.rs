@@ -7,7 +7,7 @@
 
 use super::leader::PartitionLeaderState;
 use super::partition::{Replica, ReplicaRoleState};
-use super::timers::ReplicaTimer;
+use super::timers::ReplicaManagerTimer;
 use super::{ReplicaEnv, ReplicaManager};
 use crate::config::TopicConfig;
 use crate::controller::configs::topic_config_for_broker;
@@ -172,7 +172,7 @@ impl ReplicaManager {
             self.backlog.advance_queue_if_empty();
         }
         if !self.backlog.queue.is_empty() && !std::mem::replace(&mut self.backlog.is_scheduled, true) {
-            self.timers.set(cx.now.just_after(), ReplicaTimer::Metadata);
+            self.timers.set(cx.now.just_after(), ReplicaManagerTimer::Metadata);
         }
     }
 

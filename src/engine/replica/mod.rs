@@ -53,7 +53,7 @@ use leader::IsrCheckContext;
 use partition::Replica;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
-use timers::{ReplicaTimer, ReplicaTimerQueue};
+use timers::{ReplicaManagerTimer, ReplicaTimerQueue};
 
 /// How often expired producers are looked for (`producer.id.expiration.check.interval.ms`).
 const PRODUCER_CHECK_INTERVAL_MS: u64 = 600_000;
@@ -256,27 +256,27 @@ impl ReplicaManager {
         self.purgatory.len() + self.client_fetches.parked_count()
     }
 
-    fn on_timer(&mut self, cx: &mut Ctx, env: &ReplicaEnv, timer: ReplicaTimer) {
+    fn on_timer(&mut self, cx: &mut Ctx, env: &ReplicaEnv, timer: ReplicaManagerTimer) {
         match timer {
-            ReplicaTimer::Parked(parked) => self.expire_parked(cx, env, parked),
-            ReplicaTimer::ClientFetch(parked) => self.expire_client_fetch(cx, env, parked),
-            ReplicaTimer::PeerFetch(peer) => self.expire_follower_fetch(cx, peer),
-            ReplicaTimer::Throttle(peer) => self.unthrottle_follower(peer),
-            ReplicaTimer::FetchPartition(leader, id) => self.resume_fetching(leader, id),
-            ReplicaTimer::Fetcher(leader) => {
+            ReplicaManagerTimer::Parked(parked) => self.expire_parked(cx, env, parked),
+            ReplicaManagerTimer::ClientFetch(parked) => self.expire_client_fetch(cx, env, parked),
+            ReplicaManagerTimer::PeerFetch(peer) => self.expire_follower_fetch(cx, peer),
+            ReplicaManagerTimer::Throttle(peer) => self.unthrottle_follower(peer),
+            ReplicaManagerTimer::FetchPartition(leader, id) => self.resume_fetching(leader, id),
+            ReplicaManagerTimer::Fetcher(leader) => {
                 self.touched_fetchers.insert(leader);
             }
-            ReplicaTimer::Lag(id) => self.on_lag_timer(cx, env, id),
-            ReplicaTimer::Isr(id) => self.maybe_change_isr(cx, env, id),
-            ReplicaTimer::AlterPartition => self.isr_changes.end_backoff(),
-            ReplicaTimer::Metadata => self.resume_backlog(cx, env),
-            ReplicaTimer::Checkpoint => self.checkpoint_high_watermarks(cx),
-            ReplicaTimer::LogCheckpoints => self.write_log_checkpoints(cx, env.config.partitions_per_step),
-            ReplicaTimer::Retention => self.run_retention(cx, env, false),
-            ReplicaTimer::OwnRetention => self.run_retention(cx, env, true),
-            ReplicaTimer::Producers => self.expire_producers(cx, env),
-            ReplicaTimer::Cleaner => self.clean_logs(cx, env),
-            ReplicaTimer::Moves => self.continue_moves(cx, env),
+            ReplicaManagerTimer::Lag(id) => self.on_lag_timer(cx, env, id),
+            ReplicaManagerTimer::Isr(id) => self.maybe_change_isr(cx, env, id),
+            ReplicaManagerTimer::AlterPartition => self.isr_changes.end_backoff(),
+            ReplicaManagerTimer::Metadata => self.resume_backlog(cx, env),
+            ReplicaManagerTimer::Checkpoint => self.checkpoint_high_watermarks(cx),
+            ReplicaManagerTimer::LogCheckpoints => self.write_log_checkpoints(cx, env.config.partitions_per_step),
+            ReplicaManagerTimer::Retention => self.run_retention(cx, env, false),
+            ReplicaManagerTimer::OwnRetention => self.run_retention(cx, env, true),
+            ReplicaManagerTimer::Producers => self.expire_producers(cx, env),
+            ReplicaManagerTimer::Cleaner => self.clean_logs(cx, env),
+            ReplicaManagerTimer::Moves => self.continue_moves(cx, env),
         }
     }
 
@@ -291,13 +291,17 @@ impl ReplicaManager {
             if registered == env.broker_epoch {
                 self.is_metadata_current = true;
                 let first_ms = env.config.retention_check_interval_ms.min(FIRST_RETENTION_CHECK_MS);
-                self.timers.set(cx.now.plus_millis(first_ms), ReplicaTimer::Retention);
-                self.timers
-                    .set(cx.now.plus_millis(env.config.own_retention_check_interval_ms), ReplicaTimer::OwnRetention);
-                self.timers.set(cx.now.plus_millis(env.config.cleaner_backoff_ms), ReplicaTimer::Cleaner);
-                self.timers.set(cx.now.plus_millis(PRODUCER_CHECK_INTERVAL_MS), ReplicaTimer::Producers);
-                self.timers
-                    .set(cx.now.plus_millis(maintenance::LOG_CHECKPOINT_INTERVAL_MS), ReplicaTimer::LogCheckpoints);
+                self.timers.set(cx.now.plus_millis(first_ms), ReplicaManagerTimer::Retention);
+                self.timers.set(
+                    cx.now.plus_millis(env.config.own_retention_check_interval_ms),
+                    ReplicaManagerTimer::OwnRetention,
+                );
+                self.timers.set(cx.now.plus_millis(env.config.cleaner_backoff_ms), ReplicaManagerTimer::Cleaner);
+                self.timers.set(cx.now.plus_millis(PRODUCER_CHECK_INTERVAL_MS), ReplicaManagerTimer::Producers);
+                self.timers.set(
+                    cx.now.plus_millis(maintenance::LOG_CHECKPOINT_INTERVAL_MS),
+                    ReplicaManagerTimer::LogCheckpoints,
+                );
                 self.apply_full_image(cx, env);
                 self.resume_moves(cx);
             }

@@ -12,7 +12,7 @@
 //!
 //! After a restart the logs are compared first, because a crash can cost the current one records that the future one has.
 
-use super::timers::ReplicaTimer;
+use super::timers::ReplicaManagerTimer;
 use super::{ReplicaEnv, ReplicaManager};
 use crate::controller::configs::broker_config_value;
 use crate::io::{Ctx, DIR_META_PREFIX, LogReadError, LogReader, StorageOp, StoreLogSummary};
@@ -129,7 +129,7 @@ fn batch_size(header: &BatchHeader) -> u64 {
 }
 
 /// The result of a step.
-enum LogCopyStepResult {
+enum LogDirMoveProgress {
     /// There is nothing to copy, although the logs do not end at the same offset: the current one ends in a gap.
     Nothing,
     Some,
@@ -280,10 +280,10 @@ impl ReplicaManager {
         let (mut pause_ms, before) = (BLOCKED_PAUSE_MS, future.size_bytes);
         if cx.log_reader().has_write_capacity() && !self.damages.is_damaged(id) {
             match self.copy_next_batches(cx, env, id, &mut future) {
-                Ok(LogCopyStepResult::Everything) => self.promote_future_log(cx, id, future),
+                Ok(LogDirMoveProgress::Everything) => self.promote_future_log(cx, id, future),
                 Ok(_) if cx.has_mutant(Mutant::MovedTooEarly) => self.promote_future_log(cx, id, future),
-                Ok(LogCopyStepResult::Nothing) => {}
-                Ok(LogCopyStepResult::Some) => pause_ms = PAUSE_MS,
+                Ok(LogDirMoveProgress::Nothing) => {}
+                Ok(LogDirMoveProgress::Some) => pause_ms = PAUSE_MS,
                 Err(error) => {
                     ReplicaManager::on_read_error(cx, &error);
                     // A truncation may be missing in it.
@@ -311,14 +311,14 @@ impl ReplicaManager {
         env: &ReplicaEnv,
         id: PartitionId,
         future: &mut FutureLog,
-    ) -> Result<LogCopyStepResult, LogReadError> {
-        let Some(replica) = self.partitions.get_mut(&id) else { return Ok(LogCopyStepResult::Nothing) };
+    ) -> Result<LogDirMoveProgress, LogReadError> {
+        let Some(replica) = self.partitions.get_mut(&id) else { return Ok(LogDirMoveProgress::Nothing) };
         let changed_from = replica.log.take_first_changed_offset();
         let log = &replica.log;
         future.truncate(cx, log, changed_from)?;
         let bytes = SLICE_BYTES.min(env.config.replica_fetch_max_bytes);
         if future.compare_next_batches(cx, log, u64::from(bytes) * COMPARED_FACTOR)? {
-            return Ok(LogCopyStepResult::Some);
+            return Ok(LogDirMoveProgress::Some);
         }
         let bytes = usize::try_from(bytes).expect("a small number");
         let from = future.range.map_or(log.start_offset(), |(_, end)| end);
@@ -340,9 +340,9 @@ impl ReplicaManager {
             cx.write(StorageOp::Append { log: future.log, batch });
         }
         Ok(match is_new {
-            _ if *end == log.end_offset() => LogCopyStepResult::Everything,
-            true => LogCopyStepResult::Some,
-            false => LogCopyStepResult::Nothing,
+            _ if *end == log.end_offset() => LogDirMoveProgress::Everything,
+            true => LogDirMoveProgress::Some,
+            false => LogDirMoveProgress::Nothing,
         })
     }
 
@@ -394,7 +394,7 @@ impl ReplicaManager {
 
     fn schedule_moves(&mut self, cx: &Ctx, pause_ms: u64) {
         if !self.moves.futures.is_empty() && !std::mem::replace(&mut self.moves.is_scheduled, true) {
-            self.timers.set(cx.now.plus_millis(pause_ms), ReplicaTimer::Moves);
+            self.timers.set(cx.now.plus_millis(pause_ms), ReplicaManagerTimer::Moves);
         }
     }
 }

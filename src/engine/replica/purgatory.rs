@@ -5,8 +5,8 @@
 //! Invariant: a request gets one response: when its last partition is complete, or after its timeout; none if its
 //! client has disconnected. Nothing is polled: the code that completes a partition calls this module.
 
-use super::leader::{OffsetWaiter, PartitionLeaderState};
-use super::timers::ReplicaTimer;
+use super::leader::{PartitionLeaderState, PartitionOffsetWaiter};
+use super::timers::ReplicaManagerTimer;
 use super::{ReplicaEnv, ReplicaManager, leader_hint};
 use crate::controller::image::MetadataImage;
 use crate::io::{Ctx, Effect, RequestToken};
@@ -57,7 +57,7 @@ pub(crate) struct ParkedRequestPartition {
 
 /// A request that waits.
 #[derive(Debug, Clone)]
-pub(crate) struct ParkedRequest {
+pub(crate) struct PurgatoryRequest {
     /// The client's request; `None` for a marker.
     client: Option<(RequestToken, ConnectionId)>,
     deadline: Option<Instant>,
@@ -69,7 +69,7 @@ pub(crate) struct ParkedRequest {
 /// All requests that wait.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Purgatory {
-    parked: BTreeMap<u64, ParkedRequest>,
+    parked: BTreeMap<u64, PurgatoryRequest>,
     by_connection: BTreeSet<(ConnectionId, u64)>,
     last: u64,
 }
@@ -85,7 +85,7 @@ impl Purgatory {
     }
 
     /// Sets the low watermark in a DeleteRecords response.
-    pub fn set_response_low_watermark(&mut self, wait: OffsetWaiter, low_watermark: i64) {
+    pub fn set_response_low_watermark(&mut self, wait: PartitionOffsetWaiter, low_watermark: i64) {
         if let Some(parked) = self.parked.get_mut(&wait.parked)
             && let DelayedOperationResponse::DeleteRecords(response) = &mut parked.pending
         {
@@ -94,7 +94,7 @@ impl Purgatory {
         }
     }
 
-    fn remove(&mut self, parked: u64) -> Option<ParkedRequest> {
+    fn remove(&mut self, parked: u64) -> Option<PurgatoryRequest> {
         let taken = self.parked.remove(&parked)?;
         if let Some((_, connection)) = taken.client {
             self.by_connection.remove(&(connection, parked));
@@ -104,7 +104,7 @@ impl Purgatory {
 }
 
 impl PartitionLeaderState {
-    fn waiters_mut(&mut self, wait_for: PurgatoryCondition) -> &mut BTreeSet<OffsetWaiter> {
+    fn waiters_mut(&mut self, wait_for: PurgatoryCondition) -> &mut BTreeSet<PartitionOffsetWaiter> {
         match wait_for {
             PurgatoryCondition::Replicated => &mut self.waits_replicated,
             PurgatoryCondition::Persisted => &mut self.waits_persisted,
@@ -145,16 +145,16 @@ impl ReplicaManager {
         for (index, entry) in partitions.iter().enumerate() {
             let replica = self.partitions.get_mut(&entry.partition).expect("a request waits for replicas that exist");
             let leader = replica.as_leader_mut().expect("a request waits for leaders");
-            leader.waiters_mut(entry.wait_for).insert(OffsetWaiter { offset: entry.offset, parked, index });
+            leader.waiters_mut(entry.wait_for).insert(PartitionOffsetWaiter { offset: entry.offset, parked, index });
         }
         if let Some(at) = deadline {
-            self.timers.set(at, ReplicaTimer::Parked(parked));
+            self.timers.set(at, ReplicaManagerTimer::Parked(parked));
         }
         let waiting = partitions.len();
         if let Some((_, connection)) = client {
             self.purgatory.by_connection.insert((connection, parked));
         }
-        self.purgatory.parked.insert(parked, ParkedRequest { client, deadline, pending, partitions, waiting });
+        self.purgatory.parked.insert(parked, PurgatoryRequest { client, deadline, pending, partitions, waiting });
         Some(parked)
     }
 
@@ -164,7 +164,7 @@ impl ReplicaManager {
         cx: &mut Ctx,
         env: &ReplicaEnv,
         id: PartitionId,
-        wait: OffsetWaiter,
+        wait: PartitionOffsetWaiter,
         error: ErrorCode,
     ) {
         let Some(parked) = self.purgatory.parked.get_mut(&wait.parked) else { return };
@@ -195,7 +195,7 @@ impl ReplicaManager {
         let Some(cancelled) = self.purgatory.remove(parked) else { return };
         self.drop_waits(parked, &cancelled);
         if let Some(at) = cancelled.deadline {
-            self.timers.cancel(at, ReplicaTimer::Parked(parked));
+            self.timers.cancel(at, ReplicaManagerTimer::Parked(parked));
         }
     }
 
@@ -214,18 +214,22 @@ impl ReplicaManager {
         }
     }
 
-    fn drop_waits(&mut self, parked: u64, request: &ParkedRequest) {
+    fn drop_waits(&mut self, parked: u64, request: &PurgatoryRequest) {
         for (index, entry) in request.partitions.iter().enumerate().filter(|(_, entry)| !entry.is_done) {
             let leader = self.partitions.get_mut(&entry.partition).and_then(|replica| replica.as_leader_mut());
             if let Some(leader) = leader {
-                leader.waiters_mut(entry.wait_for).remove(&OffsetWaiter { offset: entry.offset, parked, index });
+                leader.waiters_mut(entry.wait_for).remove(&PartitionOffsetWaiter {
+                    offset: entry.offset,
+                    parked,
+                    index,
+                });
             }
         }
     }
 
-    fn complete_parked(&mut self, cx: &mut Ctx, parked: u64, done: ParkedRequest) {
+    fn complete_parked(&mut self, cx: &mut Ctx, parked: u64, done: PurgatoryRequest) {
         if let Some(at) = done.deadline {
-            self.timers.cancel(at, ReplicaTimer::Parked(parked));
+            self.timers.cancel(at, ReplicaManagerTimer::Parked(parked));
         }
         self.send_pending_response(cx, done.client, done.pending);
     }

@@ -6,7 +6,7 @@
 //!
 //! Deviation from Kafka: a client with limited access can use or close only the sessions of its own principal.
 
-use super::timers::ReplicaTimer;
+use super::timers::ReplicaManagerTimer;
 use super::{ReplicaEnv, ReplicaManager};
 use crate::access::image::SecurityImage;
 use crate::access::login::ClientPrincipalAndHost;
@@ -464,7 +464,7 @@ impl ReplicaManager {
     pub(crate) fn park_fetch(&mut self, fetch: ParkedClientFetch) {
         self.client_fetches.last_parked += 1;
         let parked = self.client_fetches.last_parked;
-        self.timers.set(fetch.deadline, ReplicaTimer::ClientFetch(parked));
+        self.timers.set(fetch.deadline, ReplicaManagerTimer::ClientFetch(parked));
         self.client_fetches.by_connection.insert((fetch.connection, parked));
         match &fetch.source {
             FetchContext::Session { id, .. } => {
@@ -485,7 +485,7 @@ impl ReplicaManager {
 
     fn take_parked_fetch(&mut self, parked: u64) -> Option<ParkedClientFetch> {
         let fetch = self.client_fetches.parked.remove(&parked)?;
-        self.timers.cancel(fetch.deadline, ReplicaTimer::ClientFetch(parked));
+        self.timers.cancel(fetch.deadline, ReplicaManagerTimer::ClientFetch(parked));
         self.client_fetches.by_connection.remove(&(fetch.connection, parked));
         match &fetch.source {
             FetchContext::Session { id, .. } => {

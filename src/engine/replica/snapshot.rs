@@ -5,7 +5,7 @@ use super::partition::ReplicaRoleState;
 use crate::io::{Ctx, LogReader};
 use crate::observe::{
     BatchSummary, BrokerSnapshotScope, LeaderLogCleanupProgress, PartitionOffsetRange, ProducerStateDetail,
-    ReplicaLogOutline, ReplicaRole, ReplicaSnapshot,
+    ReplicaLogOutline, ReplicaRole, ReplicaStateReport,
 };
 use kafkarium_protocol::ids::PartitionId;
 use std::cmp::Reverse;
@@ -21,7 +21,7 @@ const DETAIL_PRODUCERS_MAX: usize = 64;
 
 impl ReplicaManager {
     /// The state of all replicas within a scope.
-    pub fn snapshot(&self, scope: &BrokerSnapshotScope) -> Vec<ReplicaSnapshot> {
+    pub fn snapshot(&self, scope: &BrokerSnapshotScope) -> Vec<ReplicaStateReport> {
         match &scope.partitions {
             None => self.partitions.keys().filter_map(|id| self.replica_snapshot(*id)).collect(),
             Some(requested) => requested.iter().filter_map(|id| self.replica_snapshot(*id)).collect(),
@@ -75,7 +75,7 @@ impl ReplicaManager {
         Some(LeaderLogCleanupProgress { log: log.id(), leader_epoch, clean_end: log.first_dirty_offset() })
     }
 
-    fn replica_snapshot(&self, id: PartitionId) -> Option<ReplicaSnapshot> {
+    fn replica_snapshot(&self, id: PartitionId) -> Option<ReplicaStateReport> {
         let replica = self.partitions.get(&id)?;
         let role = match (&replica.role, replica.leader) {
             (ReplicaRoleState::Leader(_), _) => ReplicaRole::Leader,
@@ -83,7 +83,7 @@ impl ReplicaManager {
             (ReplicaRoleState::Follower, None) | (ReplicaRoleState::Idle, _) => ReplicaRole::Idle,
         };
         let leader = replica.as_leader();
-        Some(ReplicaSnapshot {
+        Some(ReplicaStateReport {
             partition: id,
             log: replica.log.id(),
             role,

@@ -6,7 +6,7 @@
 //! Not here: the followers' throttle, `follower.replication.throttled.rate`, which would have no further effect.
 
 use super::ReplicaManager;
-use super::timers::ReplicaTimer;
+use super::timers::ReplicaManagerTimer;
 use crate::io::Ctx;
 use crate::time::Instant;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
@@ -38,7 +38,7 @@ impl ReplicaManager {
     pub(super) fn defer_if_throttled(&mut self, cx: &Ctx, follower: BrokerId) -> bool {
         let is_exceeded = self.throttle.throttled_until > cx.now;
         if is_exceeded {
-            self.timers.set(self.throttle.throttled_until, ReplicaTimer::Throttle(follower));
+            self.timers.set(self.throttle.throttled_until, ReplicaManagerTimer::Throttle(follower));
         }
         is_exceeded
     }

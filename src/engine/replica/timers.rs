@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 /// A timer of the replica manager.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum ReplicaTimer {
+pub(crate) enum ReplicaManagerTimer {
     /// A parked Produce or DeleteRecords has waited long enough.
     Parked(u64),
     /// A client's parked Fetch has waited long enough.
@@ -45,24 +45,28 @@ pub(crate) enum ReplicaTimer {
     Moves,
 }
 
-impl ReplicaTimer {
+impl ReplicaManagerTimer {
     /// The reason, for people.
     fn reason(self) -> &'static str {
         match self {
-            ReplicaTimer::Parked(_) => "a parked request times out",
-            ReplicaTimer::ClientFetch(_) => "a consumer's fetch has waited long enough",
-            ReplicaTimer::PeerFetch(_) => "a follower's fetch has waited long enough",
-            ReplicaTimer::Throttle(_) => "a throttled follower may have more",
-            ReplicaTimer::FetchPartition(..) | ReplicaTimer::Fetcher(_) => "a follower fetches again after an error",
-            ReplicaTimer::Lag(_) => "a leader looks for followers that lag",
-            ReplicaTimer::Isr(_) | ReplicaTimer::AlterPartition => "a leader asks again for a change of its ISR",
-            ReplicaTimer::Metadata => "more metadata is applied",
-            ReplicaTimer::Checkpoint => "high watermarks are written down",
-            ReplicaTimer::LogCheckpoints => "what logs know is written down",
-            ReplicaTimer::Retention | ReplicaTimer::OwnRetention => "old records are looked for",
-            ReplicaTimer::Cleaner => "a log is compacted",
-            ReplicaTimer::Moves => "a log moves to another directory",
-            ReplicaTimer::Producers => "forgotten producers are looked for",
+            ReplicaManagerTimer::Parked(_) => "a parked request times out",
+            ReplicaManagerTimer::ClientFetch(_) => "a consumer's fetch has waited long enough",
+            ReplicaManagerTimer::PeerFetch(_) => "a follower's fetch has waited long enough",
+            ReplicaManagerTimer::Throttle(_) => "a throttled follower may have more",
+            ReplicaManagerTimer::FetchPartition(..) | ReplicaManagerTimer::Fetcher(_) => {
+                "a follower fetches again after an error"
+            }
+            ReplicaManagerTimer::Lag(_) => "a leader looks for followers that lag",
+            ReplicaManagerTimer::Isr(_) | ReplicaManagerTimer::AlterPartition => {
+                "a leader asks again for a change of its ISR"
+            }
+            ReplicaManagerTimer::Metadata => "more metadata is applied",
+            ReplicaManagerTimer::Checkpoint => "high watermarks are written down",
+            ReplicaManagerTimer::LogCheckpoints => "what logs know is written down",
+            ReplicaManagerTimer::Retention | ReplicaManagerTimer::OwnRetention => "old records are looked for",
+            ReplicaManagerTimer::Cleaner => "a log is compacted",
+            ReplicaManagerTimer::Moves => "a log moves to another directory",
+            ReplicaManagerTimer::Producers => "forgotten producers are looked for",
         }
     }
 }
@@ -70,21 +74,21 @@ impl ReplicaTimer {
 /// All timers that are set.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ReplicaTimerQueue {
-    set: BTreeSet<(Instant, ReplicaTimer)>,
+    set: BTreeSet<(Instant, ReplicaManagerTimer)>,
 }
 
 impl ReplicaTimerQueue {
-    pub fn set(&mut self, at: Instant, timer: ReplicaTimer) {
+    pub fn set(&mut self, at: Instant, timer: ReplicaManagerTimer) {
         self.set.insert((at, timer));
     }
 
     /// Removes one.
-    pub fn cancel(&mut self, at: Instant, timer: ReplicaTimer) {
+    pub fn cancel(&mut self, at: Instant, timer: ReplicaManagerTimer) {
         self.set.remove(&(at, timer));
     }
 
     /// The next one that is due.
-    pub fn pop_due(&mut self, now: Instant) -> Option<ReplicaTimer> {
+    pub fn pop_due(&mut self, now: Instant) -> Option<ReplicaManagerTimer> {
         let &(at, timer) = self.set.first()?;
         if at > now {
             return None;

@@ -4,7 +4,7 @@
 //! Invariant: the high watermark never decreases here. Only a truncation below it lowers it (`follower.rs`).
 
 use super::partition::ReplicaRoleState;
-use super::timers::ReplicaTimer;
+use super::timers::ReplicaManagerTimer;
 use super::{ReplicaEnv, ReplicaManager};
 use crate::io::Ctx;
 use crate::mutant::Mutant;
@@ -118,7 +118,7 @@ impl ReplicaManager {
         let next = leader.next_lag_check(end, &context);
         if let Some(at) = next.filter(|at| leader.lag_check_at.is_none_or(|set| *at < set)) {
             leader.lag_check_at = Some(at);
-            self.timers.set(at, ReplicaTimer::Lag(id));
+            self.timers.set(at, ReplicaManagerTimer::Lag(id));
         }
     }
 }

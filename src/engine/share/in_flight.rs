@@ -118,7 +118,7 @@ const RENEW: i8 = 4;
 
 /// The settings of a group that affect acknowledgements.
 #[derive(Debug, Clone, Copy)]
-pub struct ShareAckSettings {
+pub struct ShareGroupDeliveryConfig {
     /// The maximum number of deliveries of a record.
     pub delivery_limit: i16,
     /// The new expiry of a lock that is renewed; `None` if the group does not allow that.
@@ -369,7 +369,7 @@ impl ShareInFlightRecords {
         member: &str,
         acks: &[AcknowledgementBatch],
         write: u64,
-        params: ShareAckSettings,
+        params: ShareGroupDeliveryConfig,
     ) -> Result<bool, ErrorCode> {
         let mut runs: Vec<(i64, i64, i8)> = Vec::new();
         for (index, one) in acks.iter().enumerate() {
@@ -540,7 +540,7 @@ mod tests {
     use crate::prng::Prng;
     use std::collections::BTreeSet;
 
-    const PARAMS: ShareAckSettings = ShareAckSettings { delivery_limit: 3, renewed_until: None };
+    const PARAMS: ShareGroupDeliveryConfig = ShareGroupDeliveryConfig { delivery_limit: 3, renewed_until: None };
 
     fn at(milliseconds: u64) -> Instant {
         Instant::from_millis(milliseconds)
@@ -674,7 +674,7 @@ mod tests {
                         // Gap, accept or release.
                         let ack_type = i8::try_from(rng.next_below(3)).expect("small");
                         let is_acknowledged = ack_type > 0;
-                        let params = ShareAckSettings { delivery_limit: i16::MAX, renewed_until: None };
+                        let params = ShareGroupDeliveryConfig { delivery_limit: i16::MAX, renewed_until: None };
                         if is_acknowledged
                             && records.acknowledge(member, &acks(offset, offset, &[ack_type]), write, params).is_ok()
                         {

@@ -9,8 +9,8 @@
 use crate::coordinator::{CoordinatorContext, TimerQueue};
 use crate::io::{Ctx, Wake};
 use crate::replica::{ReplicaManager, RequiredReplicaRole};
-use crate::share::in_flight::{AcknowledgementBatch, ShareAckSettings, ShareInFlightRecords};
-use crate::share::partition::{ShareAckOrigin, SharePartition, SharePartitionPhase, to_client_error};
+use crate::share::in_flight::{AcknowledgementBatch, ShareGroupDeliveryConfig, ShareInFlightRecords};
+use crate::share::partition::{ShareAckRequestSlot, SharePartition, SharePartitionPhase, to_client_error};
 use crate::share::request::{PendingShareRequest, ShareRequestKind};
 use crate::share::session::{FINAL_EPOCH, INITIAL_EPOCH, ShareSession};
 use crate::share::settings::{ShareGroupConfig, ShareOffsetReset, share_group_config};
@@ -116,7 +116,7 @@ impl SharePartitionManager {
         self.requests.insert(number, request);
         for (index, (id, acks)) in ids.into_iter().zip(acks).enumerate() {
             let key = SharePartitionKey::new(&group, id);
-            let origin = ShareAckOrigin { request: number, index };
+            let origin = ShareAckRequestSlot { request: number, index };
             let result = match self.requests[&number].may_read(context, id) {
                 true => self.acknowledge(cx, context, &key, &member, acks, origin, &settings),
                 false => Some(ErrorCode::TopicAuthorizationFailed),
@@ -137,7 +137,7 @@ impl SharePartitionManager {
         key: &SharePartitionKey,
         member: &str,
         acks: &[AcknowledgementBatch],
-        origin: ShareAckOrigin,
+        origin: ShareAckRequestSlot,
         settings: &ShareGroupConfig,
     ) -> Option<ErrorCode> {
         if let Err(error) =
@@ -151,7 +151,7 @@ impl SharePartitionManager {
             return Some(ErrorCode::InvalidRecordState);
         };
         let renewed_until = settings.allows_renewal.then(|| cx.now.plus_millis(settings.lock_ms));
-        let params = ShareAckSettings { delivery_limit: settings.delivery_limit, renewed_until };
+        let params = ShareGroupDeliveryConfig { delivery_limit: settings.delivery_limit, renewed_until };
         let write = partition.next_write;
         let result = match partition.in_flight.acknowledge(member, acks, write, params) {
             Err(error) => Some(error),
@@ -319,7 +319,7 @@ impl SharePartitionManager {
         self.complete_acks(&partition.take_acks(u64::MAX), error);
     }
 
-    fn complete_acks(&mut self, origins: &[ShareAckOrigin], error: ErrorCode) {
+    fn complete_acks(&mut self, origins: &[ShareAckRequestSlot], error: ErrorCode) {
         for origin in origins {
             if let Some(request) = self.requests.get_mut(&origin.request) {
                 request.acks[origin.index].1 = Some(error);

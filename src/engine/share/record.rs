@@ -5,7 +5,7 @@
 //! between snapshots, and deletes records before the oldest snapshot that is still needed.
 
 use crate::coordinator::fields::{
-    CoordinatorDecodeError, CoordinatorRecordReader, put_legacy_string, put_length, put_varint,
+    CoordinatorDecodeError, CoordinatorRecordFieldReader, put_legacy_string, put_length, put_varint,
 };
 use crate::share::SharePartitionKey;
 use bytes::{BufMut, Bytes, BytesMut};
@@ -92,7 +92,7 @@ impl ShareStateRecord {
     /// # Errors
     /// If the bytes do not match their type and version.
     pub fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<ShareStateRecord>, CoordinatorDecodeError> {
-        let mut key = CoordinatorRecordReader::for_key(key);
+        let mut key = CoordinatorRecordFieldReader::for_key(key);
         if key.read_i16()? != SNAPSHOT_KEY {
             return Ok(None);
         }
@@ -105,7 +105,7 @@ impl ShareStateRecord {
 }
 
 fn decode_state(bytes: &[u8]) -> Result<StoredShareState, CoordinatorDecodeError> {
-    let (_, mut from) = CoordinatorRecordReader::for_value(bytes, 0)?;
+    let (_, mut from) = CoordinatorRecordFieldReader::for_value(bytes, 0)?;
     let mut state = StoredShareState {
         snapshot_epoch: from.read_i32()?,
         state_epoch: from.read_i32()?,
@@ -124,7 +124,7 @@ fn decode_state(bytes: &[u8]) -> Result<StoredShareState, CoordinatorDecodeError
     }
     for (tag, bytes) in from.read_tagged_fields()? {
         if tag == COMPLETE_COUNT {
-            state.complete_count = CoordinatorRecordReader::for_tagged_field(bytes).read_i32()?;
+            state.complete_count = CoordinatorRecordFieldReader::for_tagged_field(bytes).read_i32()?;
         }
     }
     Ok(state)

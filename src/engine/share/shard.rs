@@ -21,7 +21,7 @@ use std::collections::BTreeMap;
 
 /// The source of a request to a coordinator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ShareStateRequester {
+pub enum ShareStateRequestOrigin {
     /// Another broker, with the number of its message.
     Peer(BrokerId, u64),
     /// This broker, with the number of its call.
@@ -31,7 +31,7 @@ pub enum ShareStateRequester {
 /// A response with its receiver.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OutgoingShareResponse {
-    pub requester: ShareStateRequester,
+    pub requester: ShareStateRequestOrigin,
     pub response: ShareStateResponse,
 }
 
@@ -58,7 +58,7 @@ impl ShareCoordinators {
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
-        requester: ShareStateRequester,
+        requester: ShareStateRequestOrigin,
         request: &ShareStateRequest,
     ) {
         let key = SharePartitionKey::new(&request.group, request.partition);
@@ -88,7 +88,7 @@ impl ShareCoordinatorShard {
         &mut self,
         cx: &mut Ctx,
         context: &mut CoordinatorContext,
-        requester: ShareStateRequester,
+        requester: ShareStateRequestOrigin,
         key: &SharePartitionKey,
         request: &ShareStateRequest,
     ) {

@@ -53,7 +53,7 @@ pub enum ShareStateOperationPurpose {
     /// A request of the APIs between brokers.
     State { token: RequestToken, api: ApiKey },
     /// DescribeShareGroupOffsets.
-    Describe { token: RequestToken, version: i16, groups: Vec<ShareOffsetsQuery> },
+    Describe { token: RequestToken, version: i16, groups: Vec<DescribeShareOffsetsGroup> },
     /// AlterShareGroupOffsets, with the response for success.
     Alter { token: RequestToken, group: Arc<str>, response: AlterShareGroupOffsetsResponse },
     /// DeleteShareGroupOffsets, with the response for success.
@@ -71,7 +71,7 @@ pub struct MultiShareStateOp {
 pub type ShareStateExchange = (ShareStateRequest, ShareStateResponse);
 
 #[derive(Debug, Clone)]
-pub(crate) struct PendingShareOperation {
+pub(crate) struct PendingShareStateOperation {
     pub(super) kind: ShareStateOperationPurpose,
     pub(super) responses: Vec<Option<ShareStateExchange>>,
     pub(super) left: usize,
@@ -80,13 +80,13 @@ pub(crate) struct PendingShareOperation {
 /// All operations on share states that are in progress.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct PendingShareOperations {
-    pub(super) operations: BTreeMap<u64, PendingShareOperation>,
+    pub(super) operations: BTreeMap<u64, PendingShareStateOperation>,
     pub(super) last: u64,
 }
 
 /// A group in a DescribeShareGroupOffsets request.
 #[derive(Debug, Clone, PartialEq)]
-pub struct ShareOffsetsQuery {
+pub struct DescribeShareOffsetsGroup {
     pub(crate) id: m::GroupId,
     pub(crate) error: ErrorCode,
     /// Its partitions, by the names of their topics.

@@ -13,9 +13,9 @@ use crate::coordinator::CoordinatorContext;
 use crate::io::Ctx;
 use crate::rpc::{RpcPurpose, RpcTracker};
 use crate::share::leader::SharePartitionManager;
-use crate::share::shard::{OutgoingShareResponse, ShareStateRequester};
+use crate::share::shard::{OutgoingShareResponse, ShareStateRequestOrigin};
 use crate::share::state_client::{
-    MultiShareStateOp, PendingShareOperation, PendingShareStateRequest, ShareStateCaller, ShareStateExchange,
+    MultiShareStateOp, PendingShareStateOperation, PendingShareStateRequest, ShareStateCaller, ShareStateExchange,
     ShareStateOperationPurpose,
 };
 use crate::share::{SHARE_TOPIC, ShareCoordinators, SharePartitionKey, is_retriable};
@@ -48,7 +48,7 @@ impl Broker {
         let number = operations.last;
         operations.operations.insert(
             number,
-            PendingShareOperation { kind, responses: vec![None; requests.len()], left: requests.len() },
+            PendingShareStateOperation { kind, responses: vec![None; requests.len()], left: requests.len() },
         );
         for (index, request) in requests.into_iter().enumerate() {
             self.begin_share_state_request(cx, ShareStateCaller::Work(number, index), request);
@@ -182,7 +182,7 @@ impl Broker {
     pub(crate) fn on_share_state_request(
         &mut self,
         cx: &mut Ctx,
-        requester: ShareStateRequester,
+        requester: ShareStateRequestOrigin,
         request: &ShareStateRequest,
     ) {
         self.with_share_coordinators(cx, |states, cx, context| states.operation(cx, context, requester, request));
@@ -214,7 +214,7 @@ impl Broker {
                 self.on_share_state_response(cx, number, None);
             }
             Some(broker) if broker == self.config.broker => {
-                self.on_share_state_request(cx, ShareStateRequester::Local(number), &request);
+                self.on_share_state_request(cx, ShareStateRequestOrigin::Local(number), &request);
             }
             Some(broker) => {
                 let timeout_ms = self.config.cluster.peer_request_timeout_ms;
@@ -263,10 +263,10 @@ impl Broker {
         let is_any = !(changed.is_empty() && responses.is_empty() && requests.is_empty() && operations.is_empty());
         for OutgoingShareResponse { requester, response } in responses {
             match requester {
-                ShareStateRequester::Peer(broker, id) => {
+                ShareStateRequestOrigin::Peer(broker, id) => {
                     RpcTracker::send_response(cx, broker, id, PeerResponse::ShareState(response))
                 }
-                ShareStateRequester::Local(number) => self.on_share_state_response(cx, number, Some(response)),
+                ShareStateRequestOrigin::Local(number) => self.on_share_state_response(cx, number, Some(response)),
             }
         }
         for request in requests {

@@ -26,7 +26,7 @@ use crate::coordinator::{CoordinatorContext, CoordinatorShards, DeferredResponse
 use crate::io::{Ctx, RequestToken};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
-pub(crate) use requests::{AddPartitionsRequester, AddPartitionsResult, OutgoingTxnMessage};
+pub(crate) use requests::{AddPartitionsRequestOrigin, AddPartitionsResult, OutgoingTxnCoordinatorMessage};
 use shard::TxnCoordinatorShard;
 
 /// The topic with the state of transactional ids.

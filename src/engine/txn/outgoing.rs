@@ -4,7 +4,7 @@ use crate::broker::Broker;
 use crate::io::Ctx;
 use crate::rpc::{RpcPurpose, RpcTracker};
 use crate::txn::markers::TxnMarkerRequester;
-use crate::txn::{AddPartitionsRequester, AddPartitionsResult, OutgoingTxnMessage};
+use crate::txn::{AddPartitionsRequestOrigin, AddPartitionsResult, OutgoingTxnCoordinatorMessage};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::peer::{AddPartitionsToTxnResponse, PeerRequest, PeerResponse, WriteTxnMarkersRequest};
 
@@ -24,39 +24,41 @@ impl Broker {
         has_any
     }
 
-    fn send_transaction_message(&mut self, cx: &mut Ctx, message: OutgoingTxnMessage) {
+    fn send_transaction_message(&mut self, cx: &mut Ctx, message: OutgoingTxnCoordinatorMessage) {
         match message {
-            OutgoingTxnMessage::Markers { to, number, markers } if to == self.config.broker => {
+            OutgoingTxnCoordinatorMessage::Markers { to, number, markers } if to == self.config.broker => {
                 self.write_markers(cx, TxnMarkerRequester::Local(number), markers);
             }
-            OutgoingTxnMessage::Markers { to, number, markers } => {
+            OutgoingTxnCoordinatorMessage::Markers { to, number, markers } => {
                 let request = PeerRequest::WriteTxnMarkers(WriteTxnMarkersRequest { markers });
                 let timeout_ms = self.config.cluster.peer_request_timeout_ms;
                 self.rpc.send(cx, to, RpcPurpose::TxnMarkers(number), request, timeout_ms);
             }
-            OutgoingTxnMessage::Added { requester, results } => self.respond_add_partitions(cx, requester, results),
+            OutgoingTxnCoordinatorMessage::Added { requester, results } => {
+                self.respond_add_partitions(cx, requester, results)
+            }
         }
     }
 
     fn respond_add_partitions(
         &mut self,
         cx: &mut Ctx,
-        requester: AddPartitionsRequester,
+        requester: AddPartitionsRequestOrigin,
         results: Vec<AddPartitionsResult>,
     ) {
         let flat = |results: Vec<AddPartitionsResult>| -> Vec<ErrorCode> {
             results.into_iter().flat_map(|added| added.results).map(|(_, error)| error).collect()
         };
         match requester {
-            AddPartitionsRequester::Client(token, version) => {
+            AddPartitionsRequestOrigin::Client(token, version) => {
                 let response = crate::api::add_partitions_to_txn::build_response(version, results);
                 cx.respond(token, response);
             }
-            AddPartitionsRequester::Peer(broker, correlation_id) => {
+            AddPartitionsRequestOrigin::Peer(broker, correlation_id) => {
                 let response = AddPartitionsToTxnResponse { results: flat(results) };
                 RpcTracker::send_response(cx, broker, correlation_id, PeerResponse::AddPartitionsToTxn(response));
             }
-            AddPartitionsRequester::Local(number) => self.on_verification_result(cx, number, Some(flat(results))),
+            AddPartitionsRequestOrigin::Local(number) => self.on_verification_result(cx, number, Some(flat(results))),
         }
     }
 

@@ -4,7 +4,9 @@
 //! Values are written in version 1, the first flexible one (as `transaction.version` 1 and 2 do); both versions are
 //! read. An unknown type of key is no error, because a later broker may have written it.
 
-use crate::coordinator::fields::{CoordinatorDecodeError, CoordinatorRecordReader, put_length, put_string, put_varint};
+use crate::coordinator::fields::{
+    CoordinatorDecodeError, CoordinatorRecordFieldReader, put_length, put_string, put_varint,
+};
 use crate::txn::metadata::{NO_EPOCH, NO_PRODUCER, TopicPartition, TransactionMetadata, TransactionStatus};
 use bytes::{BufMut, Bytes, BytesMut};
 use std::collections::{BTreeMap, BTreeSet};
@@ -45,13 +47,13 @@ impl TransactionLogRecord {
     /// # Errors
     /// If the bytes do not match their type and version.
     pub fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<TransactionLogRecord>, CoordinatorDecodeError> {
-        let mut key = CoordinatorRecordReader::for_key(key);
+        let mut key = CoordinatorRecordFieldReader::for_key(key);
         if key.read_i16()? != KEY_VERSION {
             return Ok(None);
         }
         let id = key.read_string()?;
         let Some(bytes) = value else { return Ok(Some(TransactionLogRecord { id, value: None })) };
-        let (version, mut from) = CoordinatorRecordReader::for_value(bytes, FLEXIBLE_FROM)?;
+        let (version, mut from) = CoordinatorRecordFieldReader::for_value(bytes, FLEXIBLE_FROM)?;
         let is_known = version <= VALUE_VERSION;
         is_known.then(|| Ok(TransactionLogRecord { id, value: Some(decode_value(&mut from)?) })).transpose()
     }
@@ -107,7 +109,7 @@ fn encode_value(value: &TransactionMetadata) -> Bytes {
     to.freeze()
 }
 
-fn decode_value(from: &mut CoordinatorRecordReader) -> Result<TransactionMetadata, CoordinatorDecodeError> {
+fn decode_value(from: &mut CoordinatorRecordFieldReader) -> Result<TransactionMetadata, CoordinatorDecodeError> {
     let producer_id = from.read_i64()?;
     let producer_epoch = from.read_i16()?;
     let timeout_ms = from.read_i32()?;
@@ -136,7 +138,7 @@ fn decode_value(from: &mut CoordinatorRecordReader) -> Result<TransactionMetadat
         client_version: 0,
     };
     for (tag, bytes) in from.read_tagged_fields()? {
-        let mut value = CoordinatorRecordReader::for_tagged_field(bytes);
+        let mut value = CoordinatorRecordFieldReader::for_tagged_field(bytes);
         match tag {
             PREVIOUS_PRODUCER_ID => found.previous_producer_id = value.read_i64()?,
             NEXT_PRODUCER_ID => found.next_producer_id = value.read_i64()?,

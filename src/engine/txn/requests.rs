@@ -20,7 +20,7 @@ pub(crate) struct CompletedAddPartitions {
 
 /// The origin of a request to add partitions to transactions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum AddPartitionsRequester {
+pub(crate) enum AddPartitionsRequestOrigin {
     /// A client, in a version of the API.
     Client(RequestToken, i16),
     /// Another broker.
@@ -39,7 +39,7 @@ pub(crate) struct AddPartitionsResult {
 
 /// A message from a coordinator.
 #[derive(Debug, Clone)]
-pub(crate) enum OutgoingTxnMessage {
+pub(crate) enum OutgoingTxnCoordinatorMessage {
     /// Markers for a broker; the response has this number.
     Markers {
         /// The broker that leads the partitions.
@@ -48,12 +48,12 @@ pub(crate) enum OutgoingTxnMessage {
         markers: Vec<TxnMarker>,
     },
     /// An AddPartitionsToTxn is done.
-    Added { requester: AddPartitionsRequester, results: Vec<AddPartitionsResult> },
+    Added { requester: AddPartitionsRequestOrigin, results: Vec<AddPartitionsResult> },
 }
 
 #[derive(Debug, Clone)]
 struct PendingAddPartitions {
-    requester: AddPartitionsRequester,
+    requester: AddPartitionsRequestOrigin,
     results: Vec<AddPartitionsResult>,
     left: usize,
 }
@@ -70,20 +70,20 @@ pub(super) struct InFlightTxnMarkers {
 /// The state that a broker's transaction coordinators share: pending AddPartitionsToTxn requests, sent markers, and
 /// outgoing messages.
 #[derive(Debug, Clone, Default)]
-pub struct TxnCoordinatorRequests {
+pub struct CrossShardTxnState {
     adds: BTreeMap<u64, PendingAddPartitions>,
     sent: BTreeMap<u64, InFlightTxnMarkers>,
     last: u64,
-    outgoing: Vec<OutgoingTxnMessage>,
+    outgoing: Vec<OutgoingTxnCoordinatorMessage>,
 }
 
-impl TxnCoordinatorRequests {
+impl CrossShardTxnState {
     /// Adds a coordinator's markers for a broker.
     pub(super) fn queue_markers(&mut self, to: BrokerId, shard: i32, markers: Vec<(Arc<str>, TxnMarker)>) {
         self.last += 1;
         let to_send = markers.iter().map(|(_, marker)| marker.clone()).collect();
         self.sent.insert(self.last, InFlightTxnMarkers { shard, markers });
-        self.outgoing.push(OutgoingTxnMessage::Markers { to, number: self.last, markers: to_send });
+        self.outgoing.push(OutgoingTxnCoordinatorMessage::Markers { to, number: self.last, markers: to_send });
     }
 
     /// Removes and returns sent markers after a response or a failure.
@@ -99,7 +99,7 @@ impl TxnCoordinatorRequests {
     /// Registers an AddPartitionsToTxn and returns its number. It is done with its last transaction.
     pub(crate) fn begin_add_partitions(
         &mut self,
-        requester: AddPartitionsRequester,
+        requester: AddPartitionsRequestOrigin,
         results: Vec<AddPartitionsResult>,
     ) -> u64 {
         self.last += 1;
@@ -139,11 +139,11 @@ impl TxnCoordinatorRequests {
 
     fn finish_add_partitions(&mut self, request: u64) {
         let add = self.adds.remove(&request).expect("a request that is in progress");
-        self.outgoing.push(OutgoingTxnMessage::Added { requester: add.requester, results: add.results });
+        self.outgoing.push(OutgoingTxnCoordinatorMessage::Added { requester: add.requester, results: add.results });
     }
 
     /// Removes and returns the coordinators' messages.
-    pub(crate) fn take_outgoing(&mut self) -> Vec<OutgoingTxnMessage> {
+    pub(crate) fn take_outgoing(&mut self) -> Vec<OutgoingTxnCoordinatorMessage> {
         std::mem::take(&mut self.outgoing)
     }
 }

@@ -15,7 +15,7 @@ use crate::observe::{EventKind, TransactionEvent};
 use crate::time::Instant;
 use crate::txn::metadata::{TopicPartition, TransactionMetadata, TransactionStatus};
 use crate::txn::record::TransactionLogRecord;
-use crate::txn::requests::{CompletedAddPartitions, TxnCoordinatorRequests};
+use crate::txn::requests::{CompletedAddPartitions, CrossShardTxnState};
 use crate::txn::{TRANSACTIONS_TOPIC, TxnWriteFollowUp};
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::error::ErrorCode;
@@ -345,7 +345,7 @@ impl CoordinatorShard for TxnCoordinatorShard {
     const LOADING_REASON: &'static str = "a transaction coordinator loads";
     const WRITE_TIMEOUT_REASON: &'static str = "a transaction's write times out";
     type FollowUp = TxnWriteFollowUp;
-    type Shared = TxnCoordinatorRequests;
+    type Shared = CrossShardTxnState;
 
     fn new(
         cx: &Ctx,
@@ -459,7 +459,7 @@ impl CoordinatorShard for TxnCoordinatorShard {
         }
     }
 
-    fn flush(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext, shared: &mut TxnCoordinatorRequests) {
+    fn flush(&mut self, cx: &mut Ctx, context: &mut CoordinatorContext, shared: &mut CrossShardTxnState) {
         let number = self.id().partition;
         for (to, markers) in self.take_markers(cx, context) {
             shared.queue_markers(to, number, markers);
@@ -467,7 +467,7 @@ impl CoordinatorShard for TxnCoordinatorShard {
         shared.complete_adds(std::mem::take(&mut self.done));
     }
 
-    fn unload(mut self, cx: &mut Ctx, shared: &mut TxnCoordinatorRequests) {
+    fn unload(mut self, cx: &mut Ctx, shared: &mut CrossShardTxnState) {
         let id = self.id();
         for after in self.partition.take_all_follow_ups() {
             self.complete_write(cx, after, Err(ErrorCode::NotCoordinator));

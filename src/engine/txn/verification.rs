@@ -18,12 +18,12 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 #[derive(Debug, Clone)]
 pub(crate) struct DeferredTxnRequest {
     pub caller: RequestContext,
-    pub request: TransactionalClientWrite,
+    pub request: TransactionalWriteRequest,
 }
 
 /// A request that can be part of a transaction.
 #[derive(Debug, Clone)]
-pub(crate) enum TransactionalClientWrite {
+pub(crate) enum TransactionalWriteRequest {
     /// Records.
     Produce(ProduceRequest),
     /// A group's offsets.

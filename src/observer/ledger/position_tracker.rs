@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 
 /// The position of a consumer in a partition.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-struct ConsumerPosition {
+struct LedgerConsumerPosition {
     next: i64,
     /// The broker reported that the position is out of range, and the consumer is looking for a new one.
     is_out_of_range: bool,
@@ -21,11 +21,11 @@ struct ConsumerPosition {
 
 /// Tracks the position of a consumer in each partition, and reports its reads and resets to the ledger.
 #[derive(Debug, Clone, Default)]
-pub struct ConsumerPositionTracker {
-    positions: BTreeMap<TopicPartition, ConsumerPosition>,
+pub struct LedgerConsumerPositionTracker {
+    positions: BTreeMap<TopicPartition, LedgerConsumerPosition>,
 }
 
-impl ConsumerPositionTracker {
+impl LedgerConsumerPositionTracker {
     /// Records that were read, in order within each partition.
     pub fn on_records(&mut self, ledger: &mut Ledger, records: &[ConsumerRecord]) {
         for read in records {
@@ -46,7 +46,8 @@ impl ConsumerPositionTracker {
         let Some(position) = self.positions.get_mut(partition) else {
             if let Some(next) = next {
                 ledger.on_read_start(partition, next);
-                self.positions.insert(partition.clone(), ConsumerPosition { next, ..ConsumerPosition::default() });
+                self.positions
+                    .insert(partition.clone(), LedgerConsumerPosition { next, ..LedgerConsumerPosition::default() });
             }
             return;
         };
@@ -97,8 +98,8 @@ mod tests {
     }
 
     /// A ledger and a consumer at 0, with records 1 to 6 acknowledged at offsets 0 to 5 and the first four read.
-    fn partly_read() -> (Ledger, ConsumerPositionTracker) {
-        let (mut ledger, mut tracker) = (Ledger::default(), ConsumerPositionTracker::default());
+    fn partly_read() -> (Ledger, LedgerConsumerPositionTracker) {
+        let (mut ledger, mut tracker) = (Ledger::default(), LedgerConsumerPositionTracker::default());
         ledger.start_workload(LOAD, Acks::Leader);
         tracker.update_position(&mut ledger, &partition(), None, -1);
         assert!(!tracker.has_min_positions(1));

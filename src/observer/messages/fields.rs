@@ -5,7 +5,7 @@
 //!
 //! Not here: the columns of the list (`summary`).
 
-use super::{CapturedBody, summary};
+use super::{CapturedMessageBody, summary};
 use crate::view::{NetworkMessageDetail, NetworkMessageField};
 use bytes::Bytes;
 use kafkarium_engine::controller::secrets;
@@ -27,12 +27,12 @@ const VALUE_CHARACTERS: usize = 80;
 const RECORDS_SHOWN: usize = 3;
 
 /// A message's contents.
-pub(super) fn message_detail(id: u64, body: &CapturedBody) -> NetworkMessageDetail {
+pub(super) fn message_detail(id: u64, body: &CapturedMessageBody) -> NetworkMessageDetail {
     let summary = summary::summarize(body);
     let meaning = api_description(summary.api, summary.is_response);
     let (mut frame, tree) = summary::encode_with_field_tree(body, DETAIL_FIELDS);
     let (fields, left_out) = match (body, tree) {
-        (CapturedBody::Peer(message), _) => peer_message_fields(message),
+        (CapturedMessageBody::Peer(message), _) => peer_message_fields(message),
         (_, Some(tree)) => (frame_fields(&frame, &tree), tree.omitted),
         (_, None) => (Vec::new(), 0),
     };

@@ -71,7 +71,7 @@ impl InFlightMessageKey {
 
 /// The contents of a message.
 #[derive(Debug, Clone)]
-pub enum CapturedBody {
+pub enum CapturedMessageBody {
     /// Between brokers.
     Peer(PeerMessage),
     /// From a client.
@@ -110,7 +110,7 @@ impl CapturedMessageHeader {
 
 #[derive(Debug)]
 struct CapturedBodyWithSummary {
-    body: CapturedBody,
+    body: CapturedMessageBody,
     summary: OnceLock<NetworkMessageSummary>,
 }
 
@@ -128,9 +128,9 @@ struct CapturedMessage {
 impl CapturedMessage {
     fn api(&self) -> &'static str {
         match &self.recorded.body {
-            CapturedBody::Peer(message) => summary::peer_api_name(message),
-            CapturedBody::Request(header, _) | CapturedBody::Response(header, _) => header.api.name(),
-            CapturedBody::Outline(outline) => outline.api,
+            CapturedMessageBody::Peer(message) => summary::peer_api_name(message),
+            CapturedMessageBody::Request(header, _) | CapturedMessageBody::Response(header, _) => header.api.name(),
+            CapturedMessageBody::Outline(outline) => outline.api,
         }
     }
 
@@ -184,7 +184,7 @@ impl MessageCaptureRing {
         key: InFlightMessageKey,
         from: CapturedMessageEndpoint,
         to: CapturedMessageEndpoint,
-        body: CapturedBody,
+        body: CapturedMessageBody,
     ) {
         if self.entries.len() == CAPACITY {
             self.older.extend(self.entries.pop_front().filter(CapturedMessage::is_notable_client_message));
@@ -410,7 +410,7 @@ mod tests {
             let message = PeerMessage::new(number, body);
             let (from, to) =
                 (CapturedMessageEndpoint::Broker(BrokerId(1)), CapturedMessageEndpoint::Broker(BrokerId(2)));
-            ring.record_sent(Instant::from_millis(number), key(number), from, to, CapturedBody::Peer(message));
+            ring.record_sent(Instant::from_millis(number), key(number), from, to, CapturedMessageBody::Peer(message));
         }
         ring
     }
@@ -439,7 +439,7 @@ mod tests {
                 key,
                 client.clone(),
                 broker.clone(),
-                CapturedBody::Outline(outline),
+                CapturedMessageBody::Outline(outline),
             );
         }
         ring.record_delivered(

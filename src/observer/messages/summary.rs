@@ -5,7 +5,7 @@
 //!
 //! Not here: the fields of the selected message (`fields`).
 
-use super::{CapturedBody, CapturedMessageHeader};
+use super::{CapturedMessageBody, CapturedMessageHeader};
 use kafkarium_command::link_faults::estimated_size;
 use kafkarium_engine::controller::secrets;
 use kafkarium_protocol::codec;
@@ -32,11 +32,11 @@ pub(super) struct NetworkMessageSummary {
     pub is_routine: bool,
 }
 
-pub(super) fn summarize(body: &CapturedBody) -> NetworkMessageSummary {
+pub(super) fn summarize(body: &CapturedMessageBody) -> NetworkMessageSummary {
     match body {
-        CapturedBody::Peer(message) => summarize_peer(message),
-        CapturedBody::Request(..) | CapturedBody::Response(..) => summarize_client(body),
-        CapturedBody::Outline(outline) => summarize_outline(outline),
+        CapturedMessageBody::Peer(message) => summarize_peer(message),
+        CapturedMessageBody::Request(..) | CapturedMessageBody::Response(..) => summarize_client(body),
+        CapturedMessageBody::Outline(outline) => summarize_outline(outline),
     }
 }
 
@@ -52,15 +52,15 @@ fn summarize_outline(outline: &CapturedMessageHeader) -> NetworkMessageSummary {
     NetworkMessageSummary { api, version, correlation_id, is_response, size, text, error: None, is_routine: false }
 }
 
-fn summarize_client(body: &CapturedBody) -> NetworkMessageSummary {
+fn summarize_client(body: &CapturedMessageBody) -> NetworkMessageSummary {
     let (header, is_response) = match body {
-        CapturedBody::Request(header, _) => (header, false),
-        CapturedBody::Response(header, _) => (header, true),
-        CapturedBody::Peer(_) | CapturedBody::Outline(_) => unreachable!("a client's message"),
+        CapturedMessageBody::Request(header, _) => (header, false),
+        CapturedMessageBody::Response(header, _) => (header, true),
+        CapturedMessageBody::Peer(_) | CapturedMessageBody::Outline(_) => unreachable!("a client's message"),
     };
     let api = header.api.name();
     let (frame, tree) = encode_with_field_tree(body, SUMMARY_FIELDS);
-    let found = FrameSummary::from_frame(&frame, tree.as_ref());
+    let found = CapturedMessageSummary::from_frame(&frame, tree.as_ref());
     let error = found.error.filter(|_| is_response);
     let is_heartbeat = matches!(api, "Heartbeat" | "ConsumerGroupHeartbeat" | "ShareGroupHeartbeat");
     let is_routine = error.is_none() && (is_heartbeat || api == "Fetch" && !(is_response && found.records > 0));
@@ -87,7 +87,7 @@ fn summarize_client(body: &CapturedBody) -> NetworkMessageSummary {
 
 /// The subject, first error and record bytes in the first fields of a frame.
 #[derive(Default)]
-struct FrameSummary {
+struct CapturedMessageSummary {
     /// `orders-0 @12`, `billing`.
     subject: Option<String>,
     error: Option<&'static str>,
@@ -95,9 +95,9 @@ struct FrameSummary {
     records: usize,
 }
 
-impl FrameSummary {
-    fn from_frame(frame: &[u8], tree: Option<&FrameFieldTree>) -> FrameSummary {
-        let mut found = FrameSummary::default();
+impl CapturedMessageSummary {
+    fn from_frame(frame: &[u8], tree: Option<&FrameFieldTree>) -> CapturedMessageSummary {
+        let mut found = CapturedMessageSummary::default();
         let (mut topic, mut partition, mut offset, mut group) = (None, None, None, None);
         for node in tree.iter().flat_map(|tree| &tree.nodes) {
             let text = || node.format_value(frame);
@@ -128,20 +128,25 @@ impl FrameSummary {
 }
 
 /// A client's message as it is encoded, without its length and with secrets hidden, and its fields.
-pub(super) fn encode_with_field_tree(body: &CapturedBody, max_fields: usize) -> (Vec<u8>, Option<FrameFieldTree>) {
+pub(super) fn encode_with_field_tree(
+    body: &CapturedMessageBody,
+    max_fields: usize,
+) -> (Vec<u8>, Option<FrameFieldTree>) {
     let bytes = match body {
-        CapturedBody::Peer(_) | CapturedBody::Outline(_) => None,
-        CapturedBody::Request(header, request) => {
+        CapturedMessageBody::Peer(_) | CapturedMessageBody::Outline(_) => None,
+        CapturedMessageBody::Request(header, request) => {
             codec::encode_request(header, secrets::redact_request(request).as_ref().unwrap_or(request)).ok()
         }
-        CapturedBody::Response(header, response) => {
+        CapturedMessageBody::Response(header, response) => {
             codec::encode_response(header, secrets::redact_response(response).as_ref().unwrap_or(response)).ok()
         }
     };
     let Some(bytes) = bytes.map(|frame| frame.to_bytes()) else { return (Vec::new(), None) };
     let frame = bytes.get(4..).unwrap_or_default().to_vec();
     let tree = match body {
-        CapturedBody::Response(header, _) => field_tree::from_response(header.api, header.version, &frame, max_fields),
+        CapturedMessageBody::Response(header, _) => {
+            field_tree::from_response(header.api, header.version, &frame, max_fields)
+        }
         _ => field_tree::from_request(&frame, max_fields),
     };
     (frame, tree.ok())

@@ -5,7 +5,7 @@
 //! Not here: which brokers are down and which disks are slow (the hosts know).
 
 use super::{DisplayedFault, NetworkLinkReport};
-use crate::view::{ActiveFault, FaultBadge, FaultKind};
+use crate::view::{ActiveFault, FaultBadge, FaultGlyphKind};
 use kafkarium_command::link_faults::{CLIENTS, Link, LinkFaultTable, LinkFaults};
 use kafkarium_command::values::{LinkSelector, format_duration_arg, format_link_end};
 use kafkarium_engine::time::format_signed_duration;
@@ -25,8 +25,8 @@ pub fn format_delay(delay: Duration) -> String {
 
 /// An active fault.
 #[derive(Debug, Clone)]
-pub struct FaultDescription {
-    pub kind: FaultKind,
+pub struct ActiveFaultDescription {
+    pub kind: FaultGlyphKind,
     /// `link 1 ⇄ 3 cut`.
     pub text: String,
     /// The command that ends it.
@@ -35,15 +35,15 @@ pub struct FaultDescription {
     links: Vec<(BrokerId, BrokerId)>,
 }
 
-impl FaultDescription {
+impl ActiveFaultDescription {
     /// A fault with the command that ends it.
-    pub fn new(kind: FaultKind, text: String, undo: &str) -> FaultDescription {
-        FaultDescription { kind, text, undo: undo.to_owned(), chips: Vec::new(), links: Vec::new() }
+    pub fn new(kind: FaultGlyphKind, text: String, undo: &str) -> ActiveFaultDescription {
+        ActiveFaultDescription { kind, text, undo: undo.to_owned(), chips: Vec::new(), links: Vec::new() }
     }
 
     /// Sets the links that it acts on, sender and receiver.
     #[must_use]
-    pub fn with_links(mut self, links: Vec<(BrokerId, BrokerId)>) -> FaultDescription {
+    pub fn with_links(mut self, links: Vec<(BrokerId, BrokerId)>) -> ActiveFaultDescription {
         self.links = links;
         self
     }
@@ -55,17 +55,20 @@ impl FaultDescription {
 
     /// Adds it to a broker's card. A chip has nine cells.
     #[must_use]
-    pub fn with_broker_label(mut self, broker: BrokerId, chip: &str) -> FaultDescription {
+    pub fn with_broker_label(mut self, broker: BrokerId, chip: &str) -> ActiveFaultDescription {
         self.chips.push((broker, chip.chars().take(9).collect()));
         self
     }
 }
 
 /// The faults for the console, the newest first. `since` returns the start of a fault by its text, in milliseconds of cluster time.
-pub fn to_displayed_faults(found: Vec<FaultDescription>, mut since: impl FnMut(&str) -> u64) -> Vec<DisplayedFault> {
+pub fn to_displayed_faults(
+    found: Vec<ActiveFaultDescription>,
+    mut since: impl FnMut(&str) -> u64,
+) -> Vec<DisplayedFault> {
     let mut faults: Vec<DisplayedFault> = found
         .into_iter()
-        .map(|FaultDescription { kind, text, undo, chips, links }| {
+        .map(|ActiveFaultDescription { kind, text, undo, chips, links }| {
             let since_ms = since(&text);
             let chip = |(id, text)| (id, FaultBadge { kind, text });
             DisplayedFault {
@@ -79,7 +82,7 @@ pub fn to_displayed_faults(found: Vec<FaultDescription>, mut since: impl FnMut(&
 }
 
 /// The faults of links, and the messages that will be dropped.
-pub fn describe_link_faults(links: &LinkFaultTable) -> Vec<FaultDescription> {
+pub fn describe_link_faults(links: &LinkFaultTable) -> Vec<ActiveFaultDescription> {
     let mut found = Vec::new();
     let mut listed = BTreeSet::new();
     for ((from, to), faults) in links.faulty_links() {
@@ -94,12 +97,12 @@ pub fn describe_link_faults(links: &LinkFaultTable) -> Vec<FaultDescription> {
         for (kind, label) in fault_labels(faults, links.held_count((from, to))) {
             let text = format!("link {} {arrow} {} {label}", format_link_end(from), format_link_end(to));
             let of = |other: BrokerId| match kind {
-                FaultKind::Cut if other == CLIENTS => "no client".to_owned(),
-                FaultKind::Cut => format!("cut {other}"),
+                FaultGlyphKind::Cut if other == CLIENTS => "no client".to_owned(),
+                FaultGlyphKind::Cut => format!("cut {other}"),
                 _ => label.clone(),
             };
             let mut fault =
-                FaultDescription::new(kind, text, &format!("link heal {spec}")).with_links(spec.directed_links());
+                ActiveFaultDescription::new(kind, text, &format!("link heal {spec}")).with_links(spec.directed_links());
             for (end, other) in [(from, to), (to, from)] {
                 fault = if end == CLIENTS { fault } else { fault.with_broker_label(end, &of(other)) };
             }
@@ -111,7 +114,7 @@ pub fn describe_link_faults(links: &LinkFaultTable) -> Vec<FaultDescription> {
         let which = if drops.remaining == 1 { half.to_owned() } else { format!("{} {half}s", drops.remaining) };
         let at = drops.sender.map(|id| format!(" at {id}")).unwrap_or_default();
         let text = format!("next {which} of {}{at} dropped", drops.api);
-        found.push(FaultDescription::new(FaultKind::Loss, text, "heal"));
+        found.push(ActiveFaultDescription::new(FaultGlyphKind::Loss, text, "heal"));
     }
     found
 }
@@ -129,26 +132,26 @@ pub fn link_reports(links: &LinkFaultTable, passed: &BTreeMap<Link, (u64, u64)>)
     known.into_iter().map(report).collect()
 }
 
-fn fault_labels(faults: LinkFaults, held: usize) -> Vec<(FaultKind, String)> {
+fn fault_labels(faults: LinkFaults, held: usize) -> Vec<(FaultGlyphKind, String)> {
     let mut labels = Vec::new();
     if faults.is_cut {
-        labels.push((FaultKind::Cut, "cut".to_owned()));
+        labels.push((FaultGlyphKind::Cut, "cut".to_owned()));
     }
     if !faults.delay.is_zero() || !faults.jitter.is_zero() {
-        labels.push((FaultKind::Slow, format!("+{}", format_duration_arg(faults.delay))));
+        labels.push((FaultGlyphKind::Slow, format!("+{}", format_duration_arg(faults.delay))));
     }
     if let Some(rate) = faults.bytes_per_s {
-        labels.push((FaultKind::Slow, format!("{}/s", bytesize::ByteSize::b(rate).display().si())));
+        labels.push((FaultGlyphKind::Slow, format!("{}/s", bytesize::ByteSize::b(rate).display().si())));
     }
     if faults.loss_per_million > 0 {
-        labels.push((FaultKind::Loss, format!("loses {} %", f64::from(faults.loss_per_million) / 10_000.0)));
+        labels.push((FaultGlyphKind::Loss, format!("loses {} %", f64::from(faults.loss_per_million) / 10_000.0)));
     }
     if faults.reordered_per_million > 0 {
         let share = f64::from(faults.reordered_per_million) / 10_000.0;
-        labels.push((FaultKind::Slow, format!("reorders {share} %")));
+        labels.push((FaultGlyphKind::Slow, format!("reorders {share} %")));
     }
     if faults.is_held {
-        labels.push((FaultKind::Loss, format!("holds {held}")));
+        labels.push((FaultGlyphKind::Loss, format!("holds {held}")));
     }
     labels
 }

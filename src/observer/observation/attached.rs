@@ -19,7 +19,7 @@ const POLL_ALL_MAX: usize = 300;
 
 /// The lag of a group in an attached cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum GroupLag {
+pub enum AttachedGroupLag {
     /// No committed offset is known.
     None,
     /// A broker has still to report the end of a partition.
@@ -147,23 +147,23 @@ impl Observer {
     }
 
     /// The lag of a group. It is only known if its offsets are recent, and the end of every partition is known.
-    pub fn group_lag(&self, group: &str) -> GroupLag {
+    pub fn group_lag(&self, group: &str) -> AttachedGroupLag {
         let is_unreported = |(topic, number): (&Arc<str>, &i32)| {
             let partition = self.partitions.by_name(topic, *number);
             partition.is_some_and(|one| one.high_watermark.is_none() && one.reachable_leader(&self.liveness).is_some())
         };
         if self.groups.has_stale_offsets(group, self.time.at_ms) {
-            return GroupLag::Pending;
+            return AttachedGroupLag::Pending;
         }
         let committed = self.groups.committed_offsets(group).into_iter().flatten();
         let mut keys = committed.flat_map(|(topic, all)| all.keys().map(move |number| (topic, number)));
         match keys.any(is_unreported) {
-            true => GroupLag::Pending,
+            true => AttachedGroupLag::Pending,
             false => {
                 let end = |topic: &str, partition| self.partitions.by_name(topic, partition)?.high_watermark;
                 let stats = self.groups.stats(group, &self.group_data_source(), end);
                 let lag = stats.and_then(|stats| u64::try_from(stats.lag?).ok());
-                lag.map_or(GroupLag::None, GroupLag::Records)
+                lag.map_or(AttachedGroupLag::None, AttachedGroupLag::Records)
             }
         }
     }

@@ -8,12 +8,14 @@
 use super::Observer;
 use super::coordinators::format_member_count;
 use super::partition::{BrokerAvailability, ObservedPartition, liveness_of};
-use crate::view::{BrokerState, CommandEffectSeverity, FaultKind, PredictedEffect};
+use crate::view::{BrokerState, CommandEffectSeverity, FaultGlyphKind, PredictedCommandEffect};
 use kafkarium_command::link_faults::CLIENTS;
-use kafkarium_command::placement::{ClusterReplicaPlacement, PartitionPlacement, ReassignmentGoal, ReassignmentPlan};
+use kafkarium_command::placement::{
+    ClusterReplicaPlacement, CurrentPartitionPlacement, ReassignmentGoal, ReassignmentPlan,
+};
 use kafkarium_command::values::{LinkSelector, PartitionArg, format_duration_arg, join_ids};
 use kafkarium_command::{
-    AclCommand, BrokerCommand, BrokerSelector, CertCommand, Command, DiskCommand, ElectCommand, GroupCommand,
+    AclCommand, BrokerCommand, BrokerSelector, CertCommand, Command, DiskFaultCommand, ElectCommand, GroupCommand,
     LinkFaultCommand, ReassignCommand, ScramUserCommand, TopicCommand, TransactionCommand, UserAccountCommand,
     resolve_selector,
 };
@@ -42,11 +44,11 @@ pub(super) struct OutageForecast {
     pub(super) unreported: usize,
 }
 
-fn predicted_effect(severity: CommandEffectSeverity, text: impl Into<String>) -> Option<PredictedEffect> {
-    Some(PredictedEffect { severity, text: text.into() })
+fn predicted_effect(severity: CommandEffectSeverity, text: impl Into<String>) -> Option<PredictedCommandEffect> {
+    Some(PredictedCommandEffect { severity, text: text.into() })
 }
 
-fn rejection_effect(reason: &str) -> Option<PredictedEffect> {
+fn rejection_effect(reason: &str) -> Option<PredictedCommandEffect> {
     let mut text = reason.to_owned();
     if let Some(first) = text.get_mut(..1) {
         first.make_ascii_uppercase();
@@ -93,7 +95,7 @@ fn format_milliseconds(duration: u64) -> String {
 
 impl Observer {
     /// The effect of a command now. `None`: none worth a mention.
-    pub fn predict_effect(&self, command: &Command) -> Option<PredictedEffect> {
+    pub fn predict_effect(&self, command: &Command) -> Option<PredictedCommandEffect> {
         match command {
             Command::Kill { who: selector } => self.predict_outage(selector, "dead"),
             Command::Powerloss { who: selector } => self.predict_outage(selector, "dead"),
@@ -107,9 +109,9 @@ impl Observer {
             Command::Link(LinkFaultCommand::Cut { link } | LinkFaultCommand::Hold { link }) => {
                 self.predict_link_cut(link)
             }
-            Command::Disk(DiskCommand::Slow { who: selector, by }) => self.predict_slow_disk(selector, *by),
-            Command::Disk(DiskCommand::Full { who: selector }) => self.predict_outage(selector, "dead"),
-            Command::Disk(DiskCommand::Fail { who: selector }) => self.predict_outage(selector, "dead"),
+            Command::Disk(DiskFaultCommand::Slow { who: selector, by }) => self.predict_slow_disk(selector, *by),
+            Command::Disk(DiskFaultCommand::Full { who: selector }) => self.predict_outage(selector, "dead"),
+            Command::Disk(DiskFaultCommand::Fail { who: selector }) => self.predict_outage(selector, "dead"),
             Command::User(UserAccountCommand::Scram(ScramUserCommand::Remove { .. })) => predicted_effect(
                 CommandEffectSeverity::Severe,
                 "The user cannot log in any more. Open connections stay.",
@@ -162,7 +164,7 @@ impl Observer {
         }
     }
 
-    fn predict_security_command(&self, command: &Command) -> Option<PredictedEffect> {
+    fn predict_security_command(&self, command: &Command) -> Option<PredictedCommandEffect> {
         if !self.setup.can.secure {
             return predicted_effect(
                 CommandEffectSeverity::Refused,
@@ -187,7 +189,7 @@ impl Observer {
         }
     }
 
-    fn predict_group_command(&self, command: &GroupCommand) -> Option<PredictedEffect> {
+    fn predict_group_command(&self, command: &GroupCommand) -> Option<PredictedCommandEffect> {
         let (name, topic) = match command {
             GroupCommand::Reset { name, topic, .. } => (name, Some(topic)),
             GroupCommand::Delete { name } => (name, None),
@@ -233,7 +235,7 @@ impl Observer {
         }
     }
 
-    fn predict_abort(&self, id: &str) -> Option<PredictedEffect> {
+    fn predict_abort(&self, id: &str) -> Option<PredictedCommandEffect> {
         match self.coordinated.transaction(&self.liveness, id) {
             // An attached cluster is asked for transactions only while they are in view.
             None if self.is_attached => None,
@@ -301,7 +303,7 @@ impl Observer {
         (up.iter().map(reached).max().unwrap_or(0), voters.len(), voters.len() / 2 + 1)
     }
 
-    fn predict_outage(&self, selector: &BrokerSelector, already: &str) -> Option<PredictedEffect> {
+    fn predict_outage(&self, selector: &BrokerSelector, already: &str) -> Option<PredictedCommandEffect> {
         let down = match self.resolve_brokers(selector) {
             Ok(down) => down,
             Err(reason) => return rejection_effect(&reason),
@@ -360,7 +362,7 @@ impl Observer {
         predicted_effect(severity, sentences.join(" "))
     }
 
-    fn predict_restart(&self, selector: &BrokerSelector) -> Option<PredictedEffect> {
+    fn predict_restart(&self, selector: &BrokerSelector) -> Option<PredictedCommandEffect> {
         let brokers = match self.resolve_brokers(selector) {
             Ok(brokers) => brokers,
             Err(reason) => return rejection_effect(&reason),
@@ -390,7 +392,7 @@ impl Observer {
         }
     }
 
-    fn predict_wipe(&self, selector: &BrokerSelector) -> Option<PredictedEffect> {
+    fn predict_wipe(&self, selector: &BrokerSelector) -> Option<PredictedCommandEffect> {
         let down = match self.resolve_brokers(selector) {
             Ok(down) => down,
             Err(reason) => return rejection_effect(&reason),
@@ -426,7 +428,7 @@ impl Observer {
         only
     }
 
-    fn predict_start(&self, selector: &BrokerSelector) -> Option<PredictedEffect> {
+    fn predict_start(&self, selector: &BrokerSelector) -> Option<PredictedCommandEffect> {
         let brokers = match self.resolve_brokers(selector) {
             Ok(brokers) => brokers,
             Err(reason) => return rejection_effect(&reason),
@@ -457,10 +459,10 @@ impl Observer {
     }
 
     /// A broker that would end again at once, because the disk fault that ended it is still active.
-    fn predict_failed_start(&self, brokers: &[BrokerId]) -> Option<PredictedEffect> {
+    fn predict_failed_start(&self, brokers: &[BrokerId]) -> Option<PredictedCommandEffect> {
         let is_broken = |id: &&BrokerId| {
             let chips = self.brokers.get(id).map_or(&[][..], |broker| &broker.chips);
-            chips.iter().any(|chip| chip.kind == FaultKind::Disk)
+            chips.iter().any(|chip| chip.kind == FaultGlyphKind::Disk)
         };
         let id = brokers.iter().find(is_broken)?;
         predicted_effect(
@@ -469,7 +471,7 @@ impl Observer {
         )
     }
 
-    fn predict_resume(&self, selector: &BrokerSelector) -> Option<PredictedEffect> {
+    fn predict_resume(&self, selector: &BrokerSelector) -> Option<PredictedCommandEffect> {
         let brokers = match self.resolve_brokers(selector) {
             Ok(brokers) => brokers,
             Err(reason) => return rejection_effect(&reason),
@@ -483,7 +485,7 @@ impl Observer {
         }
     }
 
-    fn predict_removal(&self, selector: &BrokerSelector) -> Option<PredictedEffect> {
+    fn predict_removal(&self, selector: &BrokerSelector) -> Option<PredictedCommandEffect> {
         let down = match self.resolve_brokers(selector) {
             Ok(down) => down,
             Err(reason) => return rejection_effect(&reason),
@@ -504,7 +506,10 @@ impl Observer {
     }
 
     /// The effect if the controller no longer reaches a majority of the voters, and the others still do.
-    fn predict_controller_isolation(&self, is_cut: impl Fn(BrokerId, BrokerId) -> bool) -> Option<PredictedEffect> {
+    fn predict_controller_isolation(
+        &self,
+        is_cut: impl Fn(BrokerId, BrokerId) -> bool,
+    ) -> Option<PredictedCommandEffect> {
         let controller = self.controller?;
         let is_left = |voter: &&BrokerId| {
             let is_separated = is_cut(controller, **voter) || self.is_cut_between(controller, **voter);
@@ -521,7 +526,7 @@ impl Observer {
         predicted_effect(CommandEffectSeverity::Notice, text)
     }
 
-    fn predict_link_cut(&self, link: &LinkSelector) -> Option<PredictedEffect> {
+    fn predict_link_cut(&self, link: &LinkSelector) -> Option<PredictedCommandEffect> {
         let links: BTreeSet<(BrokerId, BrokerId)> = link.directed_links().into_iter().collect();
         let mut ends = link.from.iter().chain(&link.to).filter(|end| **end != CLIENTS);
         if let Some(unknown) = ends.find(|id| !self.brokers.contains_key(id)) {
@@ -587,7 +592,7 @@ impl Observer {
         predicted_effect(severity, sentences.join(" "))
     }
 
-    fn predict_slow_disk(&self, selector: &BrokerSelector, by: Duration) -> Option<PredictedEffect> {
+    fn predict_slow_disk(&self, selector: &BrokerSelector, by: Duration) -> Option<PredictedCommandEffect> {
         let slow = match self.resolve_brokers(selector) {
             Ok(slow) => slow,
             Err(reason) => return rejection_effect(&reason),
@@ -606,7 +611,7 @@ impl Observer {
         }
     }
 
-    fn predict_topic_command(&self, command: &TopicCommand) -> Option<PredictedEffect> {
+    fn predict_topic_command(&self, command: &TopicCommand) -> Option<PredictedCommandEffect> {
         let find = |name: &str| self.image.topic_by_name(name);
         let missing =
             |name: &str| predicted_effect(CommandEffectSeverity::Refused, format!("There is no topic {name}."));
@@ -670,7 +675,7 @@ impl Observer {
         }
     }
 
-    fn predict_unclean_election(&self, named: &[PartitionArg]) -> Option<PredictedEffect> {
+    fn predict_unclean_election(&self, named: &[PartitionArg]) -> Option<PredictedCommandEffect> {
         let mut lost = Vec::new();
         for name in named {
             let Some(partition) = self.find_partition(name) else {
@@ -718,7 +723,7 @@ impl Observer {
         }
     }
 
-    fn predict_preferred_election(&self, named: &[PartitionArg]) -> Option<PredictedEffect> {
+    fn predict_preferred_election(&self, named: &[PartitionArg]) -> Option<PredictedCommandEffect> {
         let is_named = |partition: &ObservedPartition| {
             named.is_empty() || named.iter().any(|name| partition.name.to_string() == name.to_string())
         };
@@ -747,7 +752,7 @@ impl Observer {
             let stays = |broker: &&BrokerId| !state.removing.contains(broker);
             let leader = partition.reachable_leader(&self.liveness);
             let size = leader.and_then(|leader| partition.replica_report(leader));
-            PartitionPlacement {
+            CurrentPartitionPlacement {
                 partition: PartitionArg {
                     topic: partition.name.topic.to_string(),
                     partition: partition.name.partition,
@@ -761,7 +766,7 @@ impl Observer {
                     .map(|replica| replica.size_bytes),
             }
         };
-        let mut partitions: Vec<PartitionPlacement> = self.partitions.iter().map(placed).collect();
+        let mut partitions: Vec<CurrentPartitionPlacement> = self.partitions.iter().map(placed).collect();
         partitions.sort_by(|a, b| a.partition.cmp(&b.partition));
         let brokers = self.image.brokers.iter().filter(|(id, _)| self.is_up(**id));
         ClusterReplicaPlacement {
@@ -771,7 +776,7 @@ impl Observer {
     }
 
     /// What moves, how long it takes, and which partitions have fewer replicas meanwhile.
-    fn predict_moves(&self, command: &Command) -> Option<PredictedEffect> {
+    fn predict_moves(&self, command: &Command) -> Option<PredictedCommandEffect> {
         if self.partitions.len() > PLANNED_MAX {
             return predicted_effect(CommandEffectSeverity::Notice, "With --plan it shows what would move.");
         }
@@ -790,7 +795,7 @@ impl Observer {
         predicted_effect(severity, plan.summary().join(" "))
     }
 
-    fn predict_reassignment(&self, named: &[PartitionArg], to: &[BrokerId]) -> Option<PredictedEffect> {
+    fn predict_reassignment(&self, named: &[PartitionArg], to: &[BrokerId]) -> Option<PredictedCommandEffect> {
         if let Some(unknown) = to.iter().find(|id| !self.brokers.contains_key(id)) {
             return predicted_effect(CommandEffectSeverity::Refused, format!("There is no broker {unknown}."));
         }

@@ -4,7 +4,7 @@
 //! Not here: the sentence (`tui`), and its explanation (`explain`).
 
 use super::Observer;
-use crate::view::{BrokerCatchUp, BrokerState, HealthSummary, LostRecords, PartitionName};
+use crate::view::{BrokerCatchUpView, BrokerState, HealthSummary, LostRecords, PartitionName};
 use kafkarium_command::Acks;
 use kafkarium_engine::observe::PartitionElectionReason;
 
@@ -27,7 +27,7 @@ impl Observer {
         let catching_up = back.filter_map(|broker| {
             let share = self.partitions.broker_partition_counts(broker.id);
             let (replicas, records) = (share.lagging, share.lagging_records);
-            (replicas > 0).then_some(BrokerCatchUp {
+            (replicas > 0).then_some(BrokerCatchUpView {
                 broker: broker.id,
                 replicas,
                 records,

@@ -10,12 +10,12 @@ use super::broker::ObservedBroker;
 use super::forecast::OutageForecast;
 use crate::meter::RateMeter;
 use crate::view::{
-    CommandEffectSeverity, CommandForecast, CommandForecastItem, FaultKind, FaultsScreenDataRequest, ForecastItemKind,
-    LinkAndForecastView, LinkReplicationStats, LinkTraffic, NetworkLinkView,
+    CommandEffectSeverity, CommandForecast, CommandForecastItem, FaultGlyphKind, FaultsScreenDataRequest,
+    FaultsScreenDataResponse, LinkReplicationStats, LinkTraffic, NetworkLinkView, PredictedFaultEffectKind,
 };
 use kafkarium_command::link_faults::{CLIENTS, Link, LinkFaults};
 use kafkarium_command::values::format_duration_arg;
-use kafkarium_command::{BrokerSelector, Command, DiskCommand, parse_line};
+use kafkarium_command::{BrokerSelector, Command, DiskFaultCommand, parse_line};
 use kafkarium_protocol::ids::BrokerId;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -59,7 +59,11 @@ enum BrokerOutageCause {
     Suspended,
 }
 
-fn impact_item(kind: ForecastItemKind, count: impl Into<Option<u64>>, text: impl Into<String>) -> CommandForecastItem {
+fn impact_item(
+    kind: PredictedFaultEffectKind,
+    count: impl Into<Option<u64>>,
+    text: impl Into<String>,
+) -> CommandForecastItem {
     CommandForecastItem { kind, count: count.into(), text: text.into() }
 }
 
@@ -79,9 +83,9 @@ fn format_names_suffix(names: &[String]) -> String {
 
 impl Observer {
     /// The data of the Faults screen.
-    pub(super) fn faults_view(&self, request: &FaultsScreenDataRequest) -> LinkAndForecastView {
+    pub(super) fn faults_view(&self, request: &FaultsScreenDataRequest) -> FaultsScreenDataResponse {
         let impact = |line: &String| CommandForecast { line: line.clone(), points: self.command_impact_items(line) };
-        LinkAndForecastView {
+        FaultsScreenDataResponse {
             link: request.link.filter(|(from, to)| from != to).map(|link| self.link_view(link)),
             impact: request.line.as_ref().map(impact),
         }
@@ -89,13 +93,13 @@ impl Observer {
 
     fn command_impact_items(&self, line: &str) -> Vec<CommandForecastItem> {
         let Ok(command) = parse_line(line) else {
-            return vec![impact_item(ForecastItemKind::Unknown, None, "not known")];
+            return vec![impact_item(PredictedFaultEffectKind::Unknown, None, "not known")];
         };
         let effect = self.predict_effect(&command);
         let is_refused = effect.as_ref().is_some_and(|effect| effect.severity == CommandEffectSeverity::Refused);
         let kind = match &command {
             Command::Kill { who: selector }
-            | Command::Disk(DiskCommand::Full { who: selector } | DiskCommand::Fail { who: selector })
+            | Command::Disk(DiskFaultCommand::Full { who: selector } | DiskFaultCommand::Fail { who: selector })
             | Command::Wipe { who: selector } => Some((selector, BrokerOutageCause::Killed)),
             Command::Powerloss { who: selector } => Some((selector, BrokerOutageCause::PowerLoss)),
             Command::Suspend { who: selector } => Some((selector, BrokerOutageCause::Suspended)),
@@ -107,8 +111,8 @@ impl Observer {
         let down = kind.and_then(|(selector, kind)| Some((self.resolve_live_brokers(selector)?, kind)));
         match (down, effect) {
             (Some((down, kind)), _) if !is_refused => self.outage_impact_items(&down, kind),
-            (_, Some(effect)) => vec![impact_item(ForecastItemKind::Other(effect.severity), None, effect.text)],
-            (_, None) => vec![impact_item(ForecastItemKind::Unknown, None, "not known")],
+            (_, Some(effect)) => vec![impact_item(PredictedFaultEffectKind::Other(effect.severity), None, effect.text)],
+            (_, None) => vec![impact_item(PredictedFaultEffectKind::Unknown, None, "not known")],
         }
     }
 
@@ -126,7 +130,7 @@ impl Observer {
         match kind {
             BrokerOutageCause::PowerLoss => {
                 points.push(impact_item(
-                    ForecastItemKind::Unknown,
+                    PredictedFaultEffectKind::Unknown,
                     None,
                     "data that it has not synced is lost; the amount is unknown",
                 ));
@@ -134,14 +138,14 @@ impl Observer {
             BrokerOutageCause::Suspended => {
                 let session = Duration::from_millis(self.setup.cluster.broker_session_timeout_ms);
                 let text = format!("no broker notices: it is fenced after {}", format_duration_arg(session));
-                points.push(impact_item(ForecastItemKind::Other(CommandEffectSeverity::Notice), None, text));
+                points.push(impact_item(PredictedFaultEffectKind::Other(CommandEffectSeverity::Notice), None, text));
             }
             BrokerOutageCause::Killed | BrokerOutageCause::ControlledShutdown => {}
         }
         points.extend(self.missing_data_items(down, &impact));
         if points.is_empty() {
             points.push(impact_item(
-                ForecastItemKind::Other(CommandEffectSeverity::Harmless),
+                PredictedFaultEffectKind::Other(CommandEffectSeverity::Harmless),
                 None,
                 "no partition needs it",
             ));
@@ -154,18 +158,18 @@ impl Observer {
         let had_quorum = self.voter_counts_without(&[]).0 >= needed;
         if had_quorum && up < needed && voters > 0 {
             let text = format!("no controller: quorum keeps {up} of {voters}");
-            return Some(impact_item(ForecastItemKind::NoQuorum, None, text));
+            return Some(impact_item(PredictedFaultEffectKind::NoQuorum, None, text));
         }
         let moves = self.controller.is_some_and(|controller| down.contains(&controller));
         moves.then(|| {
-            impact_item(ForecastItemKind::Quorum, None, format!("controller moves; {up} of {voters} voters up"))
+            impact_item(PredictedFaultEffectKind::Quorum, None, format!("controller moves; {up} of {voters} voters up"))
         })
     }
 
     /// What is not known, and why.
     fn missing_data_items(&self, down: &[BrokerId], impact: &OutageForecast) -> Vec<CommandForecastItem> {
         if self.image_from.is_none() {
-            return vec![impact_item(ForecastItemKind::Unknown, None, "not known: no broker has reported yet")];
+            return vec![impact_item(PredictedFaultEffectKind::Unknown, None, "not known: no broker has reported yet")];
         }
         let mut points = Vec::new();
         if impact.unreported > 0 {
@@ -173,7 +177,7 @@ impl Observer {
                 "{} of which it has reported nothing: not known",
                 format_partition_phrase(impact.unreported, "", "").trim_end()
             );
-            points.push(impact_item(ForecastItemKind::Unknown, impact.unreported as u64, text));
+            points.push(impact_item(PredictedFaultEffectKind::Unknown, impact.unreported as u64, text));
         }
         for broker in down.iter().filter_map(|id| self.brokers.get(id)) {
             let age_ms = self.time.at_ms.saturating_sub(broker.snapshot_at_ms);
@@ -183,7 +187,7 @@ impl Observer {
                     broker.id,
                     format_duration_arg(Duration::from_secs(age_ms / 1_000))
                 );
-                points.push(impact_item(ForecastItemKind::Unknown, None, text));
+                points.push(impact_item(PredictedFaultEffectKind::Unknown, None, text));
             }
         }
         points
@@ -198,14 +202,14 @@ impl Observer {
         // The plan of a simulation can cut links too: only the list of faults has those.
         let stops = |link: Link| {
             let of_link = self.faults.iter().filter(move |fault| fault.active.links.contains(&link));
-            let is_cut = of_link.clone().any(|fault| fault.active.kind == FaultKind::Cut);
+            let is_cut = of_link.clone().any(|fault| fault.active.kind == FaultGlyphKind::Cut);
             let is_held = self.links.get(&link).is_some_and(|link| link.report.faults.is_held);
             (is_cut || is_held).then(|| of_link.map(|fault| fault.active.since_ms).min()).flatten()
         };
         let is_copied = copies.in_sync > 0 || reverse.in_sync > 0;
         let stopped_ms = [stops((from, to)), stops((to, from))].into_iter().flatten().min().filter(|_| is_copied);
         let lag_time_max_ms = self.setup.cluster.replica_lag_time_max_ms;
-        let is_cut = acting.clone().any(|fault| fault.active.kind == FaultKind::Cut);
+        let is_cut = acting.clone().any(|fault| fault.active.kind == FaultGlyphKind::Cut);
         NetworkLinkView {
             ends: (from, to),
             faults: LinkFaults { is_cut: faults.is_cut || is_cut, ..faults },
@@ -288,13 +292,13 @@ fn partition_impact_items(impact: &OutageForecast, kind: BrokerOutageCause) -> V
             }
             _ => format_partition_phrase(impact.moved, "gets a new leader", "get a new leader"),
         };
-        points.push(impact_item(ForecastItemKind::NewLeader, impact.moved as u64, text));
+        points.push(impact_item(PredictedFaultEffectKind::NewLeader, impact.moved as u64, text));
     }
     if !impact.leaderless.is_empty() {
         let count = impact.leaderless.len();
         let text = format_partition_phrase(count, "loses its last in-sync replica", "lose their last in-sync replica");
         points.push(impact_item(
-            ForecastItemKind::Offline,
+            PredictedFaultEffectKind::Offline,
             count as u64,
             format!("{text}{}", format_names_suffix(&impact.leaderless)),
         ));
@@ -302,12 +306,16 @@ fn partition_impact_items(impact: &OutageForecast, kind: BrokerOutageCause) -> V
     if !impact.below_min_isr.is_empty() {
         let count = impact.below_min_isr.len();
         let text = format_partition_phrase(count, "drops below min ISR", "drop below min ISR");
-        points.push(impact_item(ForecastItemKind::BelowMin, count as u64, format!("{text}: writes refused{until}")));
+        points.push(impact_item(
+            PredictedFaultEffectKind::BelowMin,
+            count as u64,
+            format!("{text}: writes refused{until}"),
+        ));
     }
     if impact.fewer_in_sync > 0 {
         let text = format_partition_phrase(impact.fewer_in_sync, "is", "are");
         points.push(impact_item(
-            ForecastItemKind::FewerReplicas,
+            PredictedFaultEffectKind::FewerReplicas,
             impact.fewer_in_sync as u64,
             format!("{text} under-replicated{until}"),
         ));
@@ -318,7 +326,7 @@ fn partition_impact_items(impact: &OutageForecast, kind: BrokerOutageCause) -> V
         } else {
             "records not replicated yet: at risk"
         };
-        points.push(impact_item(ForecastItemKind::AtRisk, impact.at_risk, text));
+        points.push(impact_item(PredictedFaultEffectKind::AtRisk, impact.at_risk, text));
     }
     points
 }

@@ -42,13 +42,13 @@ use clients::coordinators;
 use events::{describe, event_ring, metadata_text};
 use partitions::{detail, partition, topics};
 
-pub use attached::{GroupLag, coordinator_pseudo_partition, format_time_range};
+pub use attached::{AttachedGroupLag, coordinator_pseudo_partition, format_time_range};
 pub use broker::DiskUsage;
 pub use diagnosis::ClusterDiagnosisReport;
 pub use impact::NetworkLinkReport;
 
 use super::ledger::LedgerReport;
-use super::rules::InvariantChecker;
+use super::rules::ObservedInvariantCheckers;
 use super::view::{
     ActiveFault, BrokerCard, BrokerState, ClusterView, FaultBadge, HealthSummary, HostCapabilities, LedgerView,
     ObservedInvariantViolation, PartitionHealthCounts, PartitionSeverity, TimelineEventKind, ViewRequest,
@@ -136,7 +136,7 @@ struct GroupObservationInputs<'a> {
     coordinated: &'a CoordinatorSnapshots,
 }
 
-impl groups::GroupObservationSource for GroupObservationInputs<'_> {
+impl groups::ObservedGroupLookups for GroupObservationInputs<'_> {
     fn high_watermark(&self, topic: &str, partition: i32) -> Option<i64> {
         self.partitions.by_name(topic, partition)?.high_watermark
     }
@@ -192,7 +192,7 @@ pub struct Observer {
     settings: Option<PathBuf>,
     unknown_since_ms: Option<u64>,
     #[serde(skip)]
-    rules: InvariantChecker,
+    rules: ObservedInvariantCheckers,
     /// The first violation of a rule that was seen, and its event.
     broken: Option<(CausalEventId, ObservedInvariantViolation)>,
     controller: Option<BrokerId>,
@@ -258,7 +258,7 @@ impl Observer {
             http_url: None,
             settings: None,
             unknown_since_ms: None,
-            rules: InvariantChecker::default(),
+            rules: ObservedInvariantCheckers::default(),
             broken: None,
             controller: None,
             no_controller_since_ms: Some(0),

@@ -6,10 +6,12 @@
 //! Not here: waiting for a condition (the host asks again).
 
 use super::Observer;
-use super::attached::GroupLag;
+use super::attached::AttachedGroupLag;
 use super::partition::ObservedPartition;
 use crate::partition_name::is_internal;
-use crate::view::{BrokerState, GroupState, PartitionCommitsView, PartitionName, PartitionSeverity, TopicSummary};
+use crate::view::{
+    BrokerState, GroupState, PartitionCommittedOffsetsView, PartitionName, PartitionSeverity, TopicSummary,
+};
 use kafkarium_command::predicate::{
     ClusterMetric, GroupPredicateValues, PartitionMetric, PredicateValueSource, ReplicaListKind, TopicAccessKind,
 };
@@ -30,9 +32,9 @@ const READERS_MAX: usize = 100;
 
 impl Observer {
     /// A partition with its replicas, and the groups that read it.
-    pub(super) fn partition_view(&self, name: &PartitionName) -> Option<PartitionCommitsView> {
+    pub(super) fn partition_view(&self, name: &PartitionName) -> Option<PartitionCommittedOffsetsView> {
         let row = self.partitions.by_name(&name.topic, name.partition)?.row(&self.liveness);
-        Some(PartitionCommitsView { row, groups: self.groups.committed_offsets_in(name, READERS_MAX) })
+        Some(PartitionCommittedOffsetsView { row, groups: self.groups.committed_offsets_in(name, READERS_MAX) })
     }
 
     pub fn partition_id(&self, named: &PartitionArg) -> Option<PartitionId> {
@@ -179,7 +181,7 @@ impl PredicateValueSource for Observer {
             known.reachable_leader(&self.liveness).and(known.high_watermark)
         };
         let stats = self.groups.stats(group, &self.group_data_source(), end)?;
-        let is_awaited = self.is_attached && self.group_lag(group) == GroupLag::Pending;
+        let is_awaited = self.is_attached && self.group_lag(group) == AttachedGroupLag::Pending;
         let stats = GroupPredicateValues { lag: stats.lag.filter(|_| !is_awaited), ..stats };
         Some(stats.with_share_stats(self.share_group_stats(group)))
     }

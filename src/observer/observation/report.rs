@@ -3,9 +3,9 @@
 //! Not here: the meaning of the fields (`cluster_api`).
 
 use super::Observer;
-use super::attached::GroupLag;
+use super::attached::AttachedGroupLag;
 use super::broker::ObservedBroker;
-use super::groups::GroupObservationSource;
+use super::groups::ObservedGroupLookups;
 use super::partition::ObservedPartition;
 use crate::cluster_api::{
     BrokerCounters, BrokerReport, ClusterEventJson, ClusterReport, ClusterReportScope, CommittedOffsetReport,
@@ -142,7 +142,8 @@ impl Observer {
             let (high_watermark, lag) = (Some(one.end), Some(one.lag));
             report.offsets.push(CommittedOffsetReport { topic, partition, committed: one.start, high_watermark, lag });
         }
-        report.lag = report.lag.filter(|_| !self.is_attached || self.group_lag(&group.name) != GroupLag::Pending);
+        report.lag =
+            report.lag.filter(|_| !self.is_attached || self.group_lag(&group.name) != AttachedGroupLag::Pending);
         report
     }
 

@@ -122,19 +122,19 @@ struct PipelineApplicationBuilder<'a> {
 }
 
 /// The application of a client.
-struct ClientApplicationIdentity {
+struct PipelineApplicationIdentity {
     name: Arc<str>,
     kind: ApplicationFramework,
     guessed: Option<String>,
 }
 
-impl ClientApplicationIdentity {
-    fn from_known_name(name: &Arc<str>) -> ClientApplicationIdentity {
-        ClientApplicationIdentity { name: Arc::clone(name), kind: ApplicationFramework::Clients, guessed: None }
+impl PipelineApplicationIdentity {
+    fn from_known_name(name: &Arc<str>) -> PipelineApplicationIdentity {
+        PipelineApplicationIdentity { name: Arc::clone(name), kind: ApplicationFramework::Clients, guessed: None }
     }
 
-    fn from_detected_application(named: DetectedApplication) -> ClientApplicationIdentity {
-        ClientApplicationIdentity { name: Arc::from(named.name), kind: named.kind, guessed: None }
+    fn from_detected_application(named: DetectedApplication) -> PipelineApplicationIdentity {
+        PipelineApplicationIdentity { name: Arc::from(named.name), kind: named.kind, guessed: None }
     }
 }
 
@@ -314,7 +314,7 @@ impl<'a> PipelineGraphBuilder<'a> {
         }
         let (share, samples) = (readers.len().max(1) as u64, self.input.samples);
         for group in &readers {
-            let owner = ClientApplicationIdentity::from_known_name(&self.application_of_group[group]);
+            let owner = PipelineApplicationIdentity::from_known_name(&self.application_of_group[group]);
             self.builder_for(owner, key, client).add_read(topic, stream, share, samples);
         }
         if readers.is_empty() && !names::is_observer_client(&key.client_id) {
@@ -330,23 +330,23 @@ impl<'a> PipelineGraphBuilder<'a> {
     }
 
     /// The application of a client by a client id that its framework generated.
-    fn application_from_generated_id(&self, key: &'a ObservedClientKey) -> Option<ClientApplicationIdentity> {
+    fn application_from_generated_id(&self, key: &'a ObservedClientKey) -> Option<PipelineApplicationIdentity> {
         if let Some(instance) = names::streams_instance(&key.client_id) {
             let name = self.instances.get(instance).cloned();
             if let Some(name) = name {
-                return Some(ClientApplicationIdentity {
+                return Some(PipelineApplicationIdentity {
                     kind: ApplicationFramework::Streams,
-                    ..ClientApplicationIdentity::from_known_name(&name)
+                    ..PipelineApplicationIdentity::from_known_name(&name)
                 });
             }
         }
         if let Some(worker) = self.connect_worker_of(key) {
-            return Some(ClientApplicationIdentity {
+            return Some(PipelineApplicationIdentity {
                 kind: ApplicationFramework::Connect,
-                ..ClientApplicationIdentity::from_known_name(&Arc::from(worker))
+                ..PipelineApplicationIdentity::from_known_name(&Arc::from(worker))
             });
         }
-        names::application_of_client(&key.client_id).map(ClientApplicationIdentity::from_detected_application)
+        names::application_of_client(&key.client_id).map(PipelineApplicationIdentity::from_detected_application)
     }
 
     /// The application of a client that writes.
@@ -355,10 +355,10 @@ impl<'a> PipelineGraphBuilder<'a> {
         key: &'a ObservedClientKey,
         client: &ObservedClient,
         groups: &BTreeSet<Arc<str>>,
-    ) -> ClientApplicationIdentity {
+    ) -> PipelineApplicationIdentity {
         let named = self.application_from_generated_id(key).or_else(|| {
             names::application_of_transactional_id(&key.transactional_id)
-                .map(ClientApplicationIdentity::from_detected_application)
+                .map(PipelineApplicationIdentity::from_detected_application)
         });
         if let Some(owner) = named {
             return owner;
@@ -372,14 +372,14 @@ impl<'a> PipelineGraphBuilder<'a> {
         if let Some(name) =
             only(&read_for).filter(|_| !key.transactional_id.is_empty() || !names::is_shared_client_id(&key.client_id))
         {
-            return ClientApplicationIdentity::from_known_name(&name);
+            return PipelineApplicationIdentity::from_known_name(&name);
         }
         let beside =
             key.process.as_ref().and_then(|process| Some((process, only(self.of_process.get(&process.pid)?)?)));
         match beside {
-            Some((process, name)) => ClientApplicationIdentity {
+            Some((process, name)) => PipelineApplicationIdentity {
                 guessed: Some(format!("it reads and writes in one process, {} ({})", process.name, process.pid)),
-                ..ClientApplicationIdentity::from_known_name(&name)
+                ..PipelineApplicationIdentity::from_known_name(&name)
             },
             None => self.application_from_client_id(key, client),
         }
@@ -390,7 +390,7 @@ impl<'a> PipelineGraphBuilder<'a> {
         &self,
         key: &'a ObservedClientKey,
         client: &ObservedClient,
-    ) -> ClientApplicationIdentity {
+    ) -> PipelineApplicationIdentity {
         if let Some(owner) = self.application_from_generated_id(key) {
             return owner;
         }
@@ -398,26 +398,26 @@ impl<'a> PipelineGraphBuilder<'a> {
         // A Java producer without a client id gets one from its transactional id.
         let is_unnamed = default.is_some() || key.client_id.strip_prefix("producer-") == Some(&*key.transactional_id);
         if is_unnamed && !key.transactional_id.is_empty() {
-            return ClientApplicationIdentity::from_known_name(&Arc::from(names::strip_counters(
+            return PipelineApplicationIdentity::from_known_name(&Arc::from(names::strip_counters(
                 &key.transactional_id,
             )));
         }
-        let Some(default) = default else { return ClientApplicationIdentity::from_known_name(&key.client_id) };
+        let Some(default) = default else { return PipelineApplicationIdentity::from_known_name(&key.client_id) };
         let name = match &key.process {
             Some(process) => Arc::clone(&process.name),
             None if default.is_empty() && !client.software.is_empty() => Arc::clone(&client.software),
             None if default.is_empty() => Arc::from("unnamed"),
             None => Arc::from(default),
         };
-        ClientApplicationIdentity {
+        PipelineApplicationIdentity {
             guessed: Some("its clients have no name of their own".to_owned()),
-            ..ClientApplicationIdentity::from_known_name(&name)
+            ..PipelineApplicationIdentity::from_known_name(&name)
         }
     }
 
     fn builder_for(
         &mut self,
-        owner: ClientApplicationIdentity,
+        owner: PipelineApplicationIdentity,
         key: &ObservedClientKey,
         client: &ObservedClient,
     ) -> &mut PipelineApplicationBuilder<'a> {

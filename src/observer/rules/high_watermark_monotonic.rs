@@ -2,7 +2,7 @@
 //! offset, on a leader or on a follower.
 
 use super::{InvariantViolation, forget_old_epochs};
-use kafkarium_engine::observe::{EventKind, ReplicaRole, ReplicaSnapshot};
+use kafkarium_engine::observe::{EventKind, ReplicaRole, ReplicaStateReport};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use std::collections::BTreeMap;
 
@@ -40,7 +40,7 @@ impl HighWatermarkChecker {
     ///
     /// # Errors
     /// If its high watermark is beyond its log end, or lower than before in the same epoch.
-    pub fn check_replica(&mut self, broker: BrokerId, replica: &ReplicaSnapshot) -> Result<(), InvariantViolation> {
+    pub fn check_replica(&mut self, broker: BrokerId, replica: &ReplicaStateReport) -> Result<(), InvariantViolation> {
         check_within_log(broker, replica)?;
         if replica.role != ReplicaRole::Leader {
             return Ok(());
@@ -53,7 +53,7 @@ impl HighWatermarkChecker {
 ///
 /// # Errors
 /// If it is.
-pub fn check_within_log(broker: BrokerId, replica: &ReplicaSnapshot) -> Result<(), InvariantViolation> {
+pub fn check_within_log(broker: BrokerId, replica: &ReplicaStateReport) -> Result<(), InvariantViolation> {
     let (partition, offset, end) = (replica.partition, replica.high_watermark, replica.log_end);
     if offset <= end {
         return Ok(());

@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// The rules that [`InvariantChecker`] checks.
+/// The rules that [`ObservedInvariantCheckers`] checks.
 pub const RULE_NAMES: [&str; 4] =
     [election_safety::RULE, high_watermark_monotonic::RULE, leader_in_isr::RULE, valid_isr_and_elr::RULE];
 
@@ -68,12 +68,12 @@ pub struct ObservedInvariantViolation {
 
 /// All of these rules, with their state, for a cluster that is seen from outside.
 #[derive(Debug, Clone, Default)]
-pub struct InvariantChecker {
+pub struct ObservedInvariantCheckers {
     leaders: ElectionSafetyChecker,
     high_watermarks: HighWatermarkChecker,
 }
 
-impl InvariantChecker {
+impl ObservedInvariantCheckers {
     /// Checks an event of a broker.
     ///
     /// # Errors

@@ -34,7 +34,7 @@ pub struct AttachedClusterStatus {
 /// Data that is missing.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct UnavailableClusterData {
-    pub kind: ClusterDataKind,
+    pub kind: AttachedClusterDataKind,
     /// The reason, as Kafka's error if there is one: `CLUSTER_AUTHORIZATION_FAILED`.
     pub reason: String,
     /// The right that would provide it: `Describe on the cluster shows it`. Empty: the user can do nothing.
@@ -43,7 +43,7 @@ pub struct UnavailableClusterData {
 
 /// Kinds of data that a cluster may refuse.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum ClusterDataKind {
+pub enum AttachedClusterDataKind {
     /// The topics themselves.
     Topics,
     /// High watermarks and log ends.
@@ -65,19 +65,19 @@ pub enum ClusterDataKind {
     Reassignments,
 }
 
-impl ClusterDataKind {
+impl AttachedClusterDataKind {
     pub fn label(self) -> &'static str {
         match self {
-            ClusterDataKind::Topics => "topics",
-            ClusterDataKind::Offsets => "offsets",
-            ClusterDataKind::FollowerOffsets => "the followers' log ends",
-            ClusterDataKind::Sizes => "sizes of logs and disks",
-            ClusterDataKind::Quorum => "the metadata quorum",
-            ClusterDataKind::Groups => "groups",
-            ClusterDataKind::Transactions => "transactions",
-            ClusterDataKind::Producers => "producers",
-            ClusterDataKind::Settings => "settings",
-            ClusterDataKind::Reassignments => "moves of partitions",
+            AttachedClusterDataKind::Topics => "topics",
+            AttachedClusterDataKind::Offsets => "offsets",
+            AttachedClusterDataKind::FollowerOffsets => "the followers' log ends",
+            AttachedClusterDataKind::Sizes => "sizes of logs and disks",
+            AttachedClusterDataKind::Quorum => "the metadata quorum",
+            AttachedClusterDataKind::Groups => "groups",
+            AttachedClusterDataKind::Transactions => "transactions",
+            AttachedClusterDataKind::Producers => "producers",
+            AttachedClusterDataKind::Settings => "settings",
+            AttachedClusterDataKind::Reassignments => "moves of partitions",
         }
     }
 }

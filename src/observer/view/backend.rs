@@ -6,7 +6,7 @@
 //!
 //! Not here: parsing the language (`kafkarium_command`), the display, and the hosts.
 
-use super::{ClusterView, LessonAction, SqlQueryState, ViewRequest};
+use super::{ClusterView, LessonReaderAction, SqlQueryState, ViewRequest};
 use crate::command_history::ClusterCommandHistory;
 use kafkarium_client::sasl::SaslMechanism;
 use kafkarium_client::secret::Secret;
@@ -36,7 +36,7 @@ pub trait ConsoleBackend {
 
     /// What the line would do if it ran now, by the live state: `Leaves 1 of 3 voters: no controller until
     /// one returns.` `None` if there is no effect worth a mention. The line may be incomplete.
-    fn predict_effect(&self, line: &str) -> Option<PredictedEffect>;
+    fn predict_effect(&self, line: &str) -> Option<PredictedCommandEffect>;
 
     /// The line that undoes it, if there is one: `start 3` for `kill 3`.
     fn inverse_command(&self, line: &str) -> Option<String>;
@@ -117,7 +117,7 @@ pub trait ConsoleBackend {
 
     /// Handles an action of a lesson's reader. It concerns the lesson and not the cluster, so it is no command. Hosts without a lesson
     /// ([`ClusterView::lesson`]) ignore it.
-    fn apply_lesson_action(&mut self, _action: LessonAction) {}
+    fn apply_lesson_action(&mut self, _action: LessonReaderAction) {}
 }
 
 /// A user's password, new or changed.
@@ -170,7 +170,7 @@ pub struct DeleteCommandPreview {
 
 /// The effect of a command.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PredictedEffect {
+pub struct PredictedCommandEffect {
     /// How severe it is.
     pub severity: CommandEffectSeverity,
     /// One or two sentences.

@@ -86,7 +86,7 @@ pub enum BrokerState {
 impl BrokerCard {
     /// Whether a start would fail: the disk fault that ended the broker is still active.
     pub fn cannot_start(&self) -> bool {
-        self.state.is_dead() && self.faults.iter().any(|chip| chip.kind == FaultKind::Disk)
+        self.state.is_dead() && self.faults.iter().any(|chip| chip.kind == FaultGlyphKind::Disk)
     }
 }
 
@@ -155,14 +155,14 @@ pub struct NextBrokerTimer {
 /// A fault shown on the broker it acts on.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FaultBadge {
-    pub kind: FaultKind,
+    pub kind: FaultGlyphKind,
     /// At most 9 cells: `+200 ms`, `full`, `cut 1 3`.
     pub text: String,
 }
 
 /// Kinds of fault, for their glyph.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum FaultKind {
+pub enum FaultGlyphKind {
     /// The broker is gone: killed, power lost, stopped.
     Down,
     /// Frozen.

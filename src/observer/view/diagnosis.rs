@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 /// One problem and its cause.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Diagnosis {
+pub struct ClusterProblemDiagnosis {
     pub cause: DiagnosisCause,
     /// Whether every suspect is at fault. Otherwise at least one of them is, and none means that nothing is known.
     pub is_certain: bool,
@@ -27,7 +27,7 @@ pub struct Diagnosis {
     pub since_ms: u64,
 }
 
-impl Diagnosis {
+impl ClusterProblemDiagnosis {
     /// The suspects in a sentence, if the diagnosis cannot tell which of them is at fault.
     pub fn candidates_sentence(&self) -> Option<String> {
         let names: Vec<String> = self.suspects.iter().map(ToString::to_string).collect();
@@ -199,5 +199,5 @@ pub struct GroupLagDiagnosis {
     /// The age of the oldest record that it has not committed; `None` if it is not known yet.
     pub behind_ms: Option<u64>,
     #[serde(flatten)]
-    pub diagnosis: Diagnosis,
+    pub diagnosis: ClusterProblemDiagnosis,
 }

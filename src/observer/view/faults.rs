@@ -1,6 +1,6 @@
 //! The data of the Faults screen: the details of a link, and the effects of a command.
 //!
-//! Invariant: an unknown value is `None` or a [`ForecastItemKind::Unknown`], never zero.
+//! Invariant: an unknown value is `None` or a [`PredictedFaultEffectKind::Unknown`], never zero.
 //!
 //! Not here: the list of active faults, which every screen needs ([`super::ActiveFault`]).
 
@@ -18,7 +18,7 @@ pub struct FaultsScreenDataRequest {
 
 /// See [`FaultsScreenDataRequest`].
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct LinkAndForecastView {
+pub struct FaultsScreenDataResponse {
     /// The requested link.
     pub link: Option<NetworkLinkView>,
     /// The effects of the requested line.
@@ -88,7 +88,7 @@ pub struct CommandForecast {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CommandForecastItem {
     /// What kind of thing.
-    pub kind: ForecastItemKind,
+    pub kind: PredictedFaultEffectKind,
     /// How many, where it counts something.
     pub count: Option<u64>,
     /// The rest of the sentence: `partitions elect a new leader`.
@@ -97,7 +97,7 @@ pub struct CommandForecastItem {
 
 /// Kinds of effect, for their glyph.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ForecastItemKind {
+pub enum PredictedFaultEffectKind {
     /// Partitions get another leader.
     NewLeader,
     /// Partitions are left without a leader.

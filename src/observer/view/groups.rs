@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 /// The data about groups that the console requests.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct GroupsViewRequest {
+pub struct GroupsViewParameters {
     /// Text that the name contains, or after `!` does not contain; empty: all.
     pub filter: String,
     /// Order by lag, the largest first, instead of by name.

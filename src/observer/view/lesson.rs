@@ -63,7 +63,7 @@ pub enum LessonState {
 
 /// An action of the reader.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum LessonAction {
+pub enum LessonReaderAction {
     /// Open the lesson of this name.
     Open(Arc<str>),
     /// Continue with the next step, or answer the question.

@@ -26,22 +26,22 @@ mod topics;
 
 pub use crate::partition_name::PartitionName;
 pub use crate::rules::{InvariantVerdict, ObservedInvariantViolation};
-pub use attached::{AttachedClusterStatus, ClusterDataKind, UnavailableClusterData};
+pub use attached::{AttachedClusterDataKind, AttachedClusterStatus, UnavailableClusterData};
 pub use backend::*;
-pub use brokers::{BrokerCard, BrokerState, FaultBadge, FaultKind, NextBrokerTimer, QuorumRoleView};
+pub use brokers::{BrokerCard, BrokerState, FaultBadge, FaultGlyphKind, NextBrokerTimer, QuorumRoleView};
 pub use clock::{ClusterTime, SimulationInfo, ViewTimeMode, to_wall_ms};
-pub use diagnosis::{Diagnosis, DiagnosisCause, FaultSuspect, GroupLagDiagnosis};
+pub use diagnosis::{ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, GroupLagDiagnosis};
 pub use faults::{
-    CommandForecast, CommandForecastItem, FaultsScreenDataRequest, ForecastItemKind, LinkAndForecastView,
-    LinkReplicationStats, LinkTraffic, NetworkLinkView,
+    CommandForecast, CommandForecastItem, FaultsScreenDataRequest, FaultsScreenDataResponse, LinkReplicationStats,
+    LinkTraffic, NetworkLinkView, PredictedFaultEffectKind,
 };
 pub use groups::{
     BEHIND_MAX_MS, GroupDetail, GroupMember, GroupPartitionView, GroupRebalance, GroupRow, GroupState, GroupsView,
-    GroupsViewRequest, NON_CONSUMER_GROUP_TYPES, OpenTransaction, RebalanceOutcome, STUCK_AFTER_MS, SharePartitionView,
-    StuckGroup, TransactionRow, shorten_member_ids,
+    GroupsViewParameters, NON_CONSUMER_GROUP_TYPES, OpenTransaction, RebalanceOutcome, STUCK_AFTER_MS,
+    SharePartitionView, StuckGroup, TransactionRow, shorten_member_ids,
 };
 pub use kafkarium_protocol::ids::BrokerId;
-pub use lesson::{LessonAction, LessonPage, LessonState, LessonView};
+pub use lesson::{LessonPage, LessonReaderAction, LessonState, LessonView};
 pub use messages::{
     CapturedMessageEndpoint, NetworkMessageDetail, NetworkMessageField, NetworkMessageRow, NetworkMessageState,
     NetworkMessagesRequest, NetworkMessagesView, short_client_id,
@@ -61,8 +61,8 @@ pub use quorum::{
 pub use recorded::RecordedTimeRange;
 pub use sql::{SqlCell, SqlQueryState, SqlResult};
 pub use topics::{
-    AllTopicsTotals, PartitionCommitsView, PlacementPreview, PlacementPreviewRequest, TopicConfigSourceView,
-    TopicDetail, TopicRow, TopicSetting, TopicSort, TopicsView, TopicsViewRequest,
+    AllTopicsTotals, PartitionCommittedOffsetsView, PlacementPreview, PlacementPreviewRequest, TopicConfigRow,
+    TopicConfigSourceView, TopicDetail, TopicRow, TopicSort, TopicsView, TopicsViewRequest,
 };
 
 use serde::{Deserialize, Serialize};
@@ -85,7 +85,7 @@ pub struct ViewRequest {
     /// Internal topics whose partitions have a row each. The others have one row per topic, beside partitions with problems, unless a filter
     /// selects some. `None`: every partition has a row.
     pub opened: Option<BTreeSet<Arc<str>>>,
-    /// The selected partition: the host returns its index ([`PartitionRows::selected_index`]), in the window or not.
+    /// The selected partition: the host returns its index ([`VisiblePartitionRows::selected_index`]), in the window or not.
     pub selected: Option<PartitionName>,
     /// Return the causes of this in [`ClusterView::explanation`].
     pub explain: Option<ExplanationSubject>,
@@ -100,7 +100,7 @@ pub struct ViewRequest {
     /// How many samples each broker's rate history has.
     pub spark_samples: usize,
     /// Include consumer groups.
-    pub groups: Option<GroupsViewRequest>,
+    pub groups: Option<GroupsViewParameters>,
     /// Include topics.
     pub topics: Option<TopicsViewRequest>,
     /// Include the planned replicas of new partitions.
@@ -177,7 +177,7 @@ pub struct ClusterView {
     /// All brokers, by id.
     pub brokers: Vec<BrokerCard>,
     /// The requested window of partitions.
-    pub rows: PartitionRows,
+    pub rows: VisiblePartitionRows,
     /// The events in the requested window of time.
     pub timeline: Timeline,
     /// The data behind the headline.
@@ -207,11 +207,11 @@ pub struct ClusterView {
     /// Messages, if they were requested and the host records them.
     pub wire: Option<NetworkMessagesView>,
     /// The partition requested in [`ViewRequest::partition`].
-    pub partition: Option<PartitionCommitsView>,
+    pub partition: Option<PartitionCommittedOffsetsView>,
     /// The details of a partition, if they were requested and it exists.
     pub partition_detail: Option<Box<PartitionDetailView>>,
     /// The link and the forecast requested in [`ViewRequest::faults`].
-    pub link_faults: Option<Box<LinkAndForecastView>>,
+    pub link_faults: Option<Box<FaultsScreenDataResponse>>,
 }
 
 /// What a host is and what it can do. The console does not offer anything else.
@@ -310,7 +310,7 @@ pub struct PartitionHealthCounts {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ActiveFault {
-    pub kind: FaultKind,
+    pub kind: FaultGlyphKind,
     /// `link 1 ⇄ 3 cut`, `broker 2 killed`.
     pub text: String,
     pub since_ms: u64,
@@ -322,7 +322,7 @@ pub struct ActiveFault {
 
 /// A window of partition rows in the requested order.
 #[derive(Debug, Clone, PartialEq, Default)]
-pub struct PartitionRows {
+pub struct VisiblePartitionRows {
     /// Rows that match the filter.
     pub total: usize,
     /// Of those, rows that need attention: they are the first ones.
@@ -403,7 +403,7 @@ impl PartitionRow {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReplicaView {
     pub broker: BrokerId,
-    pub role: ReplicaStatus,
+    pub role: ReplicaSyncStatus,
     /// Its first offset.
     pub log_start: i64,
     /// Its log end offset; `None` while its store cannot be read.
@@ -417,7 +417,7 @@ pub struct ReplicaView {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum ReplicaStatus {
+pub enum ReplicaSyncStatus {
     Leader,
     /// It follows and is in the ISR.
     InSync,
@@ -582,7 +582,7 @@ pub struct HealthSummary {
     /// The broker that was lost last, if that still has effects or had some within the last half minute.
     pub last_outage: Option<OutageSummary>,
     /// Brokers that are back and catching up.
-    pub catching_up: Vec<BrokerCatchUp>,
+    pub catching_up: Vec<BrokerCatchUpView>,
     /// The worst partitions, at most three of each severity except `Healthy`, worst first.
     pub worst: Vec<UnhealthyPartition>,
     /// Since when there is no active controller.
@@ -596,7 +596,7 @@ pub struct HealthSummary {
     /// The worst loss of records on a disk.
     pub disk: Option<DiskRecordLossView>,
     /// The causes of the cluster's problems, the most severe first.
-    pub diagnoses: Vec<Diagnosis>,
+    pub diagnoses: Vec<ClusterProblemDiagnosis>,
     /// If groups are requested: the selected group if it falls behind, else the one that is furthest behind.
     pub lagging: Option<GroupLagDiagnosis>,
     /// There are no topics yet.
@@ -624,7 +624,7 @@ pub struct OutageSummary {
 
 /// A broker that is back and catching up.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct BrokerCatchUp {
+pub struct BrokerCatchUpView {
     pub broker: BrokerId,
     /// Replicas that are not in sync yet.
     pub replicas: u32,

@@ -5,7 +5,7 @@
 //!
 //! Not here: the display, and records.
 
-use super::{BrokerId, PartitionName, ReplicaStatus};
+use super::{BrokerId, PartitionName, ReplicaSyncStatus};
 use kafkarium_engine::observe::{BatchSummary, ProducerStateDetail};
 use std::sync::Arc;
 
@@ -89,7 +89,7 @@ impl PartitionDetailView {
 #[derive(Debug, Clone, PartialEq)]
 pub struct ReplicaLogView {
     pub broker: BrokerId,
-    pub role: ReplicaStatus,
+    pub role: ReplicaSyncStatus,
     /// Its leader epoch; `None` while it has reported nothing.
     pub leader_epoch: Option<i32>,
     /// Its first offset.
@@ -208,7 +208,7 @@ mod tests {
         let batches = [head(3, 4, 2), head(8, 9, 0), head(10, 10, 1)];
         let mut replica = ReplicaLogView {
             broker: BrokerId(1),
-            role: ReplicaStatus::Leader,
+            role: ReplicaSyncStatus::Leader,
             leader_epoch: Some(0),
             log_start: 0,
             log_end: Some(11),

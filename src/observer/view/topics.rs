@@ -103,7 +103,7 @@ pub struct TopicRow {
 pub struct TopicDetail {
     pub row: TopicRow,
     /// Its settings: first those set on the topic, then others that are not defaults, then the rest, each by name.
-    pub settings: Vec<TopicSetting>,
+    pub settings: Vec<TopicConfigRow>,
 }
 
 impl TopicDetail {
@@ -114,7 +114,7 @@ impl TopicDetail {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct TopicSetting {
+pub struct TopicConfigRow {
     /// Its name in Kafka.
     pub name: &'static str,
     /// Its value; `None` for null.
@@ -140,7 +140,7 @@ pub enum TopicConfigSourceView {
 
 /// A partition with the committed offsets of the groups that read it.
 #[derive(Debug, Clone, PartialEq)]
-pub struct PartitionCommitsView {
+pub struct PartitionCommittedOffsetsView {
     /// The partition with its replicas.
     pub row: PartitionRow,
     /// Groups with a committed offset in it, by name, each with that offset: it has read all records below. At most 100.

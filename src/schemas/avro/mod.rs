@@ -110,17 +110,17 @@ impl AvroSchema {
     }
 
     /// The JSON type of a type's values. In a union of types with the same one, each value names its type.
-    fn json_kind(&self, kind: &AvroType) -> JsonKind {
+    fn json_kind(&self, kind: &AvroType) -> AvroJsonEncodingKind {
         match kind {
-            AvroType::Null => JsonKind::Null,
-            AvroType::Boolean => JsonKind::Bool,
-            AvroType::Int | AvroType::Long | AvroType::Float | AvroType::Double => JsonKind::Number,
-            AvroType::Bytes | AvroType::String | AvroType::Logical(_) => JsonKind::Text,
-            AvroType::Array(_) => JsonKind::List,
-            AvroType::Map(_) | AvroType::Union(_) => JsonKind::Object,
+            AvroType::Null => AvroJsonEncodingKind::Null,
+            AvroType::Boolean => AvroJsonEncodingKind::Bool,
+            AvroType::Int | AvroType::Long | AvroType::Float | AvroType::Double => AvroJsonEncodingKind::Number,
+            AvroType::Bytes | AvroType::String | AvroType::Logical(_) => AvroJsonEncodingKind::Text,
+            AvroType::Array(_) => AvroJsonEncodingKind::List,
+            AvroType::Map(_) | AvroType::Union(_) => AvroJsonEncodingKind::Object,
             AvroType::Named(index) => match self.named_type(*index).kind {
-                AvroNamedKind::Record(_) => JsonKind::Object,
-                AvroNamedKind::Enum { .. } | AvroNamedKind::Fixed { .. } => JsonKind::Text,
+                AvroNamedKind::Record(_) => AvroJsonEncodingKind::Object,
+                AvroNamedKind::Enum { .. } | AvroNamedKind::Fixed { .. } => AvroJsonEncodingKind::Text,
             },
         }
     }
@@ -136,7 +136,7 @@ impl AvroSchema {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum JsonKind {
+enum AvroJsonEncodingKind {
     Null,
     Bool,
     Number,

@@ -20,7 +20,7 @@ struct SchemaWithVersions {
 
 /// The subjects, versions and schemas of a registry, indexed by name, id and fingerprint.
 #[derive(Debug, Default)]
-pub(super) struct SchemaIndex {
+pub(super) struct RegistrySchemaIndex {
     subjects: BTreeMap<String, BTreeMap<i32, SchemaVersion>>,
     schemas: BTreeMap<i32, SchemaWithVersions>,
     ids_by_fingerprint: HashMap<SchemaFingerprint, BTreeSet<i32>>,
@@ -29,7 +29,7 @@ pub(super) struct SchemaIndex {
     last_id: i32,
 }
 
-impl SchemaIndex {
+impl RegistrySchemaIndex {
     /// Adds or replaces a version.
     pub fn insert(&mut self, subject: &str, version: i32, mut new: SchemaVersion) {
         self.last_id = self.last_id.max(new.id);

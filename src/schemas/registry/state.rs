@@ -7,7 +7,7 @@ use super::super::{
     CompatibilityLevel, Json, ParsedSchema, RawSchema, ResolvedReferences, SchemaReference, SchemaType,
 };
 use super::error::{RegistryError, registry_error};
-use super::index::SchemaIndex;
+use super::index::RegistrySchemaIndex;
 use super::records::{SchemaVersion, SchemasTopicKey, SchemasTopicRecord, new_json_field};
 use super::request::{RegisterSchemaRequest, SoftDeleteFilter};
 use std::collections::BTreeMap;
@@ -84,7 +84,7 @@ pub struct PlannedRegistryWrite<T> {
 /// The schemas, configs and modes of a registry, as read from `_schemas`.
 #[derive(Debug, Default)]
 pub struct RegistryState {
-    index: SchemaIndex,
+    index: RegistrySchemaIndex,
     /// The empty name stands for all subjects.
     configs: BTreeMap<String, SubjectConfig>,
     modes: BTreeMap<String, RegistryMode>,

@@ -11,7 +11,7 @@ mod lookup;
 mod processor;
 
 use super::statement::quote_identifier;
-use super::{InsertTarget, QueryError, SqlSession, lock};
+use super::{QueryError, SqlInsertDestination, SqlSession, lock};
 use kafkarium_admin::topic_copy;
 use kafkarium_client::consumer::OffsetResetStrategy;
 use kafkarium_client::producer::ProducerRecord;
@@ -125,11 +125,11 @@ impl SqlSession {
         {
             let mut state = lock(&self.shared.state);
             state.overrides.insert(stream.to_owned(), records);
-            state.insert_target = InsertTarget::Collected(Vec::new());
+            state.insert_target = SqlInsertDestination::Collected(Vec::new());
         }
         statement.raw_execute().map_err(|error| super::sqlite_message(&error))?;
         match std::mem::take(&mut lock(&self.shared.state).insert_target) {
-            InsertTarget::Collected(records) => Ok(records),
+            SqlInsertDestination::Collected(records) => Ok(records),
             _ => Ok(Vec::new()),
         }
     }

@@ -8,7 +8,7 @@
 
 use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord, OffsetResetStrategy};
 use kafkarium_client::group::GroupConsumer;
-use kafkarium_client::member::{GroupMemberClientEvent, GroupMembershipOptions, OffsetAndEpoch};
+use kafkarium_client::member::{GroupMemberClientEvent, GroupMemberClientOptions, OffsetAndEpoch};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::producer::ProducerRecord;
 use kafkarium_client::transaction::{TransactionOutcome, TransactionalProducer, TxnGroupOffsets, TxnProducerOptions};
@@ -108,11 +108,11 @@ impl SqlTransactionalProcessor {
         reset: OffsetResetStrategy,
         transactional_id: &str,
     ) -> SqlTransactionalProcessor {
-        let member = GroupMembershipOptions {
+        let member = GroupMemberClientOptions {
             session_timeout_ms: SESSION_TIMEOUT_MS,
             heartbeat_interval_ms: SESSION_TIMEOUT_MS / 10,
             auto_commit_interval_ms: None,
-            ..GroupMembershipOptions::new(group, &[topic.to_owned()])
+            ..GroupMemberClientOptions::new(group, &[topic.to_owned()])
         };
         let consumer_options = ConsumerOptions { read_committed: true, reset, ..ConsumerOptions::default() };
         let producer_options = TxnProducerOptions {

@@ -12,7 +12,7 @@ mod boot;
 mod repair;
 
 use crate::backlog::limit_open_files;
-use crate::flush::{FlushChanges, LogDatabaseEntry};
+use crate::flush::{FlushChanges, StoredLogMetadata};
 use crate::full_segment::SealedJournalSegment;
 use crate::journal::{JournalIndex, JournalReadError, JournalSegment, JournalSegmentHeader, ParsedJournalSegment};
 use crate::redb::{self, DatabaseError, LogDatabase, LogDatabaseMetadata, OpenedDatabase};
@@ -50,7 +50,7 @@ pub(super) fn segment_paths(directory: &Path) -> io::Result<Vec<PathBuf>> {
 pub struct RecoveredStore {
     pub tables: LogDatabase,
     /// What the database holds.
-    pub rows: BTreeMap<LogId, LogDatabaseEntry>,
+    pub rows: BTreeMap<LogId, StoredLogMetadata>,
     /// The last write in the database.
     pub flushed_op: WriteSeq,
     /// Memory, with everything recovered in it.

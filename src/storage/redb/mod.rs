@@ -21,7 +21,7 @@ mod snapshot;
 mod stream;
 mod writer;
 
-use crate::flush::{FlushChanges, LogDatabaseEntry};
+use crate::flush::{FlushChanges, StoredLogMetadata};
 use redb::{Database, ReadOnlyTable, ReadableDatabase, ReadableTable, TableDefinition, TableError};
 pub use salvage::{OpenedDatabase, open_or_repair};
 
@@ -126,7 +126,7 @@ from_redb!(
 /// Everything but the batches.
 #[derive(Debug, Default)]
 pub struct LogDatabaseMetadata {
-    pub rows: BTreeMap<LogId, LogDatabaseEntry>,
+    pub rows: BTreeMap<LogId, StoredLogMetadata>,
     /// The named values.
     pub meta: BTreeMap<String, Bytes>,
     /// The number of the last write that is in here.
@@ -246,7 +246,7 @@ impl LogDatabase {
         for entry in read.open_table(LOGS)?.iter()? {
             let (id, row) = entry?;
             let id = id.value();
-            let row = LogDatabaseEntry::decode(row.value())
+            let row = StoredLogMetadata::decode(row.value())
                 .ok_or_else(|| DatabaseError::Damaged(format!("row of log {id}")))?;
             contents.rows.insert(LogId(id), row);
         }
@@ -308,7 +308,7 @@ impl LogDatabase {
                 found = compacted::corrupt_batch_in_run(&mut write.open_table(REWRITTEN)?, log, offset)?;
             }
             let mut data = write.open_table(DATA)?;
-            let end = write.open_table(LOGS)?.get(log.0)?.and_then(|row| LogDatabaseEntry::decode(row.value()));
+            let end = write.open_table(LOGS)?.get(log.0)?.and_then(|row| StoredLogMetadata::decode(row.value()));
             let end = end.map_or(0, |row| row.end_position);
             let from = lookup_position(&write.open_table(INDEX)?, log, offset.unwrap_or(i64::MAX))?;
             let from = if found.is_some() { None } else { from };
@@ -379,7 +379,7 @@ impl LogDatabase {
     ///
     /// # Errors
     /// The disk's error; the database refuses further writes then.
-    pub fn commit(&self, changes: &FlushChanges, rows: &mut BTreeMap<LogId, LogDatabaseEntry>) -> Result<()> {
+    pub fn commit(&self, changes: &FlushChanges, rows: &mut BTreeMap<LogId, StoredLogMetadata>) -> Result<()> {
         let touched = changes.deleted.iter().chain(changes.logs.keys());
         let before: Vec<_> = touched.map(|log| (*log, rows.get(log).cloned())).collect();
         match catch_redb_panic(|| self.commit_without_repair(changes, rows)) {
@@ -401,7 +401,7 @@ impl LogDatabase {
     fn commit_without_repair(
         &self,
         changes: &FlushChanges,
-        rows: &mut BTreeMap<LogId, LogDatabaseEntry>,
+        rows: &mut BTreeMap<LogId, StoredLogMetadata>,
     ) -> Result<()> {
         let database = self.open_or_create()?;
         let mut holes = lock_unpoisoned(&self.holes).clone();

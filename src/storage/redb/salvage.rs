@@ -11,7 +11,7 @@ use super::{
     DatabaseError, INDEX, LOGS, LogDatabase, LogDatabaseMetadata, META, REWRITTEN, Result, catch_redb_panic, io_error,
 };
 use crate::checksummed_file::checksums_path;
-use crate::flush::{FlushChanges, LogDatabaseEntry, UnflushedLogChanges};
+use crate::flush::{FlushChanges, StoredLogMetadata, UnflushedLogChanges};
 use crate::tail::{LogOffsetBounds, collect_up_to, meta_prefix, visit_headers};
 use crate::{WriteSeq, batch_size, files, lock_unpoisoned};
 use bytes::Bytes;
@@ -253,7 +253,7 @@ impl LogDatabase {
     /// `logs_lost` is the reason why logs may be missing in `rows`.
     pub(super) fn rebuild(
         &self,
-        rows: &mut BTreeMap<LogId, LogDatabaseEntry>,
+        rows: &mut BTreeMap<LogId, StoredLogMetadata>,
         reason: &str,
         logs_lost: Option<String>,
     ) -> Result<()> {
@@ -291,9 +291,9 @@ impl LogDatabase {
     fn copy_log(
         &self,
         log: LogId,
-        row: &LogDatabaseEntry,
+        row: &StoredLogMetadata,
         new: &LogDatabase,
-        new_rows: &mut BTreeMap<LogId, LogDatabaseEntry>,
+        new_rows: &mut BTreeMap<LogId, StoredLogMetadata>,
         last_op: WriteSeq,
     ) -> Result<()> {
         let bounds = LogOffsetBounds { start: row.bounds.start, end: row.bounds.start };
@@ -352,11 +352,11 @@ fn first_key<V: redb::Value + 'static>(
 }
 
 /// Copies the rows of all readable logs. Returns whether none is missing.
-fn salvage_log_infos(read: &ReadTransaction, into: &mut BTreeMap<LogId, LogDatabaseEntry>) -> bool {
+fn salvage_log_infos(read: &ReadTransaction, into: &mut BTreeMap<LogId, StoredLogMetadata>) -> bool {
     let at = |from: u64| {
         catch_redb_panic(|| {
             let found = read.open_table(LOGS)?.range(from..)?.next().transpose()?;
-            Ok(found.map(|(id, row)| (id.value(), LogDatabaseEntry::decode(row.value()))))
+            Ok(found.map(|(id, row)| (id.value(), StoredLogMetadata::decode(row.value()))))
         })
     };
     let (mut is_all, mut from) = (true, 0);

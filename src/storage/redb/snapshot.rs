@@ -7,7 +7,7 @@
 use super::compacted::{self, StoredCompactedBatchCursor};
 use super::stream::{read_stream, scan_stream};
 use super::{DATA, DbReadSnapshot, INDEX, LOGS, Result};
-use crate::flush::LogDatabaseEntry;
+use crate::flush::StoredLogMetadata;
 use crate::lock_unpoisoned;
 use crate::tail::{collect_up_to, visit_headers};
 use kafkarium_protocol::batch::{Batch, BatchHeader};
@@ -29,7 +29,7 @@ impl DbReadSnapshot {
 
     /// Where a log's stream ends.
     pub(super) fn end_position(&self, log: LogId) -> Result<u64> {
-        let row = self.logs.get(log.0)?.and_then(|row| LogDatabaseEntry::decode(row.value()));
+        let row = self.logs.get(log.0)?.and_then(|row| StoredLogMetadata::decode(row.value()));
         Ok(row.map_or(0, |row| row.end_position))
     }
 

@@ -2,7 +2,7 @@
 
 use super::stream::{floor_key, floor_value, lookup_position, missing_byte_error, visit_headers};
 use super::{DatabaseError, Result, VALUE_SIZE};
-use crate::flush::{LogDatabaseEntry, UnflushedLogChanges};
+use crate::flush::{StoredLogMetadata, UnflushedLogChanges};
 use crate::tail::LogOffsetBounds;
 use kafkarium_protocol::batch::{Batch, HEADER_SIZE};
 use kafkarium_protocol::ids::LogId;
@@ -22,11 +22,11 @@ impl DbFlushWriter<'_> {
         &mut self,
         log: LogId,
         change: &UnflushedLogChanges,
-        row: Option<LogDatabaseEntry>,
-    ) -> Result<LogDatabaseEntry> {
+        row: Option<StoredLogMetadata>,
+    ) -> Result<StoredLogMetadata> {
         let mut row = match (row, &change.created) {
             (Some(row), _) => row,
-            (None, Some((partition, topic))) => LogDatabaseEntry {
+            (None, Some((partition, topic))) => StoredLogMetadata {
                 partition: *partition,
                 topic: topic.clone(),
                 bounds: LogOffsetBounds { start: 0, end: 0 },
@@ -58,7 +58,7 @@ impl DbFlushWriter<'_> {
     }
 
     /// Removes the batches that hold an offset at or above `end_offset`.
-    fn truncate(&mut self, log: LogId, end_offset: i64, row: &mut LogDatabaseEntry) -> Result<()> {
+    fn truncate(&mut self, log: LogId, end_offset: i64, row: &mut StoredLogMetadata) -> Result<()> {
         self.truncate_runs(log, end_offset)?;
         let Some(from) = lookup_position(&self.index, log, end_offset)? else { return Ok(()) };
         let mut at = None;
@@ -87,7 +87,7 @@ impl DbFlushWriter<'_> {
     }
 
     /// Writes batches as values that are full but for the last.
-    fn append(&mut self, log: LogId, batches: &[Batch], row: &mut LogDatabaseEntry) -> Result<()> {
+    fn append(&mut self, log: LogId, batches: &[Batch], row: &mut StoredLogMetadata) -> Result<()> {
         let mut left: usize = batches.iter().map(Batch::size).sum();
         let mut position = row.end_position;
         let mut indexed_before = position;

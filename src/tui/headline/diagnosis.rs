@@ -4,9 +4,11 @@ use super::sentence::{
     HeadlineSeverity, StatusHeadline, error_span, key_hint_span, new_headline, plain_span, strong_span, waiting_span,
 };
 use crate::numbers::{format_count, format_duration};
-use kafkarium_observer::view::{ClusterView, Diagnosis, DiagnosisCause, ExplanationSubject, FaultSuspect};
+use kafkarium_observer::view::{
+    ClusterProblemDiagnosis, ClusterView, DiagnosisCause, ExplanationSubject, FaultSuspect,
+};
 
-fn find_diagnosis(view: &ClusterView, is_wanted: impl Fn(DiagnosisCause) -> bool) -> Option<&Diagnosis> {
+fn find_diagnosis(view: &ClusterView, is_wanted: impl Fn(DiagnosisCause) -> bool) -> Option<&ClusterProblemDiagnosis> {
     view.health.diagnoses.iter().find(|diagnosis| is_wanted(diagnosis.cause))
 }
 
@@ -31,7 +33,7 @@ pub(super) fn device_headline(view: &ClusterView) -> Option<StatusHeadline> {
     Some(cause_headline(diagnosis, if is_bad { HeadlineSeverity::Bad } else { HeadlineSeverity::Notice }, "w explains"))
 }
 
-fn cause_headline(diagnosis: &Diagnosis, level: HeadlineSeverity, keys: &str) -> StatusHeadline {
+fn cause_headline(diagnosis: &ClusterProblemDiagnosis, level: HeadlineSeverity, keys: &str) -> StatusHeadline {
     let (first, second) = match diagnosis.is_certain {
         true => (&diagnosis.summary, &diagnosis.symptom),
         false => (&diagnosis.symptom, &diagnosis.summary),
@@ -48,7 +50,7 @@ fn cause_headline(diagnosis: &Diagnosis, level: HeadlineSeverity, keys: &str) ->
 /// Adds the suspects to the headline of a symptom whose cause is not known.
 pub(super) fn with_suspects(mut headline: StatusHeadline, view: &ClusterView) -> StatusHeadline {
     let unknown = find_diagnosis(view, |cause| cause == DiagnosisCause::Unknown);
-    if let Some(suspects) = unknown.and_then(Diagnosis::candidates_sentence) {
+    if let Some(suspects) = unknown.and_then(ClusterProblemDiagnosis::candidates_sentence) {
         let short = headline.variants[0].clone();
         headline.variants[1] =
             [short.clone(), vec![plain_span(" The cause is not known: w lists the suspects.")]].concat();

@@ -19,7 +19,7 @@ use super::screens::groups::headline as groups;
 use super::screens::quorum::headline as quorum;
 use super::screens::wire::headline as wire;
 use kafkarium_observer::view::{
-    BrokerCard, BrokerCatchUp, BrokerId, BrokerState, ClusterView, ExplanationSubject, OutageSummary,
+    BrokerCard, BrokerCatchUpView, BrokerId, BrokerState, ClusterView, ExplanationSubject, OutageSummary,
     PartitionSeverity, UnhealthyPartition,
 };
 use sentence::{
@@ -399,7 +399,7 @@ fn leaderless_headline(view: &ClusterView) -> Option<StatusHeadline> {
 }
 
 fn catch_up_headline(view: &ClusterView) -> Option<StatusHeadline> {
-    let BrokerCatchUp { broker, replicas, records, truncated } = view.health.catching_up.first()?.clone();
+    let BrokerCatchUpView { broker, replicas, records, truncated } = view.health.catching_up.first()?.clone();
     let behind = format_count(records);
     let replicas = pluralize(u64::from(replicas), "replica");
     let cut_clause = match truncated {

@@ -173,7 +173,7 @@ fn headline_cases() -> Vec<(&'static str, ClusterView)> {
         last_offset: 12_853,
         rule: "acks=1 and the leader died".into(),
     };
-    let back = |truncated| vec![BrokerCatchUp { broker: BrokerId(2), replicas: 12, records: 1_022, truncated }];
+    let back = |truncated| vec![BrokerCatchUpView { broker: BrokerId(2), replicas: 12, records: 1_022, truncated }];
     let dead =
         |state, ago, elected| HealthSummary { last_outage: outage(state, ago, elected), worst: offline(), ..none() };
     vec![
@@ -298,7 +298,7 @@ fn w_explains_the_subject_of_the_headline() {
         assert_eq!(about, expected, "{chip}");
     }
     let fault = kafkarium_observer::view::ActiveFault {
-        kind: kafkarium_observer::view::FaultKind::Clock,
+        kind: kafkarium_observer::view::FaultGlyphKind::Clock,
         text: "clock of 2 +5 s".into(),
         since_ms: 0,
         undo: "clock skew 2 +0s".into(),
@@ -324,8 +324,10 @@ fn a_broker_whose_disk_is_full_is_not_offered_a_start() {
         cluster_headline(view).variants.map(|sentence| sentence.last().expect("keys").1.trim().to_owned())
     };
     assert_eq!(keys(&view), ["R starts it."; 3]);
-    let chip =
-        kafkarium_observer::view::FaultBadge { kind: kafkarium_observer::view::FaultKind::Disk, text: "full".into() };
+    let chip = kafkarium_observer::view::FaultBadge {
+        kind: kafkarium_observer::view::FaultGlyphKind::Disk,
+        text: "full".into(),
+    };
     view.brokers[1].faults.push(chip);
     assert_eq!(keys(&view), ["H heals its disk."; 3]);
 }

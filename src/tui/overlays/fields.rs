@@ -5,7 +5,7 @@
 use super::draw_input;
 use crate::glyphs;
 use crate::pen::{Pen, truncate_words};
-use crate::theme::{ColorRole, ThemeBackground};
+use crate::theme::{ColorRole, ThemeBackgroundRole};
 use ratatui::layout::Rect;
 use tui_input::Input;
 
@@ -101,7 +101,7 @@ impl FormField {
             }
             FormFieldValue::Choice(options, chosen) => {
                 if has_focus {
-                    pen.set_background(Rect { x, y: row.y, width: cells, height: 1 }, ThemeBackground::Selection);
+                    pen.set_background(Rect { x, y: row.y, width: cells, height: 1 }, ThemeBackgroundRole::Selection);
                 }
                 let shown = options[*chosen];
                 let shown = if has_focus { format!("‹ {shown} ›") } else { shown.to_owned() };

@@ -10,7 +10,7 @@ use crate::list::{ListState, visible_range};
 use crate::msg::{Cmd, CommandEffectPreview, DialogResponse};
 use crate::overlays::palette::severity_color_and_glyph;
 use crate::pen::{Pen, styled, wrap};
-use crate::theme::{ColorRole, ThemeBackground};
+use crate::theme::{ColorRole, ThemeBackgroundRole};
 use kafkarium_command::parse_line;
 use kafkarium_observer::view::ClusterView;
 use ratatui::layout::Rect;
@@ -115,7 +115,7 @@ impl ActionMenu {
         let mut y = inside.y;
         for (index, item) in self.items.iter().enumerate().skip(shown.first).take(shown.count) {
             if index == self.list.index {
-                pen.draw_selection(inside, inside.x, y, ThemeBackground::Selection);
+                pen.draw_selection(inside, inside.x, y, ThemeBackgroundRole::Selection);
             }
             pen.draw_text(inside.x + 2, y, 1, item.key.encode_utf8(&mut [0; 4]), theme.bold(ColorRole::Focus));
             pen.draw_text(inside.x + 5, y, 26, &item.text, theme.fg(ColorRole::Text));

@@ -19,7 +19,7 @@ pub mod toast;
 use super::list::{ListState, SelectionMove};
 use super::msg::DialogResponse;
 use super::pen::{Pen, StyledText, styled};
-use super::theme::{ColorRole, Theme, ThemeBackground};
+use super::theme::{ColorRole, Theme, ThemeBackgroundRole};
 use crate::input::{KeyCode, KeyEvent};
 use kafkarium_observer::view::{ClusterView, ExplanationSubject};
 use ratatui::layout::Rect;
@@ -131,7 +131,7 @@ pub(crate) fn draw_dialog_frame(
     let theme = pen.theme;
     let (width, height) = (width.min(area.width), height.min(area.height));
     let rect = Rect { x: area.x + (area.width - width) / 2, y: area.y + (area.height - height) / 2, width, height };
-    pen.clear(rect, ThemeBackground::Raised);
+    pen.clear(rect, ThemeBackgroundRole::Raised);
     let inside = pen.draw_border(rect, theme.fg(role), false, &[styled(title, theme.bold(role))], &[]);
     let inside = Rect { x: inside.x + 1, width: inside.width.saturating_sub(2), ..inside };
     if inside.height < 2 {
@@ -171,7 +171,7 @@ pub(crate) fn draw_input(pen: &mut Pen<'_>, x: u16, y: u16, cells: u16, input: &
     let printable: String = input.value().chars().map(printable).collect();
     let input = &Input::new(printable).with_cursor(input.cursor());
     if focused {
-        pen.set_background(Rect { x, y, width: cells, height: 1 }, ThemeBackground::Selection);
+        pen.set_background(Rect { x, y, width: cells, height: 1 }, ThemeBackgroundRole::Selection);
     }
     let inner = cells.saturating_sub(1);
     let scroll = input.visual_scroll(usize::from(inner));

@@ -10,7 +10,7 @@ use crate::list::{ListState, visible_range};
 use crate::msg::Cmd;
 use crate::numbers::{format_count, format_offset, format_time_of_day, pluralize};
 use crate::pen::{Pen, escape_unprintable, styled, to_single_line};
-use crate::theme::{ColorRole, ThemeBackground};
+use crate::theme::{ColorRole, ThemeBackgroundRole};
 use kafkarium_command::DisplayRecord;
 use kafkarium_observer::view::{ClusterView, TailUpdate};
 use ratatui::layout::Rect;
@@ -137,7 +137,7 @@ impl TopicTailDialog {
         let records = self.records.iter().enumerate().skip(shown.first).take(shown.count);
         for (y, (index, record)) in (area.y + 1..).zip(records) {
             if self.has_selection() && self.list.index == index {
-                pen.set_background(Rect { y, height: 1, ..area }, ThemeBackground::Selection);
+                pen.set_background(Rect { y, height: 1, ..area }, ThemeBackgroundRole::Selection);
             }
             let time = format_time_of_day(record.timestamp_ms, view.utc_offset_s, 3);
             let key = record.key.as_deref().unwrap_or("–");

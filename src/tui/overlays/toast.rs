@@ -3,7 +3,7 @@
 use crate::glyphs;
 use crate::headline::sentence::HeadlineSeverity;
 use crate::pen::{Pen, wrap};
-use crate::theme::{ColorRole, ThemeBackground};
+use crate::theme::{ColorRole, ThemeBackgroundRole};
 use kafkarium_observer::view::{BrokerId, PartitionName};
 use ratatui::layout::Rect;
 
@@ -90,7 +90,7 @@ fn build_lines(toast: &Toast, cells: u16) -> Vec<(String, bool)> {
 fn draw_toast(pen: &mut Pen<'_>, toast: &Toast, lines: &[(String, bool)], area: Rect) {
     let theme = pen.theme;
     let role = level_color_and_glyph(toast.level).0;
-    pen.clear(area, ThemeBackground::Canvas);
+    pen.clear(area, ThemeBackgroundRole::Canvas);
     let inside = pen.draw_border(area, theme.fg(role), false, &[], &[]);
     let cells = area.width.saturating_sub(4);
     for (y, (line, strong)) in (inside.y..).zip(lines) {

@@ -114,7 +114,7 @@ pub fn format_answer(question: &QuizQuestion, chosen: Option<usize>) -> String {
 mod tests {
     use super::*;
     use kafkarium_lessons::lessons;
-    use kafkarium_observer::lesson_model::{LessonPart, QuizChoice};
+    use kafkarium_observer::lesson_model::{LessonSceneElement, QuizChoice};
 
     fn question() -> QuizQuestion {
         let choice = |text: &str, is_right, sentence: &str| QuizChoice {
@@ -155,7 +155,7 @@ mod tests {
     fn no_sentence_of_a_lesson_is_lost() {
         let texts = lessons().iter().flat_map(|lesson| &lesson.scenes).flat_map(|scene| &scene.parts);
         let paragraphs = texts.filter_map(|part| match part {
-            LessonPart::Text(paragraph) => Some(paragraph.text()),
+            LessonSceneElement::Text(paragraph) => Some(paragraph.text()),
             _ => None,
         });
         for text in paragraphs {

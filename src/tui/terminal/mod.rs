@@ -93,7 +93,7 @@ fn end_frame() -> io::Result<()> {
 
 /// The clipboard that got a copied text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum ClipboardKind {
+enum ClipboardCopyDestination {
     /// The terminal got a request for the system's clipboard (OSC 52). It does not reply.
     Terminal,
     /// tmux has it, and passes it to its terminal.
@@ -103,27 +103,27 @@ enum ClipboardKind {
 }
 
 /// The clipboard by the environment; each argument is the value of the variable with its name.
-fn detect_clipboard(tmux: &str, sty: &str, term: &str) -> ClipboardKind {
+fn detect_clipboard(tmux: &str, sty: &str, term: &str) -> ClipboardCopyDestination {
     if !tmux.is_empty() {
-        return ClipboardKind::Tmux;
+        return ClipboardCopyDestination::Tmux;
     }
     // Screen and the consoles of operating systems do not support the sequence.
     let is_unsupported = !sty.is_empty() || matches!(term, "linux" | "dumb" | "") || term.starts_with("screen");
-    if is_unsupported { ClipboardKind::None } else { ClipboardKind::Terminal }
+    if is_unsupported { ClipboardCopyDestination::None } else { ClipboardCopyDestination::Terminal }
 }
 
 /// Copies a text, also over SSH and without a library. Returns the clipboard.
 ///
 /// # Errors
 /// If writing to the terminal fails.
-fn copy_to_clipboard(text: &str) -> io::Result<ClipboardKind> {
+fn copy_to_clipboard(text: &str) -> io::Result<ClipboardCopyDestination> {
     let variable = |name| std::env::var(name).unwrap_or_default();
     let clipboard = match detect_clipboard(&variable("TMUX"), &variable("STY"), &variable("TERM")) {
         // By default tmux ignores the sequence from a program (`set-clipboard external`).
-        ClipboardKind::Tmux if !load_into_tmux(text) => ClipboardKind::None,
+        ClipboardCopyDestination::Tmux if !load_into_tmux(text) => ClipboardCopyDestination::None,
         clipboard => clipboard,
     };
-    if clipboard == ClipboardKind::Terminal {
+    if clipboard == ClipboardCopyDestination::Terminal {
         let mut out = io::stdout();
         write!(out, "\x1b]52;c;{}\x07", BASE64_STANDARD.encode(text))?;
         out.flush()?;
@@ -328,10 +328,10 @@ mod tests {
 
     #[test]
     fn only_where_there_is_a_clipboard_something_is_copied() {
-        assert_eq!(detect_clipboard("", "", "xterm-256color"), ClipboardKind::Terminal);
-        assert_eq!(detect_clipboard("/tmp/tmux-0/default,1,0", "", "tmux-256color"), ClipboardKind::Tmux);
+        assert_eq!(detect_clipboard("", "", "xterm-256color"), ClipboardCopyDestination::Terminal);
+        assert_eq!(detect_clipboard("/tmp/tmux-0/default,1,0", "", "tmux-256color"), ClipboardCopyDestination::Tmux);
         for (sty, term) in [("", "linux"), ("", ""), ("1.pts", "xterm"), ("", "screen.xterm")] {
-            assert_eq!(detect_clipboard("", sty, term), ClipboardKind::None, "{sty} {term}");
+            assert_eq!(detect_clipboard("", sty, term), ClipboardCopyDestination::None, "{sty} {term}");
         }
     }
 }

@@ -15,7 +15,7 @@ use crate::msg::{Cmd, Msg};
 use crate::pen::Pen;
 use crate::screens::error_pages::{self, PortInUseChoice, PortInUseErrorPage};
 use crate::screens::learn::LessonScores;
-use crate::terminal::{self, ClipboardKind, TerminalFeatures, UnixSignal};
+use crate::terminal::{self, ClipboardCopyDestination, TerminalFeatures, UnixSignal};
 use crate::theme::{self, Theme, ThemeName};
 use crate::update::update;
 use crossterm::event::{self, Event, MouseEventKind};
@@ -138,7 +138,7 @@ fn port_prompt_loop(
     loop {
         screen.draw(|area, buffer| {
             let mut pen = Pen { buffer, theme };
-            pen.clear(area, theme::ThemeBackground::Canvas);
+            pen.clear(area, theme::ThemeBackgroundRole::Canvas);
             error_pages::draw_port_in_use(&mut pen, area, page);
             downgrade_for_terminal(theme, buffer);
         })?;
@@ -476,9 +476,9 @@ fn copy_with_notice(text: &str) -> io::Result<Msg> {
     }
     let line = truncate_first_line(text);
     Ok(notice_from_result(match terminal::copy_to_clipboard(text)? {
-        ClipboardKind::Terminal => Ok(format!("Copied {line}")),
-        ClipboardKind::Tmux => Ok(format!("Copied {line} to tmux: its prefix and ] pastes it")),
-        ClipboardKind::None => Err(format!("This terminal has no clipboard. To copy by hand: {line}")),
+        ClipboardCopyDestination::Terminal => Ok(format!("Copied {line}")),
+        ClipboardCopyDestination::Tmux => Ok(format!("Copied {line} to tmux: its prefix and ] pastes it")),
+        ClipboardCopyDestination::None => Err(format!("This terminal has no clipboard. To copy by hand: {line}")),
     }))
 }
 

@@ -19,7 +19,7 @@ use kafkarium_command::placement::format_kafka_reassign_flags;
 use kafkarium_command::{Command, ConsoleCommandOutcome, TopicCommand, parse_line, redact_line};
 use kafkarium_observer::observation::file::write_new_file;
 use kafkarium_observer::view::{
-    ClusterView, CommandEffectSeverity, ConsoleBackend, ConsoleCommandId, ExplanationSubject, GroupsViewRequest,
+    ClusterView, CommandEffectSeverity, ConsoleBackend, ConsoleCommandId, ExplanationSubject, GroupsViewParameters,
     PartitionName, SqlQueryState, ViewRequest, ViewUpdateKind,
 };
 use std::collections::BTreeSet;
@@ -276,7 +276,7 @@ impl<P: ConsoleBackend, W: Write> PlainModeSession<'_, P, W> {
                 )
             }
             "groups" if rest.is_empty() => {
-                let groups = Some(GroupsViewRequest { row_count: LIST_ROWS_MAX, ..GroupsViewRequest::default() });
+                let groups = Some(GroupsViewParameters { row_count: LIST_ROWS_MAX, ..GroupsViewParameters::default() });
                 let describe =
                     |view: &ClusterView| view.groups.as_ref().map(sentences::describe_groups).unwrap_or_default();
                 self.print_view(&ViewRequest { groups, ..plain }, describe)

@@ -6,7 +6,7 @@ use crate::attached;
 use crate::headline::sentence::HeadlineSeverity;
 use crate::model::Model;
 use crate::msg::Cmd;
-use crate::overlays::form::{TopicActionForm, TopicActionKind};
+use crate::overlays::form::{TopicActionForm, TopicFormKind};
 use crate::overlays::toast::Toast;
 use crate::overlays::{Dialog, confirm, help, palette};
 use crate::screen::Screen;
@@ -106,17 +106,17 @@ pub(crate) fn open_palette(model: &mut Model, line: &str) -> Vec<Cmd> {
 
 /// Opens the form that produces to the visible topic.
 pub(crate) fn open_produce_form(model: &mut Model) -> Vec<Cmd> {
-    open_form(model, TopicActionKind::Produce)
+    open_form(model, TopicFormKind::Produce)
 }
 
 /// Opens the form that consumes the visible topic.
 pub(crate) fn open_consume_form(model: &mut Model) -> Vec<Cmd> {
-    open_form(model, TopicActionKind::Consume)
+    open_form(model, TopicFormKind::Consume)
 }
 
 /// Opens the form of a new topic.
 pub(crate) fn open_new_topic_form(model: &mut Model) -> Vec<Cmd> {
-    open_form(model, TopicActionKind::NewTopic)
+    open_form(model, TopicFormKind::NewTopic)
 }
 
 /// Whether the cluster cannot be changed from here. Then a message gives the reason.
@@ -128,8 +128,8 @@ pub(crate) fn reject_if_read_only(model: &mut Model) -> bool {
     rejection.is_some()
 }
 
-fn open_form(model: &mut Model, kind: TopicActionKind) -> Vec<Cmd> {
-    if kind != TopicActionKind::Consume && reject_if_read_only(model) {
+fn open_form(model: &mut Model, kind: TopicFormKind) -> Vec<Cmd> {
+    if kind != TopicFormKind::Consume && reject_if_read_only(model) {
         return Vec::new();
     }
     let here = match model.screen {
@@ -137,7 +137,7 @@ fn open_form(model: &mut Model, kind: TopicActionKind) -> Vec<Cmd> {
         Screen::Topics => model.topics.list.selected.as_deref(),
         _ => model.cluster.list.selected.as_ref().map(|name| &*name.topic),
     };
-    let topic = here.filter(|_| kind != TopicActionKind::NewTopic).unwrap_or_default().to_owned();
+    let topic = here.filter(|_| kind != TopicFormKind::NewTopic).unwrap_or_default().to_owned();
     model.overlays.push(Dialog::Form(Box::new(TopicActionForm::new(kind, &topic, &model.view))));
     vec![Cmd::RequestTopics(String::new())]
 }

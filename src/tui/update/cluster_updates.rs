@@ -8,7 +8,7 @@ use crate::overlays::Dialog;
 use crate::overlays::confirm::CommandOutputDialog;
 use crate::overlays::toast::Toast;
 use crate::screen::Screen;
-use kafkarium_command::{ClockRunLimit, Command, ConsoleCommandOutcome, ConsumeCommand};
+use kafkarium_command::{Command, ConsoleCommandOutcome, ConsumeCommand, RunCommandDuration};
 use kafkarium_observer::view::{BrokerState, ClusterView, ConsoleCommandReply, TimelineEvent, TimelineEventKind};
 use std::sync::Arc;
 
@@ -94,7 +94,7 @@ fn is_clock_command(line: &str) -> bool {
         Ok(Command::Pause
             | Command::Step { .. }
             | Command::Speed { .. }
-            | Command::Run { far: ClockRunLimit::Unlimited | ClockRunLimit::For(_) }
+            | Command::Run { far: RunCommandDuration::Unlimited | RunCommandDuration::For(_) }
             | Command::Rewind { violation: false, .. })
     )
 }

@@ -11,7 +11,7 @@ use crate::layout::LogBarLayout;
 use crate::pen::Pen;
 use crate::theme::ColorRole;
 use crate::{glyphs, numbers};
-use kafkarium_observer::view::{PartitionRow, PartitionSeverity, ReplicaStatus, ReplicaView};
+use kafkarium_observer::view::{PartitionRow, PartitionSeverity, ReplicaSyncStatus, ReplicaView};
 use ratatui::style::{Modifier, Style};
 
 /// The records in a bar of this row: 64, 256, 1,024 … so that the worst lag fits.
@@ -58,13 +58,13 @@ pub fn compute_segments(row: &PartitionRow, replica: &ReplicaView, scale: u64, c
     };
     let length = row_end.saturating_sub(row.log_start).max(0) as u64;
     let filled = in_cells(length.min(scale), true).min(cells);
-    let out_of_sync = replica.role != ReplicaStatus::InSync && replica.role != ReplicaStatus::Leader;
+    let out_of_sync = replica.role != ReplicaSyncStatus::InSync && replica.role != ReplicaSyncStatus::Leader;
     let missing = in_cells(replica.behind, out_of_sync).min(filled);
     let divergent = in_cells(replica.to_truncate, true).min(cells - filled.min(cells) + missing);
     let own = filled - missing;
     let above_records = row.high_watermark.map_or(0, |hw| end.saturating_sub(hw).max(0) as u64);
     let above_records = above_records.saturating_sub(replica.to_truncate);
-    let uncommitted = in_cells(above_records, replica.role == ReplicaStatus::Leader).min(own);
+    let uncommitted = in_cells(above_records, replica.role == ReplicaSyncStatus::Leader).min(own);
     LogBarSegments { committed: own - uncommitted, uncommitted, divergent, missing: missing.saturating_sub(divergent) }
 }
 
@@ -81,7 +81,7 @@ pub fn draw(
     let healthy = row.severity == PartitionSeverity::Healthy;
     let mark = mark::for_replica(replica.role);
     let blocks_watermark = row.severity == PartitionSeverity::Stalled
-        && replica.role == ReplicaStatus::InSync
+        && replica.role == ReplicaSyncStatus::InSync
         && replica.log_end.is_some()
         && replica.log_end <= row.high_watermark;
     let strong = if blocks_watermark { ColorRole::Lag } else { mark.role };
@@ -114,11 +114,11 @@ fn lag_label(
 ) -> (String, Style) {
     let theme = pen.theme;
     match replica.role {
-        ReplicaStatus::Leader if shape.long_labels => ("leader".into(), theme.fg(role)),
-        ReplicaStatus::Leader => ("lead".into(), theme.fg(role)),
-        ReplicaStatus::LastComplete => ("last".into(), theme.fg(ColorRole::Dead)),
-        ReplicaStatus::InSync if replica.log_end.is_none() => (numbers::UNKNOWN.into(), theme.fg(ColorRole::Faint)),
-        ReplicaStatus::InSync if !blocks_watermark => {
+        ReplicaSyncStatus::Leader if shape.long_labels => ("leader".into(), theme.fg(role)),
+        ReplicaSyncStatus::Leader => ("lead".into(), theme.fg(role)),
+        ReplicaSyncStatus::LastComplete => ("last".into(), theme.fg(ColorRole::Dead)),
+        ReplicaSyncStatus::InSync if replica.log_end.is_none() => (numbers::UNKNOWN.into(), theme.fg(ColorRole::Faint)),
+        ReplicaSyncStatus::InSync if !blocks_watermark => {
             let style =
                 if healthy || replica.behind == 0 { theme.fg(ColorRole::Faint) } else { theme.fg(ColorRole::Dim) };
             (numbers::format_lag(replica.behind), style)
@@ -154,8 +154,8 @@ mod tests {
         }
     }
 
-    fn replica(broker: i32, role: ReplicaStatus, log_end: i64, behind: u64) -> ReplicaView {
-        let in_isr = matches!(role, ReplicaStatus::Leader | ReplicaStatus::InSync);
+    fn replica(broker: i32, role: ReplicaSyncStatus, log_end: i64, behind: u64) -> ReplicaView {
+        let in_isr = matches!(role, ReplicaSyncStatus::Leader | ReplicaSyncStatus::InSync);
         ReplicaView {
             broker: BrokerId(broker),
             role,
@@ -169,16 +169,16 @@ mod tests {
 
     #[test]
     fn the_worst_lag_fits() {
-        let mut row = row(vec![replica(1, ReplicaStatus::Leader, 5_000, 0)], 4_990);
+        let mut row = row(vec![replica(1, ReplicaSyncStatus::Leader, 5_000, 0)], 4_990);
         assert_eq!(lag_scale(&row), 64);
-        row.replicas.push(replica(2, ReplicaStatus::Dead, 4_700, 300));
+        row.replicas.push(replica(2, ReplicaSyncStatus::Dead, 4_700, 300));
         assert_eq!(lag_scale(&row), 1_024);
     }
 
     #[test]
     fn a_replica_out_of_sync_and_behind_shows_it() {
         let row = row(
-            vec![replica(1, ReplicaStatus::Leader, 5_000, 0), replica(2, ReplicaStatus::OutOfSync, 4_999, 1)],
+            vec![replica(1, ReplicaSyncStatus::Leader, 5_000, 0), replica(2, ReplicaSyncStatus::OutOfSync, 4_999, 1)],
             4_999,
         );
         let leader = compute_segments(&row, &row.replicas[0], 1_024, 10);
@@ -191,7 +191,10 @@ mod tests {
 
     #[test]
     fn a_log_shorter_than_the_scale_fills_the_leaders_bar() {
-        let row = row(vec![replica(1, ReplicaStatus::Leader, 400, 0), replica(2, ReplicaStatus::Dead, 100, 300)], 400);
+        let row = row(
+            vec![replica(1, ReplicaSyncStatus::Leader, 400, 0), replica(2, ReplicaSyncStatus::Dead, 100, 300)],
+            400,
+        );
         assert_eq!((lag_scale(&row), records_per_bar(&row)), (1_024, 400));
         assert_eq!(
             compute_segments(&row, &row.replicas[0], records_per_bar(&row), 8),
@@ -205,9 +208,9 @@ mod tests {
 
     #[test]
     fn an_empty_log_is_an_empty_bar_and_a_short_one_grows_from_the_left() {
-        let empty = row(vec![replica(1, ReplicaStatus::Leader, 0, 0)], 0);
+        let empty = row(vec![replica(1, ReplicaSyncStatus::Leader, 0, 0)], 0);
         assert_eq!(compute_segments(&empty, &empty.replicas[0], 64, 8), LogBarSegments::default());
-        let short = row(vec![replica(1, ReplicaStatus::Leader, 16, 0)], 16);
+        let short = row(vec![replica(1, ReplicaSyncStatus::Leader, 16, 0)], 16);
         assert_eq!(
             compute_segments(&short, &short.replicas[0], 64, 8),
             LogBarSegments { committed: 2, ..LogBarSegments::default() }
@@ -218,9 +221,9 @@ mod tests {
     #[test]
     fn a_bar_never_overflows() {
         for (end, behind, to_cut, hw) in [(i64::MAX, u64::MAX, 9, 0), (10, 0, u64::MAX, 0), (0, 70, 5, i64::MIN)] {
-            let mut bar = replica(2, ReplicaStatus::Truncating, end, behind);
+            let mut bar = replica(2, ReplicaSyncStatus::Truncating, end, behind);
             bar.to_truncate = to_cut;
-            let row = row(vec![replica(1, ReplicaStatus::Leader, 100, 0), bar.clone()], hw);
+            let row = row(vec![replica(1, ReplicaSyncStatus::Leader, 100, 0), bar.clone()], hw);
             for cells in 0..20 {
                 let parts = compute_segments(&row, &bar, lag_scale(&row), cells);
                 assert!(

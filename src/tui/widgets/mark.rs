@@ -6,7 +6,7 @@ use crate::glyphs;
 use crate::numbers::{format_count, pluralize};
 use crate::theme::ColorRole;
 use kafkarium_observer::view::{
-    BrokerCard, BrokerState, CollapsedPartitions, FaultKind, PartitionSeverity, QuorumRoleView, ReplicaStatus,
+    BrokerCard, BrokerState, CollapsedPartitions, FaultGlyphKind, PartitionSeverity, QuorumRoleView, ReplicaSyncStatus,
     TimelineEventKind,
 };
 
@@ -25,7 +25,7 @@ const fn new_indicator(role: ColorRole, glyph: &'static str, label: &'static str
 /// The state of a broker. A running broker has the symbol of its fault, but not that of a cut link, which means dead.
 pub fn for_broker(card: &BrokerCard) -> StatusIndicator {
     match &card.state {
-        BrokerState::Running => match card.faults.iter().find(|chip| chip.kind != FaultKind::Cut) {
+        BrokerState::Running => match card.faults.iter().find(|chip| chip.kind != FaultGlyphKind::Cut) {
             Some(chip) => for_fault(chip.kind),
             None => new_indicator(ColorRole::Sync, glyphs::ALIVE, "up"),
         },
@@ -51,16 +51,16 @@ pub fn for_quorum_role(role: QuorumRoleView) -> Option<StatusIndicator> {
     }
 }
 
-pub fn for_fault(kind: FaultKind) -> StatusIndicator {
+pub fn for_fault(kind: FaultGlyphKind) -> StatusIndicator {
     match kind {
-        FaultKind::Down => new_indicator(ColorRole::Dead, glyphs::DEAD, "down"),
-        FaultKind::Suspended => new_indicator(ColorRole::Lag, glyphs::HALTED, "suspended"),
-        FaultKind::Cut => new_indicator(ColorRole::Dead, glyphs::DEAD, "cut"),
-        FaultKind::Slow => new_indicator(ColorRole::Lag, glyphs::SLOW, "slow"),
-        FaultKind::Loss => new_indicator(ColorRole::Lag, glyphs::LOSSY, "loses"),
-        FaultKind::Disk => new_indicator(ColorRole::Dead, glyphs::ATTENTION, "disk"),
-        FaultKind::Clock => new_indicator(ColorRole::Lag, glyphs::ATTENTION, "clock"),
-        FaultKind::Access => new_indicator(ColorRole::Dead, glyphs::ATTENTION, "access"),
+        FaultGlyphKind::Down => new_indicator(ColorRole::Dead, glyphs::DEAD, "down"),
+        FaultGlyphKind::Suspended => new_indicator(ColorRole::Lag, glyphs::HALTED, "suspended"),
+        FaultGlyphKind::Cut => new_indicator(ColorRole::Dead, glyphs::DEAD, "cut"),
+        FaultGlyphKind::Slow => new_indicator(ColorRole::Lag, glyphs::SLOW, "slow"),
+        FaultGlyphKind::Loss => new_indicator(ColorRole::Lag, glyphs::LOSSY, "loses"),
+        FaultGlyphKind::Disk => new_indicator(ColorRole::Dead, glyphs::ATTENTION, "disk"),
+        FaultGlyphKind::Clock => new_indicator(ColorRole::Lag, glyphs::ATTENTION, "clock"),
+        FaultGlyphKind::Access => new_indicator(ColorRole::Dead, glyphs::ATTENTION, "access"),
     }
 }
 
@@ -86,16 +86,16 @@ pub fn format_collapsed_topic(folded: CollapsedPartitions) -> String {
     format!("{}, {how}", pluralize(folded.partitions.into(), "partition"))
 }
 
-pub fn for_replica(role: ReplicaStatus) -> StatusIndicator {
+pub fn for_replica(role: ReplicaSyncStatus) -> StatusIndicator {
     match role {
-        ReplicaStatus::Leader => new_indicator(ColorRole::Lead, glyphs::LEADER, "leader"),
-        ReplicaStatus::InSync => new_indicator(ColorRole::Sync, glyphs::ALIVE, "in sync"),
-        ReplicaStatus::OutOfSync => new_indicator(ColorRole::Lag, glyphs::OUT_OF_SYNC, "out of sync"),
-        ReplicaStatus::CatchingUp => new_indicator(ColorRole::Lag, glyphs::STARTING, "catching up"),
-        ReplicaStatus::Truncating => new_indicator(ColorRole::Lag, glyphs::STARTING, "truncating"),
-        ReplicaStatus::Dead => new_indicator(ColorRole::Dead, glyphs::DEAD, "dead"),
-        ReplicaStatus::LastComplete => new_indicator(ColorRole::Dead, glyphs::LAST_COPY, "eligible leader"),
-        ReplicaStatus::Suspended => new_indicator(ColorRole::Lag, glyphs::HALTED, "suspended"),
+        ReplicaSyncStatus::Leader => new_indicator(ColorRole::Lead, glyphs::LEADER, "leader"),
+        ReplicaSyncStatus::InSync => new_indicator(ColorRole::Sync, glyphs::ALIVE, "in sync"),
+        ReplicaSyncStatus::OutOfSync => new_indicator(ColorRole::Lag, glyphs::OUT_OF_SYNC, "out of sync"),
+        ReplicaSyncStatus::CatchingUp => new_indicator(ColorRole::Lag, glyphs::STARTING, "catching up"),
+        ReplicaSyncStatus::Truncating => new_indicator(ColorRole::Lag, glyphs::STARTING, "truncating"),
+        ReplicaSyncStatus::Dead => new_indicator(ColorRole::Dead, glyphs::DEAD, "dead"),
+        ReplicaSyncStatus::LastComplete => new_indicator(ColorRole::Dead, glyphs::LAST_COPY, "eligible leader"),
+        ReplicaSyncStatus::Suspended => new_indicator(ColorRole::Lag, glyphs::HALTED, "suspended"),
     }
 }
 

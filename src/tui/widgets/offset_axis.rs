@@ -5,7 +5,7 @@
 //!
 //! Not here: what is drawn on it.
 
-use kafkarium_observer::view::{PartitionDetailView, ReplicaStatus};
+use kafkarium_observer::view::{PartitionDetailView, ReplicaSyncStatus};
 
 /// The possible numbers of offsets in a cell: 1, 2, 5, 10 … 5 × 10¹¹.
 const STEPS: [u64; 36] = build_zoom_steps();
@@ -111,7 +111,7 @@ pub fn zoom_in(now: u64) -> u64 {
 pub fn auto_scale(view: &PartitionDetailView, cells: u16, before: u64) -> u64 {
     let end = max_log_end(view);
     let of_replica = |replica: &kafkarium_observer::view::ReplicaLogView| {
-        let counts = !matches!(replica.role, ReplicaStatus::Dead | ReplicaStatus::Suspended);
+        let counts = !matches!(replica.role, ReplicaSyncStatus::Dead | ReplicaSyncStatus::Suspended);
         replica.diverges_at.or(replica.log_end.filter(|_| counts))
     };
     let marks = [view.high_watermark, view.last_stable_offset];

@@ -5,9 +5,9 @@ use super::reassigner::ReassignerTask;
 use super::{WorkloadTasks, lock, one_shot};
 use crate::COMMAND_TIMEOUT;
 use crate::any_consumer::{AnyConsumer, new_member_id};
-use crate::commands::{ConsumerControlAction, WorkloadClients};
+use crate::commands::{ConsumerControlAction, WorkloadClientControl};
 use crate::consumers::RateLimitedConsumer;
-use crate::one_shot::{ProduceJob, records_reply};
+use crate::one_shot::{OneShotProduceSpec, records_reply};
 use kafkarium_admin::reassignment::ReassignmentStateMachine;
 use kafkarium_client::consumer::ConsumerOptions;
 use kafkarium_command::{BackgroundConsumerSpec, ConsumeOptions, ProduceCommandArgs, Reply};
@@ -18,7 +18,7 @@ use std::time::Duration;
 /// A writer gives up after [`COMMAND_TIMEOUT`], and reports that within this time.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(5);
 
-impl WorkloadClients for &WorkloadTasks {
+impl WorkloadClientControl for &WorkloadTasks {
     fn start_demo(&mut self) -> bool {
         WorkloadTasks::start_demo(self)
     }
@@ -35,7 +35,7 @@ impl WorkloadClients for &WorkloadTasks {
         let (done, outcome) = mpsc::channel();
         let written = one_shot::produce_once(
             self.shared.connection_config(one_shot::CLIENT_ID),
-            ProduceJob::from_command(produce),
+            OneShotProduceSpec::from_command(produce),
         );
         self.runtime.spawn(async move {
             // The caller may have given up.

@@ -11,7 +11,7 @@ mod one_shot;
 mod reassigner;
 mod tail;
 
-use crate::one_shot::ProduceJob;
+use crate::one_shot::OneShotProduceSpec;
 use crate::{ClockSpeed, DEMO, LoadProducerStatus, demo};
 use consumer::BackgroundConsumerTask;
 use kafkarium_command::{DisplayRecord, ProduceCommandArgs, ProduceFormInput};
@@ -256,8 +256,10 @@ impl WorkloadTasks {
         draft: &ProduceFormInput,
         done: impl FnOnce(Result<String, String>) + Send + 'static,
     ) -> WorkloadTaskAbortHandle {
-        let written =
-            one_shot::produce_once(self.shared.connection_config(one_shot::CLIENT_ID), ProduceJob::from_draft(draft));
+        let written = one_shot::produce_once(
+            self.shared.connection_config(one_shot::CLIENT_ID),
+            OneShotProduceSpec::from_draft(draft),
+        );
         let topic = draft.topic.clone();
         let task = self.runtime.spawn(async move { done(written.await.map(|written| written.to_text(&topic))) });
         WorkloadTaskAbortHandle(task.abort_handle())

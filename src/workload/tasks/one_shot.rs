@@ -2,7 +2,8 @@
 
 use crate::any_consumer::{AnyConsumer, new_member_id};
 use crate::one_shot::{
-    OneShotConsumer, OneShotProducer, ProduceJob, ProduceSummary, to_decoded_record, to_display_record, to_start_offset,
+    OneShotConsumer, OneShotProduceSpec, OneShotProducer, ProduceSummary, to_decoded_record, to_display_record,
+    to_start_offset,
 };
 use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord};
 use kafkarium_command::{Acks, ConsumeOptions, DisplayRecord};
@@ -22,7 +23,7 @@ const POLL_TIMEOUT: Duration = Duration::from_millis(250);
 ///
 /// # Errors
 /// Why the first one that failed did.
-pub(super) async fn produce_once(config: ConnectionConfig, job: ProduceJob) -> Result<ProduceSummary, String> {
+pub(super) async fn produce_once(config: ConnectionConfig, job: OneShotProduceSpec) -> Result<ProduceSummary, String> {
     let is_acks_none = job.acks == Acks::None;
     let mut driver = TcpClientDriver::from_config(OneShotProducer::new(job), config);
     loop {

@@ -32,7 +32,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Records that were not requested yet.
 #[derive(Debug, Default)]
-pub(super) struct TailBuffer {
+pub(super) struct TopicTailBuffer {
     records: VecDeque<DisplayRecord>,
     problem: String,
     skipped: u64,
@@ -41,7 +41,7 @@ pub(super) struct TailBuffer {
     remaining: u64,
 }
 
-impl TailBuffer {
+impl TopicTailBuffer {
     /// Takes a record in; all are kept if nothing may be left out.
     pub(super) fn push(&mut self, record: DisplayRecord, all: bool) {
         if !all && self.records.len() == BUFFER_MAX {
@@ -72,7 +72,7 @@ pub(super) struct TailReader {
 
 #[derive(Debug, Default)]
 struct TailReaderShared {
-    buffer: Mutex<TailBuffer>,
+    buffer: Mutex<TopicTailBuffer>,
     /// Records were taken: a reader that waits for capacity continues.
     taken: Notify,
 }
@@ -177,7 +177,7 @@ mod tests {
 
     #[test]
     fn records_beyond_the_buffer_are_dropped_and_counted() {
-        let mut buffer = TailBuffer::default();
+        let mut buffer = TopicTailBuffer::default();
         (0..2_500).for_each(|offset| buffer.push(record(offset), false));
         let batch = buffer.take_batch(10);
         assert_eq!((batch.records.len(), batch.records[0].offset, batch.skipped), (10, 500, 500));

@@ -13,7 +13,7 @@ use kafkarium_client::{ConsumerError, ConsumerErrorKind};
 use kafkarium_command::record_filter::RecordFilter;
 use kafkarium_net::TcpClientDriver;
 use kafkarium_net::config::ConnectionConfig;
-use kafkarium_net::topic_lock::TopicLock;
+use kafkarium_net::topic_lock::GroupMembershipTopicLock;
 use kafkarium_protocol::batch::Batch;
 use kafkarium_protocol::error::ErrorCode;
 use std::collections::BTreeMap;
@@ -49,7 +49,7 @@ pub struct TopicCopyOptions {
 
 /// The progress that is shown.
 #[derive(Debug, Clone, Copy)]
-pub struct TopicCopyProgress<'a> {
+pub struct TopicCopyTaskStatus<'a> {
     /// How far it has come.
     pub copier: &'a TopicCopier,
     /// Bytes that the original's brokers have sent.
@@ -63,9 +63,9 @@ pub struct TopicCopyProgress<'a> {
 pub async fn run(
     options: &TopicCopyOptions,
     copier: &mut TopicCopier,
-    lock: &TopicLock,
+    lock: &GroupMembershipTopicLock,
     is_ending: &AtomicBool,
-    on_progress: &mut dyn FnMut(TopicCopyProgress<'_>),
+    on_progress: &mut dyn FnMut(TopicCopyTaskStatus<'_>),
 ) -> CopyOrResendOutcome {
     let mut source = TcpClientDriver::from_config(new_source_consumer(copier), options.from.clone());
     let mut target = TcpClientDriver::from_config(new_transfer_producer(&options.transactional_id), options.to.clone());
@@ -122,7 +122,7 @@ pub async fn run(
             }
         }
         let last_error = source.last_failure().or(target.last_failure());
-        on_progress(TopicCopyProgress { copier, received: source.received_bytes(), last_error });
+        on_progress(TopicCopyTaskStatus { copier, received: source.received_bytes(), last_error });
     }
 }
 
@@ -163,7 +163,7 @@ fn pass_batches_to_copier(consumer: &mut Consumer, copier: &mut TopicCopier) {
 fn advance_transaction(
     producer: &mut TransactionalProducer,
     copier: &mut TopicCopier,
-    (group, lock): (&str, &TopicLock),
+    (group, lock): (&str, &GroupMembershipTopicLock),
     elapsed: Duration,
 ) -> Result<(), CopyOrResendOutcome> {
     if let Some(at) = producer.written_offsets() {

@@ -18,7 +18,7 @@ use kafkarium_client::producer::ProducerRecord;
 use kafkarium_client::transaction::{TransactionOutcome, TransactionRecordsAndOffsets, TxnGroupOffsets};
 use kafkarium_command::record_filter::RecordFilter;
 use kafkarium_net::config::ConnectionConfig;
-use kafkarium_net::topic_lock::TopicLock;
+use kafkarium_net::topic_lock::GroupMembershipTopicLock;
 use kafkarium_net::{TcpClientDriver, wall_ms};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -107,7 +107,7 @@ struct DeadLetterResender<'a> {
 /// `lock` holds; a dry run needs none. `on_sent` gets each record that was sent.
 pub async fn run(
     config: &DeadLetterResendOptions,
-    lock: Option<&TopicLock>,
+    lock: Option<&GroupMembershipTopicLock>,
     partitions: BTreeMap<TopicPartition, DeadLetterResendProgress>,
     stats: &mut DeadLetterResendStats,
     is_ending: &AtomicBool,
@@ -134,7 +134,9 @@ pub async fn run(
             if leaving.is_some() {
                 break CopyOrResendOutcome::Interrupted;
             }
-            match resender.build_next_transaction(&lock.map(TopicLock::member_generation).unwrap_or_default()) {
+            match resender
+                .build_next_transaction(&lock.map(GroupMembershipTopicLock::member_generation).unwrap_or_default())
+            {
                 Ok(Some((transaction, metadata))) if !config.is_dry_run => {
                     started_at = Instant::now();
                     largest = find_largest_record(&transaction.records);

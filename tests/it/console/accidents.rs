@@ -5,7 +5,7 @@ use super::{FakeConsole, run_in_palette};
 use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_command::{command_docs, parse_line};
-use kafkarium_observer::view::{ConsoleBackend, GroupsViewRequest, TopicsViewRequest, ViewRequest};
+use kafkarium_observer::view::{ConsoleBackend, GroupsViewParameters, TopicsViewRequest, ViewRequest};
 use kafkarium_tui::commands;
 use kafkarium_tui::driver::{CmdDispatchOutcome, execute_on_backend};
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers};
@@ -83,7 +83,7 @@ impl SimConsole {
     fn cluster_state(&mut self) -> String {
         let request = ViewRequest {
             row_count: 200,
-            groups: Some(GroupsViewRequest { row_count: 50, ..GroupsViewRequest::default() }),
+            groups: Some(GroupsViewParameters { row_count: 50, ..GroupsViewParameters::default() }),
             topics: Some(TopicsViewRequest { row_count: 50, ..TopicsViewRequest::default() }),
             ..ViewRequest::default()
         };

@@ -207,7 +207,7 @@ impl FakeCluster {
             next_wake: (id == 1).then(|| NextBrokerTimer { at_ms: NOW_MS + 80, why: "heartbeat".into() }),
         };
         if id == 5 && !matches!(self.scenario, Scenario::Large | Scenario::Healthy) {
-            card.faults = vec![FaultBadge { kind: FaultKind::Slow, text: "+200 ms".into() }];
+            card.faults = vec![FaultBadge { kind: FaultGlyphKind::Slow, text: "+200 ms".into() }];
         }
         let kill = |card: &mut BrokerCard, ago: u64, fence: u64| {
             card.state = BrokerState::Killed;
@@ -254,7 +254,7 @@ impl FakeCluster {
         let replicas: Vec<ReplicaView> = replicas.split(' ').map(|text| self.replica(text, end)).collect();
         let isr = replicas.iter().filter(|replica| replica.in_isr).map(|replica| replica.broker).collect();
         let leader =
-            replicas.iter().find(|replica| replica.role == ReplicaStatus::Leader).map(|replica| replica.broker);
+            replicas.iter().find(|replica| replica.role == ReplicaSyncStatus::Leader).map(|replica| replica.broker);
         PartitionRow {
             name: PartitionName::new(topic, partition.parse().expect("a number")),
             folded: CollapsedPartitions::default(),
@@ -281,14 +281,14 @@ impl FakeCluster {
         let behind: u64 = behind.parse().expect("a number");
         let healthy = self.scenario == Scenario::Healthy;
         let role = match role {
-            "L" => ReplicaStatus::Leader,
-            "l" if healthy => ReplicaStatus::Leader,
-            "s" => ReplicaStatus::InSync,
-            "d" | "o" if healthy => ReplicaStatus::InSync,
-            "d" if self.scenario == Scenario::CatchingUp => ReplicaStatus::CatchingUp,
-            "d" => ReplicaStatus::Dead,
-            "l" => ReplicaStatus::LastComplete,
-            _ => ReplicaStatus::OutOfSync,
+            "L" => ReplicaSyncStatus::Leader,
+            "l" if healthy => ReplicaSyncStatus::Leader,
+            "s" => ReplicaSyncStatus::InSync,
+            "d" | "o" if healthy => ReplicaSyncStatus::InSync,
+            "d" if self.scenario == Scenario::CatchingUp => ReplicaSyncStatus::CatchingUp,
+            "d" => ReplicaSyncStatus::Dead,
+            "l" => ReplicaSyncStatus::LastComplete,
+            _ => ReplicaSyncStatus::OutOfSync,
         };
         let behind = if healthy { behind.min(1) } else { behind };
         ReplicaView {
@@ -298,13 +298,16 @@ impl FakeCluster {
             log_end: Some(end - behind as i64),
             behind,
             to_truncate: 0,
-            in_isr: matches!(role, ReplicaStatus::Leader | ReplicaStatus::InSync | ReplicaStatus::LastComplete),
+            in_isr: matches!(
+                role,
+                ReplicaSyncStatus::Leader | ReplicaSyncStatus::InSync | ReplicaSyncStatus::LastComplete
+            ),
         }
     }
 
-    fn rows(&mut self, request: &ViewRequest) -> PartitionRows {
+    fn rows(&mut self, request: &ViewRequest) -> VisiblePartitionRows {
         if matches!(self.scenario, Scenario::Empty | Scenario::NoBroker | Scenario::Starting) {
-            return PartitionRows::default();
+            return VisiblePartitionRows::default();
         }
         if self.scenario == Scenario::Large {
             return self.large_rows(request);
@@ -326,7 +329,7 @@ impl FakeCluster {
             .map(|(severity, line)| self.row(*severity, *line))
             .collect();
         self.rows_built += rows.len();
-        PartitionRows {
+        VisiblePartitionRows {
             total: kept.len(),
             attention_total: kept.iter().filter(|(severity, _)| *severity != PartitionSeverity::Healthy).count(),
             first: request.first_row,
@@ -335,7 +338,7 @@ impl FakeCluster {
         }
     }
 
-    fn large_rows(&mut self, request: &ViewRequest) -> PartitionRows {
+    fn large_rows(&mut self, request: &ViewRequest) -> VisiblePartitionRows {
         const TOTAL: usize = 10_000;
         let rows: Vec<PartitionRow> = (request.first_row..TOTAL.min(request.first_row + request.row_count))
             .map(|index| {
@@ -347,7 +350,7 @@ impl FakeCluster {
             .collect();
         self.rows_built += rows.len();
         let selected_index = request.selected.as_ref().map(|name| name.partition as usize);
-        PartitionRows { total: TOTAL, attention_total: 0, first: request.first_row, rows, selected_index }
+        VisiblePartitionRows { total: TOTAL, attention_total: 0, first: request.first_row, rows, selected_index }
     }
 
     fn totals(&self) -> PartitionHealthCounts {
@@ -403,7 +406,12 @@ impl FakeCluster {
                 ..HealthSummary::default()
             },
             Scenario::CatchingUp => HealthSummary {
-                catching_up: vec![BrokerCatchUp { broker: BrokerId(2), replicas: 5, records: 1_022, truncated: 14 }],
+                catching_up: vec![BrokerCatchUpView {
+                    broker: BrokerId(2),
+                    replicas: 5,
+                    records: 1_022,
+                    truncated: 14,
+                }],
                 worst: vec![payments],
                 ..HealthSummary::default()
             },
@@ -536,7 +544,7 @@ impl FakeCluster {
 
 impl FakeCluster {
     /// The groups; their lag is still unknown if `is_asking` is set.
-    fn groups(&self, request: &GroupsViewRequest) -> GroupsView {
+    fn groups(&self, request: &GroupsViewParameters) -> GroupsView {
         let mut groups = fake_groups::view(request, NOW_MS, self.scenario);
         if self.attached.as_ref().is_some_and(|attached| attached.is_loading) {
             groups.rows.iter_mut().for_each(|row| (row.lag, row.is_lag_awaited) = (None, true));
@@ -601,7 +609,7 @@ impl ConsoleBackend for FakeCluster {
             }),
             faults: (0..faults)
                 .map(|_| ActiveFault {
-                    kind: FaultKind::Down,
+                    kind: FaultGlyphKind::Down,
                     text: "broker 2 killed".into(),
                     since_ms: NOW_MS - 2_400,
                     undo: "start 2".into(),
@@ -647,7 +655,7 @@ impl ConsoleBackend for FakeCluster {
         std::mem::take(&mut self.replies)
     }
 
-    fn predict_effect(&self, line: &str) -> Option<PredictedEffect> {
+    fn predict_effect(&self, line: &str) -> Option<PredictedCommandEffect> {
         let (severity, text) = match line {
             "kill 2" if self.has_dead_broker() => (CommandEffectSeverity::Refused, "Broker 2 is dead already."),
             "kill 3" => (CommandEffectSeverity::Severe, "Leaves 1 of 3 voters: no controller until one returns."),
@@ -658,7 +666,7 @@ impl ConsoleBackend for FakeCluster {
             }
             _ => return None,
         };
-        Some(PredictedEffect { severity, text: text.into() })
+        Some(PredictedCommandEffect { severity, text: text.into() })
     }
 
     fn inverse_command(&self, line: &str) -> Option<String> {

@@ -54,7 +54,7 @@ pub fn preview(line: &str) -> Option<DeleteCommandPreview> {
 /// A cluster that hides its sizes.
 pub fn missing_sizes() -> UnavailableClusterData {
     UnavailableClusterData {
-        kind: kafkarium_observer::view::ClusterDataKind::Sizes,
+        kind: kafkarium_observer::view::AttachedClusterDataKind::Sizes,
         reason: "CLUSTER_AUTHORIZATION_FAILED".to_owned(),
         remedy: "Describe on the cluster shows them".to_owned(),
     }

@@ -3,8 +3,9 @@
 use super::NOW_MS;
 use kafkarium_command::link_faults::{CLIENTS, LinkFaults};
 use kafkarium_observer::view::{
-    ActiveFault, BrokerId, CommandEffectSeverity, CommandForecast, CommandForecastItem, FaultKind,
-    FaultsScreenDataRequest, ForecastItemKind, LinkAndForecastView, LinkReplicationStats, LinkTraffic, NetworkLinkView,
+    ActiveFault, BrokerId, CommandEffectSeverity, CommandForecast, CommandForecastItem, FaultGlyphKind,
+    FaultsScreenDataRequest, FaultsScreenDataResponse, LinkReplicationStats, LinkTraffic, NetworkLinkView,
+    PredictedFaultEffectKind,
 };
 use std::time::Duration;
 
@@ -19,15 +20,21 @@ pub fn link_faults() -> Vec<ActiveFault> {
     };
     let (one, three, four, five) = (BrokerId(1), BrokerId(3), BrokerId(4), BrokerId(5));
     vec![
-        fault(FaultKind::Cut, "link 1 → 5 cut", 8_400, "link heal 1 to 5", vec![(one, five)]),
-        fault(FaultKind::Slow, "link 3 ⇄ 4 +120ms", 64_000, "link heal 3 4", vec![(three, four), (four, three)]),
-        fault(FaultKind::Loss, "link clients → 3 loses 5 %", 69_000, "link heal clients to 3", vec![(CLIENTS, three)]),
+        fault(FaultGlyphKind::Cut, "link 1 → 5 cut", 8_400, "link heal 1 to 5", vec![(one, five)]),
+        fault(FaultGlyphKind::Slow, "link 3 ⇄ 4 +120ms", 64_000, "link heal 3 4", vec![(three, four), (four, three)]),
+        fault(
+            FaultGlyphKind::Loss,
+            "link clients → 3 loses 5 %",
+            69_000,
+            "link heal clients to 3",
+            vec![(CLIENTS, three)],
+        ),
     ]
 }
 
 /// The details that the screen requests.
-pub fn view(request: FaultsScreenDataRequest) -> Box<LinkAndForecastView> {
-    Box::new(LinkAndForecastView { link: request.link.map(link_view), impact: request.line.map(forecast) })
+pub fn view(request: FaultsScreenDataRequest) -> Box<FaultsScreenDataResponse> {
+    Box::new(FaultsScreenDataResponse { link: request.link.map(link_view), impact: request.line.map(forecast) })
 }
 
 /// The details of a link: the one from 1 to 5 is cut, and so on.
@@ -61,20 +68,24 @@ fn link_view(ends: (BrokerId, BrokerId)) -> NetworkLinkView {
 fn forecast(line: String) -> CommandForecast {
     let point = |kind, count: Option<u64>, text: &str| CommandForecastItem { kind, count, text: text.to_owned() };
     let points = match line.as_str() {
-        "kill 5" => vec![point(ForecastItemKind::Unknown, None, "not known: no broker has reported yet")],
+        "kill 5" => vec![point(PredictedFaultEffectKind::Unknown, None, "not known: no broker has reported yet")],
         "start 2" => {
             vec![point(
-                ForecastItemKind::Other(CommandEffectSeverity::Notice),
+                PredictedFaultEffectKind::Other(CommandEffectSeverity::Notice),
                 None,
                 "It copies what it missed in 11 partitions.",
             )]
         }
         _ => vec![
-            point(ForecastItemKind::NewLeader, Some(8), "partitions elect a new leader"),
-            point(ForecastItemKind::Offline, Some(2), "partitions lose their last in-sync copy: orders-0 and 1 more"),
-            point(ForecastItemKind::BelowMin, Some(5), "partitions drop below min ISR: writes refused"),
-            point(ForecastItemKind::AtRisk, Some(31), "records are not copied yet: lost if acks=1"),
-            point(ForecastItemKind::NoQuorum, None, "quorum keeps 1 of 3 voters: no controller"),
+            point(PredictedFaultEffectKind::NewLeader, Some(8), "partitions elect a new leader"),
+            point(
+                PredictedFaultEffectKind::Offline,
+                Some(2),
+                "partitions lose their last in-sync copy: orders-0 and 1 more",
+            ),
+            point(PredictedFaultEffectKind::BelowMin, Some(5), "partitions drop below min ISR: writes refused"),
+            point(PredictedFaultEffectKind::AtRisk, Some(31), "records are not copied yet: lost if acks=1"),
+            point(PredictedFaultEffectKind::NoQuorum, None, "quorum keeps 1 of 3 voters: no controller"),
         ],
     };
     CommandForecast { line, points }

@@ -215,7 +215,7 @@ fn rack_aware_group(now_ms: u64) -> GroupDetail {
 }
 
 /// The groups that a host would return.
-pub fn view(request: &GroupsViewRequest, now_ms: u64, scene: Scenario) -> GroupsView {
+pub fn view(request: &GroupsViewParameters, now_ms: u64, scene: Scenario) -> GroupsView {
     let mut rows = Vec::new();
     if !matches!(scene, Scenario::Empty | Scenario::Starting) {
         let row = |name: &str, state, members, lag| GroupRow {

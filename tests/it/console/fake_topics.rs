@@ -40,13 +40,13 @@ const SETTINGS: [(&str, &str, &str, &str); 10] = [
     ),
 ];
 
-fn setting((name, value, default, doc): (&'static str, &str, &'static str, &'static str)) -> TopicSetting {
+fn setting((name, value, default, doc): (&'static str, &str, &'static str, &'static str)) -> TopicConfigRow {
     let set_by = match (name, value == default) {
         (_, true) => TopicConfigSourceView::Default,
         ("min.insync.replicas", _) => TopicConfigSourceView::Brokers,
         _ => TopicConfigSourceView::Topic,
     };
-    TopicSetting { name, value: Some(value.into()), set_by, default: Some(default), doc }
+    TopicConfigRow { name, value: Some(value.into()), set_by, default: Some(default), doc }
 }
 
 fn failover_row(index: usize, request: &TopicsViewRequest) -> TopicRow {

@@ -33,7 +33,7 @@ fn batches(end: i64, request: &PartitionDetailRequest) -> Arc<[BatchSummary]> {
 
 fn replica(
     broker: i32,
-    role: ReplicaStatus,
+    role: ReplicaSyncStatus,
     end: i64,
     epochs: usize,
     request: &PartitionDetailRequest,
@@ -44,7 +44,7 @@ fn replica(
         leader_epoch: Some(EPOCHS[epochs - 1].0),
         log_start: 12_604,
         log_end: Some(end),
-        in_isr: matches!(role, ReplicaStatus::Leader | ReplicaStatus::InSync),
+        in_isr: matches!(role, ReplicaSyncStatus::Leader | ReplicaSyncStatus::InSync),
         behind: (LOG_END - end) as u64,
         diverges_at: None,
         // No one has read this log before its first batch.
@@ -70,19 +70,19 @@ fn diverging_replica(request: &PartitionDetailRequest, scene: Scenario) -> (Repl
     let diverging = ReplicaLogView {
         diverges_at: Some(DIVERGING_OFFSET),
         behind: 33,
-        ..replica(2, ReplicaStatus::Dead, 12_854, 2, request)
+        ..replica(2, ReplicaSyncStatus::Dead, 12_854, 2, request)
     };
     match scene {
         Scenario::Failover | Scenario::BeforeFencing => (diverging, Some(cut)),
         Scenario::CatchingUp => {
             let truncation = TruncationView { stage: TruncationStage::Truncated, at_ms: Some(3_599_900), ..cut };
-            (replica(2, ReplicaStatus::CatchingUp, DIVERGING_OFFSET, 2, request), Some(truncation))
+            (replica(2, ReplicaSyncStatus::CatchingUp, DIVERGING_OFFSET, 2, request), Some(truncation))
         }
         Scenario::Large => {
             let truncation = TruncationView { stage: TruncationStage::FindingDivergence, ..cut };
-            (ReplicaLogView { role: ReplicaStatus::OutOfSync, ..diverging }, Some(truncation))
+            (ReplicaLogView { role: ReplicaSyncStatus::OutOfSync, ..diverging }, Some(truncation))
         }
-        _ => (replica(2, ReplicaStatus::InSync, 12_866, 3, request), None),
+        _ => (replica(2, ReplicaSyncStatus::InSync, 12_866, 3, request), None),
     }
 }
 
@@ -126,8 +126,8 @@ pub fn view(request: &PartitionDetailRequest, scene: Scenario) -> Option<Box<Par
         reason: String::new(),
         replicas: vec![
             second,
-            replica(3, ReplicaStatus::Leader, LOG_END, 3, request),
-            replica(1, ReplicaStatus::InSync, 12_866, 3, request),
+            replica(3, ReplicaSyncStatus::Leader, LOG_END, 3, request),
+            replica(1, ReplicaSyncStatus::InSync, 12_866, 3, request),
         ],
         producers: [(9_001, 17, 12_860, Some(12_860)), (4_001, 481, 12_872, None), (4_002, 96, 12_865, None)]
             .map(producer)

@@ -2,7 +2,7 @@
 
 use super::fake::Scenario;
 use super::{FakeConsole, theme};
-use kafkarium_observer::view::{ActiveFault, ClusterHostView, ClusterView, FaultKind, SimulationInfo};
+use kafkarium_observer::view::{ActiveFault, ClusterHostView, ClusterView, FaultGlyphKind, SimulationInfo};
 use kafkarium_tui::headline;
 use kafkarium_tui::input::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
 use kafkarium_tui::model::Screen;
@@ -24,7 +24,7 @@ fn the_fault_count_is_shown_at_every_width() {
         for count in [1, 2, 12] {
             let mut console = FakeConsole::dark(Scenario::Healthy, columns, 30);
             let fault = ActiveFault {
-                kind: FaultKind::Clock,
+                kind: FaultGlyphKind::Clock,
                 text: "clock of 2 +5 s".into(),
                 since_ms: 0,
                 undo: "clock skew 2 +0s".into(),

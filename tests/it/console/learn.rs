@@ -7,8 +7,8 @@ use kafkarium_cluster::player::{LessonBackend, build_interactive_sim};
 use kafkarium_cluster::sim::interactive::InteractiveSim;
 use kafkarium_cluster::sim::run::SimRun;
 use kafkarium_lessons::lessons;
-use kafkarium_observer::lesson_model::{LessonPart, ShownLessonPart};
-use kafkarium_observer::view::{ConsoleBackend, LessonAction, LessonPage, LessonState, LessonView};
+use kafkarium_observer::lesson_model::{LessonSceneElement, ShownLessonPart};
+use kafkarium_observer::view::{ConsoleBackend, LessonPage, LessonReaderAction, LessonState, LessonView};
 use kafkarium_tui::draw::draw;
 use kafkarium_tui::driver::{CmdDispatchOutcome, execute_on_backend};
 use kafkarium_tui::input::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent, MouseEventKind};
@@ -242,7 +242,7 @@ fn the_list_of_lessons_and_what_was_read_of_it() {
     };
     update(&mut reader.model, Msg::Mouse(press));
     let cmds = update(&mut reader.model, Msg::Mouse(press));
-    assert_eq!(cmds, [Cmd::Lesson(LessonAction::Open("leader-failover".into()))]);
+    assert_eq!(cmds, [Cmd::Lesson(LessonReaderAction::Open("leader-failover".into()))]);
 }
 
 #[test]
@@ -299,7 +299,7 @@ fn no_line_of_a_lesson_goes_by_unseen_on_a_small_terminal() {
         for (scene, SceneText { written, visible }) in definition.scenes.iter().zip(scenes) {
             // Includes texts that were replaced at once.
             let paragraphs = scene.parts.iter().filter_map(|part| match part {
-                LessonPart::Text(paragraph) => Some(LessonPage {
+                LessonSceneElement::Text(paragraph) => Some(LessonPage {
                     part: ShownLessonPart::Text(paragraph.clone()),
                     chosen: None,
                     is_revealed: false,

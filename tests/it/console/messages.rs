@@ -2,7 +2,7 @@
 
 use super::theme;
 use super::topics::SimulatedConsole;
-use kafkarium_command::{ProduceFormInput, RecordBytes};
+use kafkarium_command::{ProduceFormInput, RawRecordFields};
 use kafkarium_observer::view::TailStart;
 use kafkarium_tui::input::KeyCode;
 use kafkarium_tui::msg::{Cmd, Msg};
@@ -25,7 +25,7 @@ fn records_console(theme: Theme, columns: u16, rows: u16) -> SimulatedConsole {
         );
         world.produce(&ProduceFormInput {
             topic: "customers".into(),
-            record: RecordBytes {
+            record: RawRecordFields {
                 key: Some(format!("{}-{}", if id % 4 == 0 { "us" } else { "eu" }, 4_400 + id).into()),
                 value: (id != 5).then_some(value.into()),
                 headers: vec![("source".into(), Some("web".into()))],
@@ -230,7 +230,7 @@ fn a_value_is_wrapped_once_and_not_for_every_frame() {
     let mut world = records_console(dark(), 120, 36);
     let value = format!("a long text {}", "and so on ".repeat(30_000));
     let (topic, key) = ("customers".to_owned(), Some("long".into()));
-    let record = RecordBytes { key, value: Some(value.into()), headers: Vec::new() };
+    let record = RawRecordFields { key, value: Some(value.into()), headers: Vec::new() };
     world.produce(&ProduceFormInput { topic, record, count: 1, ..ProduceFormInput::default() });
     world.advance(500);
     let lines = |world: &SimulatedConsole| world.model.records.as_ref().expect("it is open").formatted.lines.clone();
@@ -270,7 +270,7 @@ fn a_dead_letter_goes_back_to_where_it_came_from() {
         [("source", "web"), ("kafka_dlt-original-topic", "orders"), ("kafka_dlt-original-partition", "\0\0\0\u{2}")];
     world.produce(&ProduceFormInput {
         topic: "customers".into(),
-        record: RecordBytes {
+        record: RawRecordFields {
             key: Some("eu-1".into()),
             value: Some("not yet".into()),
             headers: headers.map(|(name, value)| (name.to_owned(), Some(value.into()))).to_vec(),

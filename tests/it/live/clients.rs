@@ -2,7 +2,7 @@
 
 use super::{execute, execute_ok, produce, read_correlation_id, send_api_versions, start};
 use crate::support::eventually;
-use kafkarium_cluster::live::{ClusterEventKind, LiveCluster};
+use kafkarium_cluster::live::{BrokerOrHostEvent, LiveCluster};
 use kafkarium_cluster::options::Durability;
 use kafkarium_command::Reply;
 use kafkarium_engine::observe::EventKind;
@@ -26,8 +26,8 @@ fn a_client_beyond_its_quota_is_slowed_and_the_quota_outlives_the_cluster() {
     execute_ok(&cluster, "topic create orders --partitions 1 --replicas 3");
     execute_ok(&cluster, "quota set producer_byte_rate=50000 --client kafkarium-loud");
     execute_ok(&cluster, "produce orders --rate 200/s --size 20KiB --name loud");
-    let is_it = |kind: &ClusterEventKind| match kind {
-        ClusterEventKind::Broker(EventKind::ClientThrottled { client_id, .. }) => client_id == "kafkarium-loud",
+    let is_it = |kind: &BrokerOrHostEvent| match kind {
+        BrokerOrHostEvent::Broker(EventKind::ClientThrottled { client_id, .. }) => client_id == "kafkarium-loud",
         _ => false,
     };
     eventually("it is throttled", || cluster.events_after(0).0.iter().any(|event| is_it(&event.kind)).then_some(()));

@@ -9,7 +9,7 @@ use kafka_protocol::messages::{AlterReplicaLogDirsRequest, TopicName};
 use kafkarium_admin::Transport;
 use kafkarium_client::RequestTarget;
 use kafkarium_cluster::data_dir::{DataDir, DataDirError};
-use kafkarium_cluster::live::{ClusterEventKind, LiveCluster};
+use kafkarium_cluster::live::{BrokerOrHostEvent, LiveCluster};
 use kafkarium_cluster::options::{ClusterOptions, DataDirLocation, ExtraListenerOptions};
 use kafkarium_engine::observe::EventKind;
 use kafkarium_net::tcp_transport::TcpTransport;
@@ -40,7 +40,7 @@ fn has_event(cluster: &LiveCluster, is_wanted: impl Fn(&EventKind) -> bool) -> b
         .events_after(0)
         .0
         .iter()
-        .any(|event| matches!(&event.kind, ClusterEventKind::Broker(kind) if is_wanted(kind)))
+        .any(|event| matches!(&event.kind, BrokerOrHostEvent::Broker(kind) if is_wanted(kind)))
 }
 
 /// Whether a broker has reported damage since the start.

@@ -7,7 +7,7 @@ mod large;
 
 use crate::support::TIMEOUT;
 use kafkarium_cluster::data_dir::DataDir;
-use kafkarium_cluster::live::{BrokerExitReason, BrokerHostEvent, ClusterEventKind, LiveBackend, LiveCluster};
+use kafkarium_cluster::live::{BrokerExitReason, BrokerHostEvent, BrokerOrHostEvent, LiveBackend, LiveCluster};
 use kafkarium_cluster::options::{ClusterOptions, DataDirLocation, Durability};
 use kafkarium_command::values::ByteSize;
 use kafkarium_command::{ConsoleCommandOutcome, Reply, parse_line};
@@ -186,7 +186,7 @@ fn a_real_client_produces_and_consumes_and_the_data_outlive_a_stop() {
     let events = cluster.events_after(0).0;
     let clean = events
         .iter()
-        .filter(|event| matches!(event.kind, ClusterEventKind::Broker(EventKind::Started { was_clean: true })));
+        .filter(|event| matches!(event.kind, BrokerOrHostEvent::Broker(EventKind::Started { was_clean: true })));
     assert_eq!(clean.count(), 3, "every store was closed cleanly");
 }
 
@@ -288,7 +288,7 @@ fn a_corrupt_batch_is_detected_on_read_and_repaired_from_a_replica() {
         let events = cluster.events_after(0).0.into_iter();
         events
             .filter(|event| {
-                matches!(&event.kind, ClusterEventKind::Broker(kind) if is_it(kind)) && event.id.broker.0 == leader
+                matches!(&event.kind, BrokerOrHostEvent::Broker(kind) if is_it(kind)) && event.id.broker.0 == leader
             })
             .count()
     };
@@ -453,7 +453,7 @@ fn a_full_disk_takes_its_broker_down_and_no_other() {
     let crashed = cluster.events_after(0).0.into_iter().any(|event| {
         matches!(
             event.kind,
-            ClusterEventKind::Host(BrokerHostEvent::BrokerEnded {
+            BrokerOrHostEvent::Host(BrokerHostEvent::BrokerEnded {
                 broker: BrokerId(2),
                 reason: BrokerExitReason::Crashed { .. }
             })
@@ -535,8 +535,9 @@ fn slow_disks_on_all_brokers_do_not_shrink_the_isr() {
     execute_ok(&cluster, "produce orders --count 120 --size 900KiB");
     execute_ok(&cluster, "heal");
     assert_eq!(execute_ok(&cluster, "wait under-replicated = 0 --within 60s"), "under-replicated is 0.");
-    let shrunk =
-        |kind: &ClusterEventKind| matches!(kind, ClusterEventKind::Broker(EventKind::IsrChanged { shrunk: true, .. }));
+    let shrunk = |kind: &BrokerOrHostEvent| {
+        matches!(kind, BrokerOrHostEvent::Broker(EventKind::IsrChanged { shrunk: true, .. }))
+    };
     assert!(!cluster.events_after(0).0.iter().any(|event| shrunk(&event.kind)), "no follower fell behind");
 }
 
@@ -705,8 +706,8 @@ fn a_broker_that_cannot_open_its_store_is_reported_at_once() {
     let cluster = LiveCluster::start(options, data).expect("starts");
     let error = cluster.wait_ready(TIMEOUT).expect_err("broker 2 has no store");
     assert!(error.is_final && error.reason.contains("broker 2 crashed: "), "{error}");
-    let ended = |kind: &ClusterEventKind| {
-        matches!(kind, ClusterEventKind::Host(BrokerHostEvent::BrokerEnded { broker: BrokerId(2), .. }))
+    let ended = |kind: &BrokerOrHostEvent| {
+        matches!(kind, BrokerOrHostEvent::Host(BrokerHostEvent::BrokerEnded { broker: BrokerId(2), .. }))
     };
     assert!(cluster.events_after(0).0.iter().any(|event| ended(&event.kind)));
     // A manual start reports the same, until the broker has a new disk.
@@ -786,7 +787,7 @@ fn hostile_frames_cost_their_own_connection() {
     let events = cluster.events_after(0).0;
     let refused = events
         .iter()
-        .filter(|event| matches!(event.kind, ClusterEventKind::Host(BrokerHostEvent::ClientRefused { .. })));
+        .filter(|event| matches!(event.kind, BrokerOrHostEvent::Host(BrokerHostEvent::ClientRefused { .. })));
     assert_eq!(refused.count(), hostile.len());
     produce(&cluster, "orders", 10);
 }

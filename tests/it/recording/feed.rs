@@ -4,7 +4,7 @@ use kafkarium_engine::config::{ClusterConfig, Timing};
 use kafkarium_engine::controller::image::{BrokerImage, MetadataImage, TopicImage};
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_engine::io_metrics::BrokerIoMetrics;
-use kafkarium_engine::observe::{BrokerSnapshot, QuorumNodeStatus, QuorumRole, ReplicaRole, ReplicaSnapshot};
+use kafkarium_engine::observe::{BrokerSnapshot, QuorumNodeStatus, QuorumRole, ReplicaRole, ReplicaStateReport};
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::observation::{ClusterTime, Observer, ObserverConfig};
 use kafkarium_observer::view::{BrokerState, HostCapabilities, ViewTimeMode};
@@ -89,7 +89,7 @@ impl SnapshotFeed {
             }
             let leads = state.leader == Some(id);
             let end = if number < self.busy { now * (1 + number as i64 % 7) } else { 0 };
-            replicas.push(ReplicaSnapshot {
+            replicas.push(ReplicaStateReport {
                 partition,
                 log: LogId(1),
                 role: if leads { ReplicaRole::Leader } else { ReplicaRole::Follower },

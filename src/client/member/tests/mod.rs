@@ -3,7 +3,7 @@
 mod reconciling;
 
 use super::*;
-use crate::{OutgoingRequest, RequestError};
+use crate::{ClientRequestError, OutgoingClientRequest};
 use kafka_protocol::messages as m;
 use kafka_protocol::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
 use kafka_protocol::messages::find_coordinator_response::Coordinator;
@@ -43,12 +43,12 @@ fn position_at(offset: i64) -> OffsetAndEpoch {
 struct ScriptedMember {
     member: GroupMember,
     now_ms: u64,
-    calls: Vec<OutgoingRequest>,
+    calls: Vec<OutgoingClientRequest>,
 }
 
 impl ScriptedMember {
-    fn new(change: impl Fn(&mut GroupMembershipOptions)) -> ScriptedMember {
-        let mut options = GroupMembershipOptions::new(GROUP, &["orders".to_owned()]);
+    fn new(change: impl Fn(&mut GroupMemberClientOptions)) -> ScriptedMember {
+        let mut options = GroupMemberClientOptions::new(GROUP, &["orders".to_owned()]);
         change(&mut options);
         ScriptedMember { member: GroupMember::new(options), now_ms: 0, calls: Vec::new() }
     }
@@ -65,23 +65,23 @@ impl ScriptedMember {
     }
 
     /// Takes the only request of a type that it has to have sent by now.
-    fn take_request(&mut self, what: &str, matches: impl Fn(&Request) -> bool) -> OutgoingRequest {
+    fn take_request(&mut self, what: &str, matches: impl Fn(&Request) -> bool) -> OutgoingClientRequest {
         self.poll();
         let index = self.calls.iter().position(|call| matches(&call.request));
         let index = index.unwrap_or_else(|| panic!("{what} was not sent, but {:?}", self.calls));
         self.calls.remove(index)
     }
 
-    fn respond(&mut self, call: &OutgoingRequest, response: Response) {
+    fn respond(&mut self, call: &OutgoingClientRequest, response: Response) {
         self.member.on_result(self.now_ms, call.id, ClientRequestResult::Response(Box::new(response)));
         self.poll();
     }
 
-    fn fail(&mut self, call: &OutgoingRequest) {
+    fn fail(&mut self, call: &OutgoingClientRequest) {
         self.member.on_result(
             self.now_ms,
             call.id,
-            ClientRequestResult::Failed(RequestError::connection_failed("reset")),
+            ClientRequestResult::Failed(ClientRequestError::connection_failed("reset")),
         );
         self.poll();
     }
@@ -104,7 +104,7 @@ impl ScriptedMember {
         );
     }
 
-    fn join_call(&mut self) -> (OutgoingRequest, m::JoinGroupRequest) {
+    fn join_call(&mut self) -> (OutgoingClientRequest, m::JoinGroupRequest) {
         let call = self.take_request("to join", |request| matches!(request, Request::JoinGroup(_)));
         let Request::JoinGroup(join) = call.request.clone() else { unreachable!() };
         (call, join)
@@ -229,7 +229,7 @@ impl ScriptedMember {
 }
 
 /// A member of generation 1 that follows and owns these partitions, each committed at 10.
-fn stable_follower(assigned: &[i32], change: impl Fn(&mut GroupMembershipOptions)) -> ScriptedMember {
+fn stable_follower(assigned: &[i32], change: impl Fn(&mut GroupMemberClientOptions)) -> ScriptedMember {
     let mut script = ScriptedMember::new(change);
     script.respond_find_coordinator(2);
     let protocol = script.member.options.assignors[0].name();
@@ -240,7 +240,7 @@ fn stable_follower(assigned: &[i32], change: impl Fn(&mut GroupMembershipOptions
     script
 }
 
-fn cooperative(options: &mut GroupMembershipOptions) {
+fn cooperative(options: &mut GroupMemberClientOptions) {
     options.assignors = vec![ClientSideAssignor::CooperativeSticky];
 }
 

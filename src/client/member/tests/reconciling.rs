@@ -8,7 +8,7 @@ use uuid::Uuid;
 const ORDERS: Uuid = Uuid::from_u128(77);
 
 impl ScriptedMember {
-    fn reconciling(change: impl Fn(&mut GroupMembershipOptions)) -> ScriptedMember {
+    fn reconciling(change: impl Fn(&mut GroupMemberClientOptions)) -> ScriptedMember {
         ScriptedMember::new(|options| {
             options.protocol = GroupProtocolChoice::Consumer { member_id: ID.to_owned() };
             change(options);
@@ -65,7 +65,7 @@ fn owned(heartbeat: &m::ConsumerGroupHeartbeatRequest) -> Option<Vec<i32>> {
 }
 
 /// A member in epoch 1 that owns these partitions, each committed at 10.
-fn stable_member(assigned: &[i32], change: impl Fn(&mut GroupMembershipOptions)) -> ScriptedMember {
+fn stable_member(assigned: &[i32], change: impl Fn(&mut GroupMemberClientOptions)) -> ScriptedMember {
     let mut script = ScriptedMember::reconciling(change);
     script.respond_find_coordinator(2);
     script.respond_assignment(1, Some(assigned));

@@ -1,17 +1,17 @@
 //! A simulated cluster with two consoles: its own, and one that is attached to it and sees only responses to client requests.
 
-use super::super::feed::PollEventEmitter;
+use super::super::feed::PolledClusterEventEmitter;
 use super::super::handle::build_observer_config;
 use super::super::poller::{AttachedClusterPollScope, ClusterPoller};
 use crate::sim::run::SimRun;
 use crate::sim::run::timeline::SimTimeline;
 use crate::sim::world::wall_time;
-use kafkarium_client::{Client, ClientRequestResult, RequestError, RequestTarget};
+use kafkarium_client::{Client, ClientRequestError, ClientRequestResult, RequestTarget};
 use kafkarium_command::link_faults::CLIENTS;
 use kafkarium_command::parse_line;
 use kafkarium_observer::observation::Observer;
 use kafkarium_observer::view::{
-    AttachedClusterStatus, ClusterView, Diagnosis, GroupsViewRequest, ViewRequest, ViewTimeMode,
+    AttachedClusterStatus, ClusterProblemDiagnosis, ClusterView, GroupsViewParameters, ViewRequest, ViewTimeMode,
 };
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_tui::headline::cluster_headline;
@@ -26,7 +26,7 @@ pub(super) struct ConsoleAnswer {
     pub(super) headline: String,
     /// The text of `w`.
     pub(super) explanation: String,
-    pub(super) diagnoses: Vec<Diagnosis>,
+    pub(super) diagnoses: Vec<ClusterProblemDiagnosis>,
 }
 
 /// A request of the attached console: its id there and in the simulation, and when it times out.
@@ -41,7 +41,7 @@ pub(super) struct ObservedSimulation {
     /// Whether the consoles show the Groups screen.
     shows_groups: bool,
     poller: ClusterPoller,
-    feed: PollEventEmitter,
+    feed: PolledClusterEventEmitter,
     attached: Observer,
     pending: Vec<PendingPoll>,
 }
@@ -52,7 +52,7 @@ impl ObservedSimulation {
             timeline: SimTimeline::with_observer(SimRun::interactive(seed, 3)),
             shows_groups,
             poller: ClusterPoller::new(100),
-            feed: PollEventEmitter::default(),
+            feed: PolledClusterEventEmitter::default(),
             attached: Observer::for_attached(build_observer_config("simulated", String::new())),
             pending: Vec::new(),
         }
@@ -79,9 +79,9 @@ impl ObservedSimulation {
         self.pending.retain(|poll| {
             let result = match poll.sent.and_then(|sent| world.take_admin_response(sent)) {
                 Some(Some(response)) => ClientRequestResult::Response(Box::new(response)),
-                Some(None) => ClientRequestResult::Failed(RequestError::connection_failed("connection refused")),
+                Some(None) => ClientRequestResult::Failed(ClientRequestError::connection_failed("connection refused")),
                 None if now_ms < poll.deadline_ms => return true,
-                None => ClientRequestResult::Failed(RequestError::connection_failed("no response")),
+                None => ClientRequestResult::Failed(ClientRequestError::connection_failed("no response")),
             };
             self.poller.on_result(now_ms, poll.id, result);
             false
@@ -104,7 +104,8 @@ impl ObservedSimulation {
 
     /// The answers of the cluster's own console and of the attached one.
     pub(super) fn answers(&mut self) -> [ConsoleAnswer; 2] {
-        let groups = self.shows_groups.then(|| GroupsViewRequest { row_count: 8, ..GroupsViewRequest::default() });
+        let groups =
+            self.shows_groups.then(|| GroupsViewParameters { row_count: 8, ..GroupsViewParameters::default() });
         let request = ViewRequest { groups, row_count: 8, ..ViewRequest::default() };
         let own = self.timeline.refresh_observer(ViewTimeMode::default(), &request);
         let attached = |request: &ViewRequest| {

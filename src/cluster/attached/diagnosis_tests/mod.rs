@@ -5,7 +5,7 @@ mod consoles;
 
 use consoles::{ConsoleAnswer, ObservedSimulation};
 use kafkarium_command::predicate::PredicateValueSource;
-use kafkarium_observer::view::{Diagnosis, DiagnosisCause, FaultSuspect, PartitionName};
+use kafkarium_observer::view::{ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, PartitionName};
 use kafkarium_protocol::ids::BrokerId;
 
 const SAMPLE_MS: u64 = 250;
@@ -25,7 +25,7 @@ fn case(fault: String, culprits: &[FaultSuspect], cause: DiagnosisCause, text: i
 }
 
 impl DiagnosisCase {
-    fn is_right(&self, diagnosis: &Diagnosis) -> bool {
+    fn is_right(&self, diagnosis: &ClusterProblemDiagnosis) -> bool {
         let is_at_fault = |suspect: &FaultSuspect| match suspect {
             // A broker includes its disk.
             FaultSuspect::Broker { broker } if self.culprits.contains(&FaultSuspect::Disk { broker: *broker }) => true,

@@ -1,6 +1,6 @@
 //! Builds the request of each poll, from what is in view.
 
-use super::super::remote_state::GroupProtocolKind;
+use super::super::remote_state::DescribedGroupType;
 use super::super::requests::{self, CONSUMER_REPLICA_ID, DEBUGGING_REPLICA_ID, EARLIEST, LATEST, PartitionsByTopic};
 use super::poll_kind::AttachedClusterPollKind;
 use super::{ClusterPoller, DETAILS_MAX, FULL_POLL_PARTITIONS_MAX, GROUPS_TOPIC, TRANSACTIONS_TOPIC};
@@ -20,7 +20,7 @@ impl ClusterPoller {
         let some = |partitions: PartitionsByTopic<'_>, replica, timestamp| {
             (!partitions.is_empty()).then(|| requests::build_list_offsets(partitions, replica, timestamp))
         };
-        let describe = |broker, wanted: GroupProtocolKind, request: fn(&[Arc<str>]) -> Request| {
+        let describe = |broker, wanted: DescribedGroupType, request: fn(&[Arc<str>]) -> Request| {
             let names = self.groups_in_view(broker, |kind| kind == wanted);
             (!names.is_empty()).then(|| (RequestTarget::Broker(broker), request(&names), names))
         };
@@ -60,19 +60,19 @@ impl ClusterPoller {
                 is_due.then(|| (RequestTarget::Broker(broker), requests::build_list_groups(), Vec::new()))
             }
             AttachedClusterPollKind::ClassicGroups(broker) => {
-                describe(broker, GroupProtocolKind::Classic, requests::build_describe_groups)
+                describe(broker, DescribedGroupType::Classic, requests::build_describe_groups)
             }
             AttachedClusterPollKind::ConsumerGroups(broker) => {
-                describe(broker, GroupProtocolKind::Consumer, requests::build_consumer_group_describe)
+                describe(broker, DescribedGroupType::Consumer, requests::build_consumer_group_describe)
             }
             AttachedClusterPollKind::ShareGroups(broker) => {
-                describe(broker, GroupProtocolKind::Share, requests::build_share_group_describe)
+                describe(broker, DescribedGroupType::Share, requests::build_share_group_describe)
             }
             AttachedClusterPollKind::StreamsGroups(broker) => {
-                describe(broker, GroupProtocolKind::Streams, requests::build_streams_group_describe)
+                describe(broker, DescribedGroupType::Streams, requests::build_streams_group_describe)
             }
             AttachedClusterPollKind::ShareStartOffsets(broker) => {
-                describe(broker, GroupProtocolKind::Share, requests::build_describe_share_offsets)
+                describe(broker, DescribedGroupType::Share, requests::build_describe_share_offsets)
             }
             AttachedClusterPollKind::CommittedOffsets(broker) => self.build_offset_fetch(broker),
             AttachedClusterPollKind::TopicConfigs => {

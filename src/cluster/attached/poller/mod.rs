@@ -9,17 +9,17 @@ mod build;
 mod poll_kind;
 mod responses;
 
-use super::budget::PollerRateLimiter;
-use super::remote_state::{GroupProtocolKind, PolledClusterState};
+use super::budget::AttachedClusterRateLimiter;
+use super::remote_state::{DescribedGroupType, PolledClusterState};
 use super::requests::PartitionsByTopic;
 use kafkarium_client::{
-    Client, ClientRequestResult, ClientStateMachineOutput, OutgoingRequest, RequestError, RequestErrorKind,
-    RequestTarget,
+    Client, ClientRequestError, ClientRequestErrorKind, ClientRequestResult, ClientStateMachineOutput,
+    OutgoingClientRequest, RequestTarget,
 };
 use kafkarium_command::ClusterPredicate;
 use kafkarium_engine::controller::record::PartitionState;
 use kafkarium_net::address::BrokerAddress;
-use kafkarium_observer::view::ClusterDataKind;
+use kafkarium_observer::view::AttachedClusterDataKind;
 use kafkarium_protocol::codec::Request;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use poll_kind::AttachedClusterPollKind;
@@ -90,15 +90,15 @@ pub(super) struct AttachedClusterPollScope {
 
 /// Why a broker does not answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct UnresponsiveBroker {
-    pub(super) error: RequestError,
+pub(super) struct BrokerPollFailure {
+    pub(super) error: ClientRequestError,
     pub(super) since_ms: u64,
     /// When it answered last.
     pub(super) last_response_ms: Option<u64>,
 }
 
 /// A poll request that waits for its response.
-struct InFlightPoll {
+struct InFlightClusterPoll {
     at_ms: u64,
     kind: AttachedClusterPollKind,
     to: RequestTarget,
@@ -112,10 +112,10 @@ struct InFlightPoll {
 pub(super) struct ClusterPoller {
     pub(super) remote: PolledClusterState,
     scope: AttachedClusterPollScope,
-    budget: PollerRateLimiter,
+    budget: AttachedClusterRateLimiter,
     /// When each was asked last.
     last_sent_ms: BTreeMap<AttachedClusterPollKind, u64>,
-    in_flight: BTreeMap<u64, InFlightPoll>,
+    in_flight: BTreeMap<u64, InFlightClusterPoll>,
     last_request_id: u64,
     /// Requests that this cluster does not support.
     unsupported: BTreeSet<&'static str>,
@@ -126,11 +126,11 @@ pub(super) struct ClusterPoller {
     /// Brokers that failed once since they answered last.
     suspect: BTreeSet<BrokerId>,
     /// Brokers that do not answer.
-    pub(super) unresponsive: BTreeMap<BrokerId, UnresponsiveBroker>,
+    pub(super) unresponsive: BTreeMap<BrokerId, BrokerPollFailure>,
     /// Brokers that answer, and when they did last.
     pub(super) responding: BTreeMap<BrokerId, u64>,
     /// Why no broker answers at the configured addresses.
-    pub(super) bootstrap_error: Option<RequestError>,
+    pub(super) bootstrap_error: Option<ClientRequestError>,
     /// How many requests were sent.
     pub(super) request_count: u64,
     /// The slowest recent response time, in milliseconds.
@@ -145,7 +145,7 @@ impl ClusterPoller {
         ClusterPoller {
             remote: PolledClusterState::default(),
             scope: AttachedClusterPollScope::default(),
-            budget: PollerRateLimiter::new(per_second),
+            budget: AttachedClusterRateLimiter::new(per_second),
             last_sent_ms: BTreeMap::new(),
             in_flight: BTreeMap::new(),
             last_request_id: 0,
@@ -319,12 +319,12 @@ impl ClusterPoller {
             let is_in_flight = || self.in_flight.values().any(|pending| pending.kind == kind);
             !self.may_lead(*broker, GROUPS_TOPIC) || self.last_sent_ms.contains_key(&kind) && !is_in_flight()
         };
-        let is_refused = self.remote.unavailable.contains_key(&ClusterDataKind::Groups);
+        let is_refused = self.remote.unavailable.contains_key(&AttachedClusterDataKind::Groups);
         self.scope.groups.is_some() && !is_refused && self.remote.nodes.keys().all(is_known)
     }
 
     /// Whether the cluster returns the offsets of groups of a kind.
-    pub(super) fn can_fetch_offsets(&self, kind: GroupProtocolKind) -> bool {
+    pub(super) fn can_fetch_offsets(&self, kind: DescribedGroupType) -> bool {
         kind.commits_offsets()
             || !self.unsupported.contains(AttachedClusterPollKind::ShareStartOffsets(BrokerId(0)).name())
     }
@@ -501,7 +501,7 @@ impl ClusterPoller {
     }
 
     /// The groups in view of a kind that a broker coordinates.
-    fn groups_in_view(&self, broker: BrokerId, matches_kind: impl Fn(GroupProtocolKind) -> bool) -> Vec<Arc<str>> {
+    fn groups_in_view(&self, broker: BrokerId, matches_kind: impl Fn(DescribedGroupType) -> bool) -> Vec<Arc<str>> {
         let coordinated = self.remote.groups.get(&broker);
         let names = self.scope.groups.iter().flatten().filter(|name| {
             coordinated.and_then(|groups| groups.get(&**name)).is_some_and(|group| matches_kind(group.kind))
@@ -518,7 +518,7 @@ impl ClusterPoller {
 
     /// The groups whose offsets a broker is asked for next: those in view, then as many others as fit, in turn.
     fn next_offset_fetch_groups(&self, broker: BrokerId) -> Vec<Arc<str>> {
-        let mut names = self.groups_in_view(broker, GroupProtocolKind::commits_offsets);
+        let mut names = self.groups_in_view(broker, DescribedGroupType::commits_offsets);
         let coordinated = self.remote.groups.get(&broker);
         let is_here = |name: &&Arc<str>| {
             coordinated.and_then(|groups| groups.get(&***name)).is_some_and(|group| group.kind.commits_offsets())
@@ -533,7 +533,7 @@ impl ClusterPoller {
     /// A group in view whose committed offsets are not known yet.
     fn first_group_without_offsets(&self, broker: BrokerId) -> Option<Arc<str>> {
         let is_pending = |name: &Arc<str>| self.remote.group(name).is_some_and(|group| group.offsets_ms.is_none());
-        self.groups_in_view(broker, GroupProtocolKind::commits_offsets).into_iter().find(is_pending)
+        self.groups_in_view(broker, DescribedGroupType::commits_offsets).into_iter().find(is_pending)
     }
 
     /// The receiver of requests that any broker answers: always the same one, to keep one connection.
@@ -561,14 +561,14 @@ impl ClusterPoller {
         (self.slowest_ms * TIMEOUT_FACTOR).clamp(TIMEOUT_MS.0, TIMEOUT_MS.1)
     }
 
-    fn on_failure(&mut self, now_ms: u64, pending: &InFlightPoll, error: RequestError) {
-        if error.kind == RequestErrorKind::UnsupportedApi {
+    fn on_failure(&mut self, now_ms: u64, pending: &InFlightClusterPoll, error: ClientRequestError) {
+        if error.kind == ClientRequestErrorKind::UnsupportedApi {
             // The broker has responded nevertheless.
             return self.mark_unsupported(pending.kind, error.message);
         }
         if let AttachedClusterPollKind::CommittedOffsets(_) = pending.kind
             && !self.one_group_at_a_time
-            && error.kind == RequestErrorKind::UnsupportedField
+            && error.kind == ClientRequestErrorKind::UnsupportedField
         {
             self.one_group_at_a_time = true;
             return;
@@ -580,7 +580,7 @@ impl ClusterPoller {
                 self.remote.on_quorum_failure();
             }
         }
-        let error = RequestError::new(error.kind, short_reason(&error.message));
+        let error = ClientRequestError::new(error.kind, short_reason(&error.message));
         match pending.to {
             RequestTarget::Broker(broker) | RequestTarget::Coordinator(broker) => {
                 if let Some(silence) = self.unresponsive.get_mut(&broker) {
@@ -594,7 +594,7 @@ impl ClusterPoller {
                 if matches!(pending.kind, AttachedClusterPollKind::Probe(_)) {
                     self.suspect.remove(&broker);
                     let last_response_ms = self.responding.remove(&broker);
-                    self.unresponsive.insert(broker, UnresponsiveBroker { error, since_ms: now_ms, last_response_ms });
+                    self.unresponsive.insert(broker, BrokerPollFailure { error, since_ms: now_ms, last_response_ms });
                     // The new leaders are needed at once.
                     self.last_sent_ms.retain(|kind, _| {
                         !matches!(
@@ -663,15 +663,17 @@ impl Client for ClusterPoller {
                 _ => false,
             };
             let timeout_ms = self.timeout_ms();
-            output.requests.push(OutgoingRequest {
+            output.requests.push(OutgoingClientRequest {
                 id: self.last_request_id,
                 to,
                 request,
                 timeout_ms,
                 expects_response: true,
             });
-            self.in_flight
-                .insert(self.last_request_id, InFlightPoll { at_ms: now_ms, kind, to, groups, is_full, is_first });
+            self.in_flight.insert(
+                self.last_request_id,
+                InFlightClusterPoll { at_ms: now_ms, kind, to, groups, is_full, is_first },
+            );
         }
         output
     }

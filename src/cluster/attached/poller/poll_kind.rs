@@ -4,7 +4,7 @@
 
 use kafkarium_command::ClusterPredicate;
 use kafkarium_command::predicate::{ClusterMetric, GroupMetric, PartitionMetric};
-use kafkarium_observer::view::ClusterDataKind;
+use kafkarium_observer::view::AttachedClusterDataKind;
 use kafkarium_protocol::ids::BrokerId;
 
 /// A kind of request that is repeated. In the order in which the first view needs them.
@@ -67,23 +67,25 @@ impl AttachedClusterPollKind {
     }
 
     /// The part of the view that is missing without a response; `None`: older clusters do not have it, or return it in another way.
-    pub(super) fn data_kind(self) -> Option<ClusterDataKind> {
+    pub(super) fn data_kind(self) -> Option<AttachedClusterDataKind> {
         Some(match self {
             AttachedClusterPollKind::HighWatermarks(_) | AttachedClusterPollKind::StartOffsets(_) => {
-                ClusterDataKind::Offsets
+                AttachedClusterDataKind::Offsets
             }
-            AttachedClusterPollKind::EndOffsets(_) => ClusterDataKind::FollowerOffsets,
-            AttachedClusterPollKind::Quorum => ClusterDataKind::Quorum,
+            AttachedClusterPollKind::EndOffsets(_) => AttachedClusterDataKind::FollowerOffsets,
+            AttachedClusterPollKind::Quorum => AttachedClusterDataKind::Quorum,
             AttachedClusterPollKind::Groups(_)
             | AttachedClusterPollKind::ClassicGroups(_)
-            | AttachedClusterPollKind::CommittedOffsets(_) => ClusterDataKind::Groups,
-            AttachedClusterPollKind::TopicConfigs | AttachedClusterPollKind::BrokerConfigs => ClusterDataKind::Settings,
-            AttachedClusterPollKind::LogDirs(_) => ClusterDataKind::Sizes,
-            AttachedClusterPollKind::Transactions(_) | AttachedClusterPollKind::TransactionDetails(_) => {
-                ClusterDataKind::Transactions
+            | AttachedClusterPollKind::CommittedOffsets(_) => AttachedClusterDataKind::Groups,
+            AttachedClusterPollKind::TopicConfigs | AttachedClusterPollKind::BrokerConfigs => {
+                AttachedClusterDataKind::Settings
             }
-            AttachedClusterPollKind::Producers => ClusterDataKind::Producers,
-            AttachedClusterPollKind::Reassignments => ClusterDataKind::Reassignments,
+            AttachedClusterPollKind::LogDirs(_) => AttachedClusterDataKind::Sizes,
+            AttachedClusterPollKind::Transactions(_) | AttachedClusterPollKind::TransactionDetails(_) => {
+                AttachedClusterDataKind::Transactions
+            }
+            AttachedClusterPollKind::Producers => AttachedClusterDataKind::Producers,
+            AttachedClusterPollKind::Reassignments => AttachedClusterDataKind::Reassignments,
             AttachedClusterPollKind::Metadata
             | AttachedClusterPollKind::MetadataInView
             | AttachedClusterPollKind::Probe(_)

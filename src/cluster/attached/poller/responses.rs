@@ -3,7 +3,7 @@
 use super::super::remote_state::PolledBroker;
 use super::super::requests::{CONSUMER_REPLICA_ID, DEBUGGING_REPLICA_ID, EARLIEST, LATEST};
 use super::poll_kind::AttachedClusterPollKind;
-use super::{ClusterPoller, InFlightPoll};
+use super::{ClusterPoller, InFlightClusterPoll};
 use kafkarium_net::wall_ms;
 use kafkarium_protocol::codec::Response;
 use kafkarium_protocol::ids::BrokerId;
@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 impl ClusterPoller {
     /// Handles a response.
-    pub(super) fn on_response(&mut self, now_ms: u64, pending: &InFlightPoll, response: &Response) {
+    pub(super) fn on_response(&mut self, now_ms: u64, pending: &InFlightClusterPoll, response: &Response) {
         match (pending.kind, response) {
             (
                 AttachedClusterPollKind::Metadata | AttachedClusterPollKind::MetadataInView,
@@ -67,7 +67,7 @@ impl ClusterPoller {
         }
     }
 
-    fn on_group_response(&mut self, now_ms: u64, pending: &InFlightPoll, response: &Response) {
+    fn on_group_response(&mut self, now_ms: u64, pending: &InFlightClusterPoll, response: &Response) {
         match (pending.kind, response) {
             (AttachedClusterPollKind::Groups(broker), Response::ListGroups(response)) => {
                 self.remote.on_list_groups(broker, response)

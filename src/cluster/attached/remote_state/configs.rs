@@ -8,7 +8,7 @@ use kafkarium_admin::permissions::{RequiredAcl, RequiredAclResource};
 use kafkarium_engine::controller::config_def::ConfigScope;
 use kafkarium_engine::controller::config_table;
 use kafkarium_engine::controller::record::ConfigResource;
-use kafkarium_observer::view::{ClusterDataKind, TopicConfigSourceView, TopicSetting};
+use kafkarium_observer::view::{AttachedClusterDataKind, TopicConfigRow, TopicConfigSourceView};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 
@@ -42,11 +42,11 @@ fn strip_local_doc(doc: &'static str) -> &'static str {
     doc.split(';').next().unwrap_or(doc).trim_end_matches('.')
 }
 
-fn to_topic_setting(entry: &DescribeConfigsResourceResult) -> Option<TopicSetting> {
+fn to_topic_setting(entry: &DescribeConfigsResourceResult) -> Option<TopicConfigRow> {
     let def = config_table::find(ConfigScope::Topic, entry.name.as_str());
     // Secrets are not shown, even if the cluster returns them.
     let value = entry.value.as_ref().filter(|_| !entry.is_sensitive).map(ToString::to_string);
-    Some(TopicSetting {
+    Some(TopicConfigRow {
         name: def.map(|def| def.name).or_else(|| intern_name(entry.name.as_str()))?,
         value,
         set_by: match entry.config_source {
@@ -78,7 +78,9 @@ impl PolledClusterState {
                     if is_topic { RequiredAclResource::Topic(name) } else { RequiredAclResource::Cluster },
                 )
             };
-            if is_deleted || !self.record_error_with_acl(ClusterDataKind::Settings, result.error_code, right, remedy) {
+            if is_deleted
+                || !self.record_error_with_acl(AttachedClusterDataKind::Settings, result.error_code, right, remedy)
+            {
                 continue;
             }
             if is_topic { self.update_topic_configs(result) } else { self.update_broker_configs(result) }
@@ -87,7 +89,7 @@ impl PolledClusterState {
 
     fn update_topic_configs(&mut self, result: &DescribeConfigsResult) {
         let name = result.resource_name.to_string();
-        let mut settings: Vec<TopicSetting> = result.configs.iter().filter_map(to_topic_setting).collect();
+        let mut settings: Vec<TopicConfigRow> = result.configs.iter().filter_map(to_topic_setting).collect();
         settings.sort_by_key(|setting| (setting.set_by, setting.name));
         let before = self.settings.insert(name.clone(), settings.as_slice().into());
         for setting in before.iter().flat_map(|_| &settings) {
@@ -104,7 +106,7 @@ impl PolledClusterState {
         }
         // A topic's settings include its inherited `min.insync.replicas`, even if those of brokers are refused.
         let is_inherited =
-            |setting: &TopicSetting| setting.name == MIN_ISR && setting.set_by != TopicConfigSourceView::Default;
+            |setting: &TopicConfigRow| setting.name == MIN_ISR && setting.set_by != TopicConfigSourceView::Default;
         let own = settings
             .into_iter()
             .filter(|setting| setting.set_by == TopicConfigSourceView::Topic || is_inherited(setting));

@@ -20,7 +20,7 @@ use kafkarium_engine::group::snapshot::{
 };
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::observation::coordinator_pseudo_partition;
-use kafkarium_observer::view::ClusterDataKind;
+use kafkarium_observer::view::AttachedClusterDataKind;
 use kafkarium_protocol::consumer_protocol::{decode_assignment, decode_subscription};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, TopicId};
@@ -39,7 +39,7 @@ const DEAD: &str = "Dead";
 
 /// Which request describes a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum GroupProtocolKind {
+pub(crate) enum DescribedGroupType {
     /// DescribeGroups.
     Classic,
     /// ConsumerGroupDescribe (KIP-848).
@@ -50,17 +50,17 @@ pub(crate) enum GroupProtocolKind {
     Streams,
 }
 
-impl GroupProtocolKind {
+impl DescribedGroupType {
     /// Whether OffsetFetch returns its positions.
     pub(crate) fn commits_offsets(self) -> bool {
-        self != GroupProtocolKind::Share
+        self != DescribedGroupType::Share
     }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct AttachedClusterGroup {
     pub(crate) snapshot: GroupSnapshot,
-    pub(crate) kind: GroupProtocolKind,
+    pub(crate) kind: DescribedGroupType,
     /// When it was described last.
     pub(crate) described_ms: Option<u64>,
     /// When it was last described before its newest rebalance.
@@ -203,35 +203,35 @@ impl PolledClusterState {
         if ErrorCode::from_code(code) == ErrorCode::TopicAuthorizationFailed {
             // A group of the newer protocol needs Describe on all topics that it reads (KIP-848). The error does not name the topics.
             return self.record_if_error(
-                ClusterDataKind::Groups,
+                AttachedClusterDataKind::Groups,
                 code,
                 "Describe on the topics that they read shows them",
             );
         }
         let right = || RequiredAcl::new("Describe", RequiredAclResource::Group(name.to_owned()));
-        self.record_error_with_acl(ClusterDataKind::Groups, code, right, PERMISSION_HINT)
+        self.record_error_with_acl(AttachedClusterDataKind::Groups, code, right, PERMISSION_HINT)
     }
 
     /// Stores which groups a broker coordinates.
     pub(crate) fn on_list_groups(&mut self, broker: BrokerId, response: &ListGroupsResponse) {
         if !self.record_error_with_acl(
-            ClusterDataKind::Groups,
+            AttachedClusterDataKind::Groups,
             response.error_code,
             cluster_describe_acl,
             PERMISSION_HINT,
         ) {
             return;
         }
-        self.mark_available(ClusterDataKind::Groups);
+        self.mark_available(AttachedClusterDataKind::Groups);
         self.updated_brokers.insert(broker);
         let mut reported = BTreeMap::new();
         for listed in &response.groups {
             let name: Arc<str> = Arc::from(listed.group_id.as_str());
             let kind = match listed.group_type.as_str() {
-                "consumer" => GroupProtocolKind::Consumer,
-                SHARE_GROUP_TYPE => GroupProtocolKind::Share,
-                STREAMS_GROUP_TYPE => GroupProtocolKind::Streams,
-                _ => GroupProtocolKind::Classic,
+                "consumer" => DescribedGroupType::Consumer,
+                SHARE_GROUP_TYPE => DescribedGroupType::Share,
+                STREAMS_GROUP_TYPE => DescribedGroupType::Streams,
+                _ => DescribedGroupType::Classic,
             };
             // The previous coordinator may have described it already.
             let known = self.groups.values_mut().find_map(|groups| groups.remove(&name));
@@ -253,7 +253,7 @@ impl PolledClusterState {
             if !listed.group_type.is_empty() {
                 group.kind = kind;
             }
-            if matches!(kind, GroupProtocolKind::Share | GroupProtocolKind::Streams) {
+            if matches!(kind, DescribedGroupType::Share | DescribedGroupType::Streams) {
                 group.snapshot.protocol_type = Some(Arc::from(listed.group_type.as_str()));
             }
             reported.insert(name, group);
@@ -269,7 +269,7 @@ impl PolledClusterState {
                 || reported.error_code == 0 && reported.group_state.as_str() == DEAD;
             if is_missing {
                 if let Some(group) = self.groups.get_mut(&broker).and_then(|groups| groups.get_mut(name)) {
-                    group.kind = GroupProtocolKind::Consumer;
+                    group.kind = DescribedGroupType::Consumer;
                 }
                 continue;
             }

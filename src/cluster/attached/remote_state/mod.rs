@@ -12,7 +12,7 @@ mod share_and_streams_groups;
 mod transactions;
 
 pub(super) use configs::MIN_ISR;
-pub(super) use groups::GroupProtocolKind;
+pub(super) use groups::DescribedGroupType;
 pub(super) use quorum::PolledQuorum;
 
 use super::requests::{DEBUGGING_REPLICA_ID, EARLIEST};
@@ -22,11 +22,11 @@ use kafka_protocol::messages::{self as m, MetadataResponse};
 use kafkarium_admin::permissions::{RequiredAcl, RequiredAclResource, is_authorization_error};
 use kafkarium_engine::controller::image::{BrokerImage, MetadataImage, TopicImage};
 use kafkarium_engine::controller::record::PartitionState;
-use kafkarium_engine::observe::{ProducerStateDetail, ReplicaRole, ReplicaSnapshot};
+use kafkarium_engine::observe::{ProducerStateDetail, ReplicaRole, ReplicaStateReport};
 use kafkarium_engine::time::Instant;
 use kafkarium_engine::txn::snapshot::TransactionalIdSnapshot;
 use kafkarium_observer::observation::DiskUsage;
-use kafkarium_observer::view::{ClusterDataKind, TopicSetting, UnavailableClusterData};
+use kafkarium_observer::view::{AttachedClusterDataKind, TopicConfigRow, UnavailableClusterData};
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, LogId, PartitionId, TopicId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -86,15 +86,15 @@ pub(super) struct PolledClusterState {
     /// The producers of the partition in the detail view.
     pub(super) producers: Option<(PartitionId, Vec<ProducerStateDetail>)>,
     /// Settings of the topics that were in view.
-    pub(super) settings: BTreeMap<String, Arc<[TopicSetting]>>,
+    pub(super) settings: BTreeMap<String, Arc<[TopicConfigRow]>>,
     /// Descriptions of the changes of settings since they were last taken.
     pub(super) config_changes: Vec<String>,
     /// How many partitions move, once it is known.
     pub(super) reassignment_count: Option<usize>,
     /// What is missing, and why.
-    pub(super) unavailable: BTreeMap<ClusterDataKind, UnavailableClusterData>,
+    pub(super) unavailable: BTreeMap<AttachedClusterDataKind, UnavailableClusterData>,
     /// The first missing ACL for each kind of unavailable data.
-    pub(super) missing_rights: BTreeMap<ClusterDataKind, RequiredAcl>,
+    pub(super) missing_rights: BTreeMap<AttachedClusterDataKind, RequiredAcl>,
     /// Brokers that have answered since this set was last taken.
     pub(super) updated_brokers: BTreeSet<BrokerId>,
 }
@@ -160,12 +160,12 @@ impl PolledClusterState {
     }
 
     /// Marks a part as missing.
-    pub(super) fn mark_unavailable(&mut self, kind: ClusterDataKind, reason: impl Into<String>, hint: &str) {
+    pub(super) fn mark_unavailable(&mut self, kind: AttachedClusterDataKind, reason: impl Into<String>, hint: &str) {
         self.unavailable.insert(kind, UnavailableClusterData { kind, reason: reason.into(), remedy: hint.to_owned() });
     }
 
     /// Marks a part as known.
-    pub(super) fn mark_available(&mut self, part: ClusterDataKind) {
+    pub(super) fn mark_available(&mut self, part: AttachedClusterDataKind) {
         self.unavailable.remove(&part);
         self.missing_rights.remove(&part);
     }
@@ -173,7 +173,7 @@ impl PolledClusterState {
     /// Like [`Self::record_if_error`], and records the missing ACL after an authorization error.
     fn record_error_with_acl(
         &mut self,
-        part: ClusterDataKind,
+        part: AttachedClusterDataKind,
         code: i16,
         right: impl FnOnce() -> RequiredAcl,
         hint: &str,
@@ -185,7 +185,7 @@ impl PolledClusterState {
     }
 
     /// Records an error. Returns true if there is none.
-    fn record_if_error(&mut self, part: ClusterDataKind, code: i16, hint: &str) -> bool {
+    fn record_if_error(&mut self, part: AttachedClusterDataKind, code: i16, hint: &str) -> bool {
         match ErrorCode::from_code(code) {
             ErrorCode::None => true,
             // These are temporary: the known data stays.
@@ -222,7 +222,7 @@ impl PolledClusterState {
                 error => {
                     let right = || RequiredAcl::new("Describe", RequiredAclResource::Topic(name));
                     self.record_error_with_acl(
-                        ClusterDataKind::Topics,
+                        AttachedClusterDataKind::Topics,
                         error.code(),
                         right,
                         "Describe on the topics shows them",
@@ -326,7 +326,7 @@ impl PolledClusterState {
                         let right =
                             || RequiredAcl::new("Describe", RequiredAclResource::Topic(topic.name.0.to_string()));
                         self.record_error_with_acl(
-                            ClusterDataKind::Offsets,
+                            AttachedClusterDataKind::Offsets,
                             reported.error_code,
                             right,
                             "Describe on the topics shows them",
@@ -338,11 +338,15 @@ impl PolledClusterState {
             }
         }
         match refused {
-            _ if follower_responded => self.mark_available(ClusterDataKind::FollowerOffsets),
+            _ if follower_responded => self.mark_available(AttachedClusterDataKind::FollowerOffsets),
             // Its metadata may be a moment older than ours; a service that answers for leaders only always says so.
             Some(ErrorCode::NotLeaderOrFollower | ErrorCode::UnsupportedVersion | ErrorCode::InvalidRequest) => {
                 let reason = refused.map_or("", ErrorCode::name);
-                self.mark_unavailable(ClusterDataKind::FollowerOffsets, reason, "This service reports leaders only");
+                self.mark_unavailable(
+                    AttachedClusterDataKind::FollowerOffsets,
+                    reason,
+                    "This service reports leaders only",
+                );
             }
             _ => {}
         }
@@ -373,13 +377,14 @@ impl PolledClusterState {
     /// Stores log sizes; `is_full`: the response lists all logs of the broker.
     pub(super) fn on_log_dirs(&mut self, broker: BrokerId, response: &m::DescribeLogDirsResponse, is_full: bool) {
         let hint = "Describe on the cluster shows them";
-        if !self.record_error_with_acl(ClusterDataKind::Sizes, response.error_code, cluster_describe_acl, hint) {
+        if !self.record_error_with_acl(AttachedClusterDataKind::Sizes, response.error_code, cluster_describe_acl, hint)
+        {
             return;
         }
         self.updated_brokers.insert(broker);
         let (mut used, mut total, mut logs) = (0_u64, 0_u64, 0_u64);
         for dir in &response.results {
-            if !self.record_error_with_acl(ClusterDataKind::Sizes, dir.error_code, cluster_describe_acl, hint) {
+            if !self.record_error_with_acl(AttachedClusterDataKind::Sizes, dir.error_code, cluster_describe_acl, hint) {
                 return;
             }
             let unsigned = |bytes: i64| u64::try_from(bytes).ok();
@@ -399,10 +404,10 @@ impl PolledClusterState {
         if response.results.is_empty() {
             // Before version 3 this is how a broker reports a denial.
             let code = ErrorCode::ClusterAuthorizationFailed.code();
-            self.record_error_with_acl(ClusterDataKind::Sizes, code, cluster_describe_acl, hint);
+            self.record_error_with_acl(AttachedClusterDataKind::Sizes, code, cluster_describe_acl, hint);
             return;
         }
-        self.mark_available(ClusterDataKind::Sizes);
+        self.mark_available(AttachedClusterDataKind::Sizes);
         if total > 0 {
             self.disks.insert(broker, DiskUsage { bytes: used, limit: Some(total) });
         } else if is_full {
@@ -427,14 +432,14 @@ impl PolledClusterState {
     /// Stores the reassignments in progress.
     pub(super) fn on_reassignments(&mut self, response: &m::ListPartitionReassignmentsResponse) {
         if !self.record_error_with_acl(
-            ClusterDataKind::Reassignments,
+            AttachedClusterDataKind::Reassignments,
             response.error_code,
             cluster_describe_acl,
             "Describe on the cluster shows them",
         ) {
             return;
         }
-        self.mark_available(ClusterDataKind::Reassignments);
+        self.mark_available(AttachedClusterDataKind::Reassignments);
         let mut moves: BTreeMap<PartitionId, (Vec<BrokerId>, Vec<BrokerId>)> = BTreeMap::new();
         for topic in &response.topics {
             for reported in &topic.partitions {
@@ -482,14 +487,14 @@ impl PolledClusterState {
             for reported in &topic.partitions {
                 let right = || RequiredAcl::topic_read(&topic.name.0);
                 if !self.record_error_with_acl(
-                    ClusterDataKind::Producers,
+                    AttachedClusterDataKind::Producers,
                     reported.error_code,
                     right,
                     "Read on the topic shows them",
                 ) {
                     continue;
                 }
-                self.mark_available(ClusterDataKind::Producers);
+                self.mark_available(AttachedClusterDataKind::Producers);
                 let Some(id) = self.partition_id(topic.name.0.as_str(), reported.partition_index) else { continue };
                 self.updated_brokers.extend(self.image.partition(id).and_then(|state| state.leader));
                 let producers = reported.active_producers.iter().map(transactions::to_producer_detail).collect();
@@ -499,12 +504,12 @@ impl PolledClusterState {
     }
 
     /// The replicas of a broker of which enough is known to show them.
-    pub(super) fn replica_snapshots(&self, broker: BrokerId) -> Vec<ReplicaSnapshot> {
+    pub(super) fn replica_snapshots(&self, broker: BrokerId) -> Vec<ReplicaStateReport> {
         let replica_logs = self.replica_logs.get(&broker).into_iter().flatten();
         replica_logs.filter_map(|(id, log)| self.replica_snapshot(broker, *id, *log)).collect()
     }
 
-    fn replica_snapshot(&self, broker: BrokerId, id: PartitionId, log: PolledReplicaLog) -> Option<ReplicaSnapshot> {
+    fn replica_snapshot(&self, broker: BrokerId, id: PartitionId, log: PolledReplicaLog) -> Option<ReplicaStateReport> {
         let state = self.image.partition(id)?;
         let leads = state.leader == Some(broker);
         let mark = self.high_watermarks.get(&id);
@@ -519,7 +524,7 @@ impl PolledClusterState {
         };
         let of_leader = state.leader.and_then(|leader| self.replica_logs.get(&leader)?.get(&id)?.log_start);
         let stalled = mark.filter(|mark| leads && mark.is_stalled).and_then(|mark| mark.uncommitted_since_ms);
-        Some(ReplicaSnapshot {
+        Some(ReplicaStateReport {
             partition: id,
             log: LogId(0),
             role: if leads { ReplicaRole::Leader } else { ReplicaRole::Follower },

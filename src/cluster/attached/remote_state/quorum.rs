@@ -5,7 +5,7 @@ use kafka_protocol::messages::DescribeQuorumResponse;
 use kafka_protocol::messages::describe_quorum_response::ReplicaState;
 use kafkarium_engine::observe::{QuorumNodeStatus, QuorumRole};
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::view::ClusterDataKind;
+use kafkarium_observer::view::AttachedClusterDataKind;
 use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeMap;
@@ -67,8 +67,9 @@ impl PolledClusterState {
     /// Stores the quorum, received at `now_ms` (`wall_ms` on the wall clock).
     pub(crate) fn on_describe_quorum(&mut self, now_ms: u64, wall_ms: i64, response: &DescribeQuorumResponse) {
         let hint = "Describe on the cluster shows it";
-        if !self.record_error_with_acl(ClusterDataKind::Quorum, response.error_code, cluster_describe_acl, hint) {
-            if !self.unavailable.contains_key(&ClusterDataKind::Quorum) {
+        if !self.record_error_with_acl(AttachedClusterDataKind::Quorum, response.error_code, cluster_describe_acl, hint)
+        {
+            if !self.unavailable.contains_key(&AttachedClusterDataKind::Quorum) {
                 self.on_quorum_failure();
             }
             return;
@@ -78,9 +79,9 @@ impl PolledClusterState {
         let leader = match ErrorCode::from_code(part.error_code) {
             ErrorCode::None => to_broker_id(part.leader_id),
             ErrorCode::NotLeaderOrFollower | ErrorCode::LeaderNotAvailable => None,
-            error => return self.mark_unavailable(ClusterDataKind::Quorum, error.name(), hint),
+            error => return self.mark_unavailable(AttachedClusterDataKind::Quorum, error.name(), hint),
         };
-        self.mark_available(ClusterDataKind::Quorum);
+        self.mark_available(AttachedClusterDataKind::Quorum);
         let newest_ms = part.current_voters.iter().map(|voter| voter.last_fetch_timestamp).max().unwrap_or(-1);
         let member = |replica: &ReplicaState, is_voter: bool| {
             let fetched = Some(replica.last_fetch_timestamp).filter(|at_ms| *at_ms >= 0);
@@ -129,7 +130,7 @@ impl PolledClusterState {
         let Some(quorum) = &self.quorum else {
             // With ZooKeeper the metadata names the controller, and there is no quorum of brokers.
             let is_controller =
-                self.controller == Some(broker) && self.unavailable.contains_key(&ClusterDataKind::Quorum);
+                self.controller == Some(broker) && self.unavailable.contains_key(&AttachedClusterDataKind::Quorum);
             let role = QuorumRole::Leader;
             return match is_controller && self.is_zookeeper {
                 true => QuorumNodeStatus { role, epoch: 0, leader: Some(broker), ..unknown_quorum() },

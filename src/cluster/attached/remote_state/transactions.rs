@@ -7,7 +7,7 @@ use kafkarium_engine::log::DescribedProducerState;
 use kafkarium_engine::observe::ProducerStateDetail;
 use kafkarium_engine::txn::metadata::{TransactionMetadata, TransactionStatus};
 use kafkarium_engine::txn::snapshot::TransactionalIdSnapshot;
-use kafkarium_observer::view::ClusterDataKind;
+use kafkarium_observer::view::AttachedClusterDataKind;
 use kafkarium_protocol::ids::BrokerId;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -43,13 +43,13 @@ impl PolledClusterState {
     /// Stores the transactional ids that a broker coordinates.
     pub(crate) fn on_list_transactions(&mut self, broker: BrokerId, response: &ListTransactionsResponse) {
         if !self.record_if_error(
-            ClusterDataKind::Transactions,
+            AttachedClusterDataKind::Transactions,
             response.error_code,
             "Describe on the transactional ids shows them",
         ) {
             return;
         }
-        self.mark_available(ClusterDataKind::Transactions);
+        self.mark_available(AttachedClusterDataKind::Transactions);
         self.updated_brokers.insert(broker);
         let mut known = self.transactions.remove(&broker).unwrap_or_default();
         let mut reported = BTreeMap::new();
@@ -82,7 +82,7 @@ impl PolledClusterState {
     pub(crate) fn on_describe_transactions(&mut self, broker: BrokerId, response: &DescribeTransactionsResponse) {
         for reported in &response.transaction_states {
             if !self.record_if_error(
-                ClusterDataKind::Transactions,
+                AttachedClusterDataKind::Transactions,
                 reported.error_code,
                 "Describe on the transactional ids shows them",
             ) {

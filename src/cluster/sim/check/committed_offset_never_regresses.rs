@@ -3,7 +3,7 @@
 //! from its commit marker on, and for responses: a member that is assigned a partition gets at least the offset that
 //! was acknowledged to the previous owners.
 
-use crate::sim::check::history::NewlyCommittedBatches;
+use crate::sim::check::history::SimNewlyCommittedBatches;
 use crate::sim::check::{CommittedBatchHistory, InvariantViolation};
 use crate::sim::clients::{READERS_GROUP, SimClient, SimClientId, SimMemberCommittedOffset};
 use crate::sim::world::World;
@@ -41,9 +41,9 @@ impl OffsetCommitRegressionChecker {
         &mut self,
         history: &CommittedBatchHistory,
         world: &World,
-        new_commits: &[NewlyCommittedBatches],
+        new_commits: &[SimNewlyCommittedBatches],
     ) -> Result<(), InvariantViolation> {
-        for NewlyCommittedBatches { partition, leader, from } in new_commits {
+        for SimNewlyCommittedBatches { partition, leader, from } in new_commits {
             let Some(log) = world.nodes[leader].disk.partition_log(*partition).filter(|log| log.topic == OFFSETS_TOPIC)
             else {
                 continue;

@@ -17,11 +17,11 @@ pub struct QuorumElectionChecker {
     /// The candidate of each directory in each epoch.
     votes: BTreeMap<(DirectoryId, i32), BrokerId>,
     /// Unsynced votes, by voter.
-    unsynced_votes: BTreeMap<BrokerId, Vec<UnsyncedVote>>,
+    unsynced_votes: BTreeMap<BrokerId, Vec<SimUnsyncedQuorumVote>>,
 }
 
 #[derive(Debug, Clone, Copy)]
-struct UnsyncedVote {
+struct SimUnsyncedQuorumVote {
     epoch: i32,
     candidate: BrokerId,
     /// The number of its write.
@@ -35,7 +35,8 @@ impl QuorumElectionChecker {
             match event.kind {
                 EventKind::Started { .. } => _ = self.unsynced_votes.remove(&broker),
                 EventKind::Voted { epoch, candidate } => {
-                    let vote = UnsyncedVote { epoch, candidate, step: world.nodes[&broker].disk.last_ended_step() };
+                    let vote =
+                        SimUnsyncedQuorumVote { epoch, candidate, step: world.nodes[&broker].disk.last_ended_step() };
                     self.unsynced_votes.entry(broker).or_default().push(vote);
                 }
                 _ => self.leaders.check_event(broker, &event.kind)?,
@@ -48,8 +49,8 @@ impl QuorumElectionChecker {
         let Some(waiting) = self.unsynced_votes.get_mut(&broker) else { return Ok(()) };
         let node = &world.nodes[&broker];
         let persisted = node.disk.last_persisted_step();
-        let safe: Vec<UnsyncedVote> = waiting.extract_if(.., |vote| vote.step <= persisted).collect();
-        for UnsyncedVote { epoch, candidate, .. } in safe {
+        let safe: Vec<SimUnsyncedQuorumVote> = waiting.extract_if(.., |vote| vote.step <= persisted).collect();
+        for SimUnsyncedQuorumVote { epoch, candidate, .. } in safe {
             let first = *self.votes.entry((node.config.directory, epoch)).or_insert(candidate);
             if first != candidate {
                 let what = format!("broker {broker} votes for {first} and for {candidate} in epoch {epoch}");

@@ -19,14 +19,14 @@ use std::ops::Range;
 
 /// A committed batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct CommittedBatch {
+pub struct SimCommittedBatch {
     /// Its header: the checksum covers the records.
     pub header: BatchHeader,
     /// The epoch of the leader whose high watermark passed it first.
     pub committed_in: i32,
 }
 
-impl CommittedBatch {
+impl SimCommittedBatch {
     /// Whether a batch on a disk is this one.
     pub fn matches(&self, header: &BatchHeader) -> bool {
         self.header.crc == header.crc
@@ -37,7 +37,7 @@ impl CommittedBatch {
 
 /// Batches that have just been committed.
 #[derive(Debug, Clone)]
-pub struct NewlyCommittedBatches {
+pub struct SimNewlyCommittedBatches {
     pub partition: PartitionId,
     pub leader: BrokerId,
     /// Index of the first in the partition's history.
@@ -47,12 +47,12 @@ pub struct NewlyCommittedBatches {
 /// Every batch that was ever committed, by partition: the reference for all rules about records.
 #[derive(Debug, Clone, Default)]
 pub struct CommittedBatchHistory {
-    partitions: BTreeMap<PartitionId, ChunkedList<CommittedBatch>>,
+    partitions: BTreeMap<PartitionId, ChunkedList<SimCommittedBatch>>,
     /// The highest high watermark of each partition.
     ends: BTreeMap<PartitionId, i64>,
     /// Offsets that retention or a topic's deletion removed in the step that committed them: their batches are unknown.
     skipped: Vec<(PartitionId, Range<i64>)>,
-    empty: ChunkedList<CommittedBatch>,
+    empty: ChunkedList<SimCommittedBatch>,
     /// All topics that ever had a name and committed records.
     topics: BTreeMap<String, BTreeSet<TopicId>>,
     /// The leader epoch in which a partition's history restarted.
@@ -65,7 +65,7 @@ pub struct CommittedBatchHistory {
 
 impl CommittedBatchHistory {
     /// A partition's committed batches, in order.
-    pub fn batches(&self, partition: PartitionId) -> &ChunkedList<CommittedBatch> {
+    pub fn batches(&self, partition: PartitionId) -> &ChunkedList<SimCommittedBatch> {
         self.partitions.get(&partition).unwrap_or(&self.empty)
     }
 
@@ -75,7 +75,7 @@ impl CommittedBatchHistory {
     }
 
     /// All partitions with committed records.
-    pub fn partitions(&self) -> impl Iterator<Item = (&PartitionId, &ChunkedList<CommittedBatch>)> {
+    pub fn partitions(&self) -> impl Iterator<Item = (&PartitionId, &ChunkedList<SimCommittedBatch>)> {
         self.partitions.iter()
     }
 
@@ -90,7 +90,7 @@ impl CommittedBatchHistory {
     }
 
     /// The batch at an offset.
-    pub fn batch_at(&self, partition: PartitionId, base_offset: i64) -> Option<&CommittedBatch> {
+    pub fn batch_at(&self, partition: PartitionId, base_offset: i64) -> Option<&SimCommittedBatch> {
         let batches = self.batches(partition);
         let index = batches.partition_point(|batch| batch.header.base_offset < base_offset);
         batches.get(index).filter(|batch| batch.header.base_offset == base_offset)
@@ -112,7 +112,12 @@ impl CommittedBatchHistory {
     }
 
     /// Whether a log has a committed batch, or had it before compaction.
-    pub fn is_in_log(&self, partition: PartitionId, log: Option<&SimDiskPartitionLog>, batch: &CommittedBatch) -> bool {
+    pub fn is_in_log(
+        &self,
+        partition: PartitionId,
+        log: Option<&SimDiskPartitionLog>,
+        batch: &SimCommittedBatch,
+    ) -> bool {
         let Some(log) = log else { return false };
         let found = log.batches.get(log.batch_index(batch.header.base_offset));
         let is_past = || self.was_compacted(partition) && log.end_offset >= batch.header.next_offset();
@@ -174,7 +179,7 @@ impl CommittedBatchHistory {
         &mut self,
         world: &World,
         outcome: &SimStepOutcome,
-    ) -> Result<Vec<NewlyCommittedBatches>, InvariantViolation> {
+    ) -> Result<Vec<SimNewlyCommittedBatches>, InvariantViolation> {
         let mut new_commits = Vec::new();
         let Some(leader) = outcome.stepped else { return Ok(new_commits) };
         self.reset_after_data_loss(world, outcome, leader);
@@ -203,13 +208,13 @@ impl CommittedBatchHistory {
                 if batch.header.next_offset() > offset {
                     break;
                 }
-                known.push(CommittedBatch { header: batch.header, committed_in: leader_epoch });
+                known.push(SimCommittedBatch { header: batch.header, committed_in: leader_epoch });
             }
             if known.len() > from {
                 if from == 0 {
                     self.topics.entry(log.topic.clone()).or_default().insert(partition.topic);
                 }
-                new_commits.push(NewlyCommittedBatches { partition, leader, from });
+                new_commits.push(SimNewlyCommittedBatches { partition, leader, from });
             }
         }
         Ok(new_commits)

@@ -4,7 +4,7 @@
 //! Deleted records are an exception: a new replica that starts at the leader's log start offset does not know earlier
 //! producers, as in Kafka.
 
-use crate::sim::check::history::NewlyCommittedBatches;
+use crate::sim::check::history::SimNewlyCommittedBatches;
 use crate::sim::check::{CommittedBatchHistory, InvariantViolation};
 use crate::sim::world::World;
 use kafkarium_protocol::batch::BatchHeader;
@@ -23,11 +23,11 @@ impl IdempotenceChecker {
         &mut self,
         history: &CommittedBatchHistory,
         world: &World,
-        new_commits: &[NewlyCommittedBatches],
+        new_commits: &[SimNewlyCommittedBatches],
     ) -> Result<(), InvariantViolation> {
         // A coordinator that lost records can assign a producer epoch again.
         let new_commits = if history.was_reset() { &[] } else { new_commits };
-        for NewlyCommittedBatches { partition, leader, from } in new_commits {
+        for SimNewlyCommittedBatches { partition, leader, from } in new_commits {
             let start = world.nodes[leader].disk.partition_log(*partition).map_or(0, |log| log.start_offset);
             for batch in history.batches(*partition).iter_from(*from) {
                 let header = &batch.header;

@@ -5,7 +5,7 @@
 
 use crate::sim::check::InvariantViolation;
 use crate::sim::check::committed_metadata::NewestAppliedMetadata;
-use crate::sim::check::history::{CommittedBatchHistory, NewlyCommittedBatches};
+use crate::sim::check::history::{CommittedBatchHistory, SimNewlyCommittedBatches};
 use crate::sim::check::strong_isr::StrongIsrChecker;
 use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_engine::controller::image::MetadataImage;
@@ -19,10 +19,10 @@ pub(super) fn check(
     strong_isr: &StrongIsrChecker,
     world: &World,
     outcome: &SimStepOutcome,
-    new_commits: &[NewlyCommittedBatches],
+    new_commits: &[SimNewlyCommittedBatches],
     before: Option<&MetadataImage>,
 ) -> Result<(), InvariantViolation> {
-    for NewlyCommittedBatches { partition, leader, .. } in new_commits {
+    for SimNewlyCommittedBatches { partition, leader, .. } in new_commits {
         let Some(state) = metadata.partition(*partition) else { continue };
         let end = history.end_offset(*partition);
         for member in state.elr.iter().filter(|member| !strong_isr.lost_power_since_join(world, *partition, **member)) {

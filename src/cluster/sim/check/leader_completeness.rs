@@ -2,7 +2,7 @@
 //! KIP-966 model). A broker that learns late about an epoch that has ended need not have later records. Unclean
 //! elections break the rule by design, so runs that allow them do not check it.
 
-use crate::sim::check::history::CommittedBatch;
+use crate::sim::check::history::SimCommittedBatch;
 use crate::sim::check::{CommittedBatchHistory, InvariantViolation};
 use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_engine::observe::EventKind;
@@ -23,8 +23,9 @@ pub(super) fn check(
             let what = format!("broker {leader} leads {partition} and has no log of it");
             return Err(InvariantViolation { rule: "LeaderCompleteness", what });
         };
-        let is_required =
-            |batch: &&CommittedBatch| batch.committed_in < leader_epoch && batch.header.base_offset >= log.start_offset;
+        let is_required = |batch: &&SimCommittedBatch| {
+            batch.committed_in < leader_epoch && batch.header.base_offset >= log.start_offset
+        };
         for batch in committed.iter().filter(is_required) {
             if !history.is_in_log(partition, Some(log), batch) {
                 let what = format!(

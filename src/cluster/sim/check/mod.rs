@@ -36,15 +36,15 @@ mod valid_isr_and_elr;
 
 use crate::sim::clients::SimClient;
 use crate::sim::world::{SimStepOutcome, World};
-use history::NewlyCommittedBatches;
+use history::SimNewlyCommittedBatches;
 use kafkarium_engine::controller::image::MetadataImage;
 
-pub use history::{CommittedBatch, CommittedBatchHistory};
+pub use history::{CommittedBatchHistory, SimCommittedBatch};
 pub use kafkarium_observer::rules::InvariantViolation;
 
 /// All rules with their state.
 #[derive(Debug, Clone, Default)]
-pub struct InvariantCheckers {
+pub struct SimInvariantCheckers {
     /// A user gives commands, and may delete anything.
     pub is_interactive: bool,
     history: CommittedBatchHistory,
@@ -66,7 +66,7 @@ pub struct InvariantCheckers {
     valid_isr_and_elr: valid_isr_and_elr::IsrElrChecker,
 }
 
-impl InvariantCheckers {
+impl SimInvariantCheckers {
     /// After an event.
     ///
     /// # Errors
@@ -123,7 +123,7 @@ impl InvariantCheckers {
         &mut self,
         world: &World,
         outcome: &SimStepOutcome,
-        new_commits: &[NewlyCommittedBatches],
+        new_commits: &[SimNewlyCommittedBatches],
         before: Option<&MetadataImage>,
     ) -> Result<(), InvariantViolation> {
         let (history, metadata) = (&self.history, &self.metadata);

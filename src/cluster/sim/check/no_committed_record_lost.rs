@@ -2,7 +2,7 @@
 //! leader still has all committed records (`NoCommittedRecordLostGlobally`). A response that no correct cluster returns
 //! is reported here too.
 
-use crate::sim::check::{CommittedBatch, CommittedBatchHistory, InvariantViolation};
+use crate::sim::check::{CommittedBatchHistory, InvariantViolation, SimCommittedBatch};
 use crate::sim::clients::{SimClient, SimClientId};
 use crate::sim::world::World;
 use kafkarium_protocol::ids::PartitionId;
@@ -32,7 +32,7 @@ impl RecordLossChecker {
             // The topic may have been deleted since, and another one may have its name.
             let mut topics =
                 history.topic_ids_by_name(&producer.config().topic).map(|id| PartitionId::new(id, acked.partition));
-            let matches = |batch: &CommittedBatch| batch.header.crc == acked.crc;
+            let matches = |batch: &SimCommittedBatch| batch.header.crc == acked.crc;
             let (topic, partition, offset) = (&producer.config().topic, acked.partition, acked.base_offset);
             let is_known = topics.any(|id| history.batch_at(id, offset).is_some_and(matches));
             if !is_known && !history.was_committed_and_removed(topic, partition, offset) {

@@ -25,7 +25,7 @@ pub const RULES: [&str; 2] = [ONE_MEMBER, ACCEPTED_ONCE];
 
 /// A broker's leadership, in one epoch and one start.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct SharePartitionLeadership {
+struct SimShareLeaderTerm {
     incarnation: u32,
     leader_epoch: i32,
     since_ms: u64,
@@ -49,7 +49,7 @@ pub struct ShareGroupChecker {
     /// How many deliveries and acknowledgements were checked.
     checked: BTreeMap<SimClientId, (usize, usize)>,
     partitions: BTreeMap<(String, TopicPartition), ShareAcceptedOffsets>,
-    terms: BTreeMap<(BrokerId, PartitionId), SharePartitionLeadership>,
+    terms: BTreeMap<(BrokerId, PartitionId), SimShareLeaderTerm>,
     /// The highest epoch that a leader has had. When the brokers that know of it are down, the newest metadata lacks it.
     epochs: BTreeMap<PartitionId, i32>,
     /// The connection that each session of a member is on.
@@ -81,13 +81,10 @@ impl ShareGroupChecker {
         let (incarnation, leader_epoch, since_ms) = (node.incarnation, replica.leader_epoch, world.now.as_millis());
         let highest = self.epochs.entry(partition).or_insert(leader_epoch);
         *highest = leader_epoch.max(*highest);
-        let known = self.terms.entry((id, partition)).or_insert(SharePartitionLeadership {
-            incarnation,
-            leader_epoch,
-            since_ms,
-        });
+        let known =
+            self.terms.entry((id, partition)).or_insert(SimShareLeaderTerm { incarnation, leader_epoch, since_ms });
         if (known.incarnation, known.leader_epoch) != (incarnation, leader_epoch) {
-            *known = SharePartitionLeadership { incarnation, leader_epoch, since_ms };
+            *known = SimShareLeaderTerm { incarnation, leader_epoch, since_ms };
         }
     }
 

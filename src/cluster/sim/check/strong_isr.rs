@@ -3,7 +3,7 @@
 //! is removed from the ISR (KIP-966).
 
 use crate::sim::check::committed_metadata::NewestAppliedMetadata;
-use crate::sim::check::history::NewlyCommittedBatches;
+use crate::sim::check::history::SimNewlyCommittedBatches;
 use crate::sim::check::{CommittedBatchHistory, InvariantViolation};
 use crate::sim::world::{SimStepOutcome, World};
 use kafkarium_engine::observe::EventKind;
@@ -25,7 +25,7 @@ impl StrongIsrChecker {
         history: &CommittedBatchHistory,
         world: &World,
         outcome: &SimStepOutcome,
-        new_commits: &[NewlyCommittedBatches],
+        new_commits: &[SimNewlyCommittedBatches],
     ) -> Result<(), InvariantViolation> {
         for event in &outcome.events {
             if let (EventKind::Registered { .. }, Some(broker)) = (&event.kind, outcome.stepped) {
@@ -39,7 +39,7 @@ impl StrongIsrChecker {
                 }
             }
         }
-        for NewlyCommittedBatches { partition, leader, from } in new_commits {
+        for SimNewlyCommittedBatches { partition, leader, from } in new_commits {
             let isr = metadata.partition(*partition).map(|state| state.isr.clone()).unwrap_or_default();
             for member in isr {
                 let node = &world.nodes[&member];

@@ -7,7 +7,7 @@
 //! Not here: the network (`world/clients`), and the requests (`clients`).
 
 use kafkarium_client::address_rotation::AddressRotation;
-use kafkarium_client::{OutgoingRequest, RequestTarget, max_request_version};
+use kafkarium_client::{OutgoingClientRequest, RequestTarget, max_request_version};
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::api::ApiKey;
 use kafkarium_protocol::codec::Response;
@@ -45,7 +45,7 @@ pub struct SimConnection {
     /// The broker's API versions, once it has responded.
     versions: Option<BTreeMap<i16, (i16, i16)>>,
     /// Calls that wait for the versions.
-    queued: Vec<OutgoingRequest>,
+    queued: Vec<OutgoingClientRequest>,
     /// Calls in the order they were sent, with responses that arrived before their turn.
     in_flight: VecDeque<(u64, Option<Box<Response>>)>,
     /// A message does not overtake the one before it.
@@ -149,7 +149,7 @@ impl SimConnectionPool {
     }
 
     /// Adds a call to a connection. Returns whether it can be sent now; else it waits for the versions.
-    pub fn enqueue(&mut self, now: Instant, key: SimConnectionKey, call: &OutgoingRequest) -> bool {
+    pub fn enqueue(&mut self, now: Instant, key: SimConnectionKey, call: &OutgoingClientRequest) -> bool {
         let connection = self.connections.get_mut(&key).expect("a call goes to an open connection");
         if call.expects_response {
             connection.in_flight.push_back((call.id, None));
@@ -167,7 +167,7 @@ impl SimConnectionPool {
     }
 
     /// Stores the versions. Returns the calls that waited for them.
-    pub fn on_api_versions(&mut self, key: SimConnectionKey, response: &Response) -> Vec<OutgoingRequest> {
+    pub fn on_api_versions(&mut self, key: SimConnectionKey, response: &Response) -> Vec<OutgoingClientRequest> {
         let Some(connection) = self.connections.get_mut(&key) else { return Vec::new() };
         let Response::ApiVersions(response) = response else { return Vec::new() };
         let range = |api: &kafka_protocol::messages::api_versions_response::ApiVersion| {

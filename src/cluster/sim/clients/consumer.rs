@@ -2,10 +2,10 @@
 //!
 //! When the producers have ended, it reads until the ledger has seen every acknowledged record.
 
-use super::{BankTransferLeg, ClientContext, ProcessedRecordId};
+use super::{BankTransferLeg, ClientContext, SimProcessedRecordId};
 use kafkarium_client::consumer::{Consumer, ConsumerOptions, StartOffset};
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::ledger::position_tracker::ConsumerPositionTracker;
+use kafkarium_observer::ledger::position_tracker::LedgerConsumerPositionTracker;
 
 /// The longest wait of a fetch, in milliseconds.
 const FETCH_MAX_WAIT_MS: u32 = 500;
@@ -40,14 +40,14 @@ pub enum SimTxnTestRecord {
     /// One side of a transfer.
     Transfer(BankTransferLeg),
     /// The result of another record.
-    Processed(ProcessedRecordId),
+    Processed(SimProcessedRecordId),
 }
 
 /// A simulated consumer without a group that reports what it reads to the ledger.
 #[derive(Debug, Clone)]
 pub struct SimConsumer {
     pub(super) client: Consumer,
-    follower: Option<ConsumerPositionTracker>,
+    follower: Option<LedgerConsumerPositionTracker>,
     pub(super) begins_at: Instant,
     pub(super) until: Instant,
     pub(super) is_done: bool,
@@ -80,7 +80,7 @@ impl SimConsumer {
         };
         SimConsumer {
             client: Consumer::new(&config.topics, options),
-            follower: config.is_tracked.then(ConsumerPositionTracker::default),
+            follower: config.is_tracked.then(LedgerConsumerPositionTracker::default),
             begins_at: config.begins_at,
             until: config.until,
             is_done: false,
@@ -123,7 +123,7 @@ impl SimConsumer {
                 let value = read.record.value.as_deref()?;
                 let checked = BankTransferLeg::decode(value)
                     .map(SimTxnTestRecord::Transfer)
-                    .or_else(|| ProcessedRecordId::decode(value).map(SimTxnTestRecord::Processed))?;
+                    .or_else(|| SimProcessedRecordId::decode(value).map(SimTxnTestRecord::Processed))?;
                 Some((read.partition.partition, read.record.offset, checked))
             });
             self.checked_records.extend(checked_records);

@@ -11,7 +11,7 @@ use super::{ClientContext, SimClientId};
 use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord, OffsetResetStrategy};
 use kafkarium_client::group::GroupConsumer;
 use kafkarium_client::member::assignor::ClientSideAssignor;
-use kafkarium_client::member::{GroupMemberClientEvent, GroupMembershipOptions, GroupProtocolChoice};
+use kafkarium_client::member::{GroupMemberClientEvent, GroupMemberClientOptions, GroupProtocolChoice};
 use kafkarium_client::metadata::TopicPartition;
 use kafkarium_client::transaction::TxnProducerOptions;
 use kafkarium_client::{Client, ConsumerErrorKind};
@@ -343,7 +343,7 @@ impl SimGroupMember {
                 vec![ClientSideAssignor::Range, ClientSideAssignor::RoundRobin]
             }
         };
-        let member = GroupMembershipOptions {
+        let member = GroupMemberClientOptions {
             protocol,
             assignors,
             instance_id: config.instance.clone(),
@@ -351,7 +351,7 @@ impl SimGroupMember {
             heartbeat_interval_ms: config.session_timeout_ms / 4,
             rebalance_timeout_ms: config.rebalance_timeout_ms,
             auto_commit_interval_ms: (!self.is_processor()).then_some(500),
-            ..GroupMembershipOptions::new(&config.group, &config.topics)
+            ..GroupMemberClientOptions::new(&config.group, &config.topics)
         };
         let options = ConsumerOptions {
             max_wait_ms: FETCH_MAX_WAIT_MS,

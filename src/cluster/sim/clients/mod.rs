@@ -23,10 +23,10 @@ pub use commanded::{SimOneShotProducer, SimWorkloadClient};
 pub use consumer::{SimConsumer, SimConsumerConfig, SimTxnTestRecord};
 pub use group_member::{OwnedPartitions, RebalanceProtocol, SimGroupMember, SimMemberCommittedOffset, SimMemberConfig};
 pub use operator::{SimAdminClient, SimAdminConfig};
-pub use processor::ProcessedRecordId;
-pub use producer::{AckedBatch, SimProducer, SimProducerConfig};
+pub use processor::SimProcessedRecordId;
+pub use producer::{SimAckedBatch, SimProducer, SimProducerConfig};
 pub use random_committer::RandomOffsetCommitter;
-pub use share_member::{ShareMemberConfig, SimShareMember};
+pub use share_member::{SimShareMember, SimShareMemberConfig};
 pub use topic_creator::{NewTopic, SimTopicCreator};
 pub use transfer_producer::{BankTransferConfig, BankTransferLeg, BankTransferProducer};
 

@@ -24,21 +24,21 @@ const RECORDS_MAX: usize = 40;
 
 /// The result of a record, as it is read back.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct ProcessedRecordId {
+pub struct SimProcessedRecordId {
     /// The record's partition.
     pub partition: i32,
     pub offset: i64,
 }
 
-impl ProcessedRecordId {
+impl SimProcessedRecordId {
     fn encode(self) -> Bytes {
         Bytes::from(format!("done {} {}", self.partition, self.offset))
     }
 
     /// Reads a result; `None` for anything else.
-    pub fn decode(value: &[u8]) -> Option<ProcessedRecordId> {
+    pub fn decode(value: &[u8]) -> Option<SimProcessedRecordId> {
         let mut fields = std::str::from_utf8(value).ok()?.strip_prefix("done ")?.split(' ');
-        Some(ProcessedRecordId { partition: fields.next()?.parse().ok()?, offset: fields.next()?.parse().ok()? })
+        Some(SimProcessedRecordId { partition: fields.next()?.parse().ok()?, offset: fields.next()?.parse().ok()? })
     }
 }
 
@@ -154,7 +154,7 @@ impl SimTransactionalProcessor {
         for read in &self.batch {
             let position = OffsetAndEpoch { offset: read.record.offset + 1, leader_epoch: read.leader_epoch };
             positions.insert(read.partition.clone(), position);
-            let done = ProcessedRecordId { partition: read.partition.partition, offset: read.record.offset };
+            let done = SimProcessedRecordId { partition: read.partition.partition, offset: read.record.offset };
             let to = (i64::from(done.partition) + done.offset).rem_euclid(i64::from(self.output.1));
             records.push(ProducerRecord {
                 topic: self.output.0.clone(),

@@ -65,7 +65,7 @@ impl SimProducerConfig {
 
 /// An acknowledged batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct AckedBatch {
+pub struct SimAckedBatch {
     /// Which partition of the client's topic.
     pub partition: i32,
     /// Its first offset.
@@ -91,7 +91,7 @@ pub struct SimProducer {
     /// Our record number for each of the client's.
     in_flight: BTreeMap<u64, u64>,
     /// All batches acknowledged with `acks=all`.
-    pub acked: Vec<AckedBatch>,
+    pub acked: Vec<SimAckedBatch>,
     pub(super) violation: Option<String>,
 }
 
@@ -230,7 +230,7 @@ impl SimProducer {
             return;
         }
         trace(format_args!("acked {partition} at {offset}"));
-        self.acked.push(AckedBatch { partition: partition.partition, base_offset: offset, count: 1, crc });
+        self.acked.push(SimAckedBatch { partition: partition.partition, base_offset: offset, count: 1, crc });
     }
 
     fn on_delivery_error(&mut self, delivery: &DeliveryReport, error: &DeliveryError) {

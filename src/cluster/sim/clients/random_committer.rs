@@ -13,7 +13,7 @@ use kafkarium_client::metadata::{TopicPartition, to_topic_name};
 use kafkarium_client::transaction::{
     TransactionRecordsAndOffsets, TransactionalProducer, TxnGroupOffsets, TxnProducerOptions,
 };
-use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput, OutgoingRequest, RequestTarget};
+use kafkarium_client::{Client, ClientRequestResult, ClientStateMachineOutput, OutgoingClientRequest, RequestTarget};
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::codec::{Request, Response};
@@ -33,7 +33,7 @@ const OFFSET_MAX: u64 = 1_000;
 
 /// Single commits and deletions, without transactions.
 #[derive(Debug, Clone, Default)]
-struct PlainOffsetCommitter {
+struct SimNonTransactionalCommitter {
     coordinator: Option<BrokerId>,
     pending: Option<Request>,
     /// The call in flight, and whether it is FindCoordinator.
@@ -43,7 +43,7 @@ struct PlainOffsetCommitter {
     addresses: Vec<(BrokerId, String, u16)>,
 }
 
-impl PlainOffsetCommitter {
+impl SimNonTransactionalCommitter {
     fn poll(&mut self, now_ms: u64) -> ClientStateMachineOutput {
         let mut output = ClientStateMachineOutput {
             addresses: std::mem::take(&mut self.addresses),
@@ -67,7 +67,7 @@ impl PlainOffsetCommitter {
         };
         self.call = Some((self.last_call, self.coordinator.is_none()));
         let (id, timeout_ms) = (self.last_call, REQUEST_TIMEOUT_MS);
-        output.requests.push(OutgoingRequest { id, to, request, timeout_ms, expects_response: true });
+        output.requests.push(OutgoingClientRequest { id, to, request, timeout_ms, expects_response: true });
         output
     }
 
@@ -111,7 +111,7 @@ pub struct RandomOffsetCommitter {
     topic: String,
     partitions: i32,
     rng: Prng,
-    committer: PlainOffsetCommitter,
+    committer: SimNonTransactionalCommitter,
     producer: TransactionalProducer,
     next_at: Instant,
     pub(super) until: Instant,
@@ -130,7 +130,7 @@ impl RandomOffsetCommitter {
             topic: topic.to_owned(),
             partitions,
             rng,
-            committer: PlainOffsetCommitter::default(),
+            committer: SimNonTransactionalCommitter::default(),
             producer: TransactionalProducer::new(options),
             next_at: from,
             until,

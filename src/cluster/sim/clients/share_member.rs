@@ -27,7 +27,7 @@ const NEVER_MS: u64 = 1 << 40;
 
 /// The settings of a share group's member.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ShareMemberConfig {
+pub struct SimShareMemberConfig {
     pub group: String,
     /// The topic that it reads.
     pub topic: String,
@@ -49,7 +49,7 @@ pub struct ShareMemberConfig {
 #[derive(Debug, Clone)]
 pub struct SimShareMember {
     /// Its settings.
-    pub config: ShareMemberConfig,
+    pub config: SimShareMemberConfig,
     client: SimClientId,
     rng: Prng,
     consumer: Option<ShareConsumer>,
@@ -69,7 +69,7 @@ pub struct SimShareMember {
 
 impl SimShareMember {
     /// A member that has not joined yet.
-    pub fn new(client: SimClientId, config: ShareMemberConfig, rng: Prng) -> SimShareMember {
+    pub fn new(client: SimClientId, config: SimShareMemberConfig, rng: Prng) -> SimShareMember {
         let next_change_at = config.from;
         SimShareMember {
             config,

@@ -4,7 +4,7 @@ use crate::sim::faults::links::{MIN_EXTRA_DELAY, SimLinkFault};
 use crate::sim::faults::{SimDiskFault, SimFault, corruption};
 use kafkarium_command::values::{ApiKeyArg, ByteRate, ByteSize, LinkSelector, Percentage, SkewMillis};
 use kafkarium_command::{
-    ApiMessageSelector, BrokerSelector, ClockSkewArgs, ClockSkewCommand, Command, DiskCommand, DropMessageCommand,
+    ApiMessageSelector, BrokerSelector, ClockSkewArgs, ClockSkewCommand, Command, DiskFaultCommand, DropMessageCommand,
     LinkFaultCommand, RequestOrResponse,
 };
 use kafkarium_protocol::ids::BrokerId;
@@ -46,14 +46,14 @@ fn to_command(fault: SimFault, brokers: i32) -> Command {
         }
         SimFault::HealLinks => Command::Link(LinkFaultCommand::Heal { link: link(all(), all(), false) }),
         SimFault::Disk(id, fault) => Command::Disk(match fault {
-            SimDiskFault::Slow(us) => DiskCommand::Slow { who: who(id), by: Duration::from_micros(us) },
-            SimDiskFault::Full => DiskCommand::Full { who: who(id) },
-            SimDiskFault::Fail => DiskCommand::Fail { who: who(id) },
+            SimDiskFault::Slow(us) => DiskFaultCommand::Slow { who: who(id), by: Duration::from_micros(us) },
+            SimDiskFault::Full => DiskFaultCommand::Full { who: who(id) },
+            SimDiskFault::Fail => DiskFaultCommand::Fail { who: who(id) },
             // The nearest command.
             SimDiskFault::DamageTail | SimDiskFault::Damage(..) => {
-                DiskCommand::Corrupt { who: who(id), partition: None, offset: None }
+                DiskFaultCommand::Corrupt { who: who(id), partition: None, offset: None }
             }
-            SimDiskFault::Heal => DiskCommand::Heal { who: who(id) },
+            SimDiskFault::Heal => DiskFaultCommand::Heal { who: who(id) },
         }),
         SimFault::Link(from, to, fault) => Command::Link(to_link_command(link(vec![from], vec![to], true), fault)),
         SimFault::DropNext { broker, api, of_responses } => {

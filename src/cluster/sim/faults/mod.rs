@@ -195,7 +195,7 @@ fn candidate_faults(swarm: Swarm, broker: BrokerId, other: BrokerId, slow_us: u6
     kinds.into_iter().filter(|(on, _, _)| *on).map(|(_, fault, recovery)| (fault, recovery)).collect()
 }
 
-impl world::InjectableFault for SimFault {
+impl world::SimFaultInjector for SimFault {
     fn inject(&self, world: &mut World) -> SimStepOutcome {
         inject_if_allowed(world, self)
     }

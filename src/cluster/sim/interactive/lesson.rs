@@ -8,9 +8,9 @@
 use super::{InteractiveSim, NORMAL_SPEED};
 use crate::sim::run::SimRun;
 use crate::sim::run::timeline::SimTimeline;
-use kafkarium_command::{ClockRunLimit, Command, Reply};
+use kafkarium_command::{Command, Reply, RunCommandDuration};
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::view::{LessonAction, LessonView};
+use kafkarium_observer::view::{LessonReaderAction, LessonView};
 use std::time::Duration;
 
 /// A lesson in an interactive simulation. It stops before each action and at each question; no time passes while it
@@ -25,7 +25,7 @@ pub trait SimLessonDriver: Send {
     /// Keeps the present state for the lesson, before its reader goes to another time or changes something.
     fn suspend(&mut self, timeline: &SimTimeline);
     /// Handles an action of the reader. What the reader tried is discarded when the lesson continues or goes back.
-    fn handle_action(&mut self, action: &LessonAction, timeline: &mut SimTimeline);
+    fn handle_action(&mut self, action: &LessonReaderAction, timeline: &mut SimTimeline);
     /// How fast time should pass now, in thousandths of real time.
     fn speed_permille(&self, now: Instant) -> u32;
     /// Advances time up to a moment, as far as the lesson allows.
@@ -50,7 +50,7 @@ impl InteractiveSim {
     }
 
     /// Handles an action of the lesson's reader.
-    pub fn handle_lesson_action(&mut self, action: &LessonAction) {
+    pub fn handle_lesson_action(&mut self, action: &LessonReaderAction) {
         let Some(lesson) = &mut self.lesson else { return };
         lesson.handle_action(action, &mut self.timeline);
         if !lesson.is_suspended() {
@@ -95,7 +95,7 @@ impl InteractiveSim {
     pub(super) fn admit_command(&mut self, command: &Command) -> Result<(), Reply> {
         let Some(lesson) = &mut self.lesson else { return Ok(()) };
         let is_clock = matches!(command, Command::Pause | Command::Speed { .. } | Command::Break { .. });
-        let resumes = matches!(command, Command::Run { far: ClockRunLimit::Unlimited });
+        let resumes = matches!(command, Command::Run { far: RunCommandDuration::Unlimited });
         if is_clock || command.is_query() || (resumes && !lesson.should_pause()) {
             return Ok(());
         }

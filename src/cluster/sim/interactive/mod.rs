@@ -18,8 +18,8 @@ use crate::sim::run::{SimPhase, SimRun};
 use crate::sim::world::World;
 use kafkarium_command::values::MessageApiName;
 use kafkarium_command::{
-    ClockRunLimit, ClusterPredicate, Command, CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceCommand,
-    ProduceCommandArgs, ProduceFormInput, Reply, command_docs, parse_line, resolve_selector,
+    ClusterPredicate, Command, CommandDoc, ConsoleCommandOutcome, LineCompletion, ProduceCommand, ProduceCommandArgs,
+    ProduceFormInput, Reply, RunCommandDuration, command_docs, parse_line, resolve_selector,
 };
 use kafkarium_engine::time::Instant;
 use kafkarium_observer::cluster_api::{ClusterReport, ClusterReportScope, EventPage};
@@ -27,8 +27,8 @@ use kafkarium_observer::command_history::ClusterCommandHistory;
 use kafkarium_observer::messages::MessageCaptureRing;
 use kafkarium_observer::observation::Observer;
 use kafkarium_observer::view::{
-    ClusterView, ConsoleBackend, ConsoleCommandId, ConsoleCommandReply, LessonAction, NetworkMessageRow,
-    NetworkMessagesRequest, PredictedEffect, SimulationInfo, TailId, TailUpdate, TopicSummary, TopicTailRequest,
+    ClusterView, ConsoleBackend, ConsoleCommandId, ConsoleCommandReply, LessonReaderAction, NetworkMessageRow,
+    NetworkMessagesRequest, PredictedCommandEffect, SimulationInfo, TailId, TailUpdate, TopicSummary, TopicTailRequest,
     ViewRequest, ViewTimeMode, ViewUpdateKind,
 };
 use std::collections::{BTreeMap, BTreeSet};
@@ -222,9 +222,9 @@ impl InteractiveSim {
         }
         match command {
             Command::Pause => self.set_paused(true),
-            Command::Run { far: ClockRunLimit::Unlimited } => self.set_paused(false),
-            Command::Run { far: ClockRunLimit::For(time) } => self.run_for(time),
-            Command::Run { far: ClockRunLimit::Until(predicate) } => self.run_until(&predicate),
+            Command::Run { far: RunCommandDuration::Unlimited } => self.set_paused(false),
+            Command::Run { far: RunCommandDuration::For(time) } => self.run_for(time),
+            Command::Run { far: RunCommandDuration::Until(predicate) } => self.run_until(&predicate),
             Command::Step { count, message: Some(filter), .. } => self.step_messages(count, &filter),
             Command::Step { count, back, .. } => self.step(count, back),
             Command::Break { api, off } => self.set_or_clear_breakpoint(api, off),
@@ -537,7 +537,7 @@ impl ConsoleBackend for InteractiveSim {
         std::mem::take(&mut self.replies)
     }
 
-    fn predict_effect(&self, line: &str) -> Option<PredictedEffect> {
+    fn predict_effect(&self, line: &str) -> Option<PredictedCommandEffect> {
         self.observer().predict_effect(&parse_line(line).ok()?)
     }
 
@@ -574,7 +574,7 @@ impl ConsoleBackend for InteractiveSim {
         self.query_reply.take()
     }
 
-    fn apply_lesson_action(&mut self, action: LessonAction) {
+    fn apply_lesson_action(&mut self, action: LessonReaderAction) {
         self.handle_lesson_action(&action);
     }
 

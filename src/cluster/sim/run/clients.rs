@@ -5,8 +5,8 @@
 
 use crate::sim::clients::{
     BankTransferConfig, BankTransferProducer, NewTopic, READERS_GROUP, RandomOffsetCommitter, RebalanceProtocol,
-    ShareMemberConfig, SimAdminClient, SimAdminConfig, SimClient, SimClientId, SimClientRole, SimConsumer,
-    SimConsumerConfig, SimGroupMember, SimMemberConfig, SimProducer, SimProducerConfig, SimShareMember,
+    SimAdminClient, SimAdminConfig, SimClient, SimClientId, SimClientRole, SimConsumer, SimConsumerConfig,
+    SimGroupMember, SimMemberConfig, SimProducer, SimProducerConfig, SimShareMember, SimShareMemberConfig,
     SimTopicCreator,
 };
 use crate::sim::world::{ScheduledSimEvent, World};
@@ -222,7 +222,7 @@ pub(in crate::sim) fn add_share_clients(world: &mut World, mut rng: Prng, until:
     }
     let has_churn = rng.chance(2, 3);
     for _ in 0..rng.next_between(2, 4) {
-        let config = ShareMemberConfig {
+        let config = SimShareMemberConfig {
             group: SHARE_GROUP.to_owned(),
             topic: "topic-0".to_owned(),
             work_ms: rng.next_between(2, 300),

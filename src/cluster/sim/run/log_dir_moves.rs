@@ -3,7 +3,7 @@
 //! Not here: what a crash leaves in each directory (`world/disk`).
 
 use crate::sim::run::SimOptions;
-use crate::sim::world::{InjectableFault, ScheduledSimEvent, SimStepOutcome, World};
+use crate::sim::world::{ScheduledSimEvent, SimFaultInjector, SimStepOutcome, World};
 use kafka_protocol::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
 use kafka_protocol::messages::{AlterReplicaLogDirsRequest, TopicName};
 use kafka_protocol::protocol::StrBytes;
@@ -28,7 +28,7 @@ const PAUSE_MS_MAX: u64 = 2_000;
 
 /// A request to move a replica. It is no fault, but happens like one, independent of the clients.
 #[derive(Debug)]
-struct LogDirMove {
+struct SimLogDirMove {
     broker: BrokerId,
     /// Selects one of the broker's replicas.
     index: usize,
@@ -71,12 +71,12 @@ impl LogDirMovePlanner {
             let broker = *rng.choose(&brokers).expect("a cluster has brokers");
             let index = usize::try_from(rng.next_below(1 << 16)).expect("a small number");
             let dir = LogDirNumber(u8::try_from(rng.next_between(1, dirs)).expect("a few directories"));
-            world.schedule(at, ScheduledSimEvent::Fault(Arc::new(LogDirMove { broker, index, dir })));
+            world.schedule(at, ScheduledSimEvent::Fault(Arc::new(SimLogDirMove { broker, index, dir })));
         }
     }
 }
 
-impl InjectableFault for LogDirMove {
+impl SimFaultInjector for SimLogDirMove {
     fn inject(&self, world: &mut World) -> SimStepOutcome {
         let broker = world.nodes.get(&self.broker).and_then(|node| node.broker.as_ref());
         let image = broker.map(|broker| Arc::clone(broker.image())).unwrap_or_default();

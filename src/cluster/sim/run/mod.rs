@@ -11,7 +11,7 @@ pub mod shrink;
 pub mod timeline;
 
 use crate::racks::Racks;
-use crate::sim::check::{InvariantCheckers, InvariantViolation, liveness, no_hanging_transaction, share_groups};
+use crate::sim::check::{InvariantViolation, SimInvariantCheckers, liveness, no_hanging_transaction, share_groups};
 use crate::sim::faults;
 use crate::sim::faults::disks::EnabledDiskFaults;
 use crate::sim::faults::links::EnabledLinkFaults;
@@ -176,7 +176,7 @@ pub enum SimPhase {
 pub struct SimRun {
     pub world: World,
     /// The rules with their state.
-    pub checkers: InvariantCheckers,
+    pub checkers: SimInvariantCheckers,
     /// The planned faults, and those of the nemesis so far.
     pub plan: FaultPlan,
     nemesis: Option<Nemesis>,
@@ -324,7 +324,7 @@ impl SimRun {
     }
 
     fn start(world: World) -> SimRun {
-        let (checkers, plan) = (InvariantCheckers::default(), FaultPlan::default());
+        let (checkers, plan) = (SimInvariantCheckers::default(), FaultPlan::default());
         let end_of_faults = Instant::ZERO;
         let (nemesis, fetch_probe, phase, pending_violation) = (None, None, SimPhase::Interactive, None);
         let mut run = SimRun { world, checkers, plan, nemesis, fetch_probe, phase, end_of_faults, pending_violation };

@@ -13,9 +13,9 @@ use kafkarium_engine::observe::{self, BrokerEvent};
 use kafkarium_engine::replica::moves::current_logs;
 use kafkarium_engine::time::{Instant, format_duration};
 use kafkarium_observer::messages::MessageCaptureRing;
-use kafkarium_observer::observation::active_faults::{self, FaultDescription};
+use kafkarium_observer::observation::active_faults::{self, ActiveFaultDescription};
 use kafkarium_observer::observation::{ClusterTime, DisplayedFault, HostEventDescription, Observer, ObserverConfig};
-use kafkarium_observer::view::{BrokerState, FaultKind, HostCapabilities, TimelineEventKind, ViewTimeMode};
+use kafkarium_observer::view::{BrokerState, FaultGlyphKind, HostCapabilities, TimelineEventKind, ViewTimeMode};
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_protocol::peer::CausalEventId;
 use std::collections::BTreeMap;
@@ -25,7 +25,7 @@ const SNAPSHOT_INTERVAL_MS: u64 = 100;
 
 /// The last known state of a broker's process.
 #[derive(Debug, Clone)]
-struct ObservedBrokerProcess {
+struct SimBrokerProcessState {
     incarnation: u32,
     power: SimProcessState,
     power_losses: u32,
@@ -45,7 +45,7 @@ struct SimActiveFault {
 pub struct SimObserver {
     /// The resulting view.
     pub observer: Observer,
-    processes: BTreeMap<BrokerId, ObservedBrokerProcess>,
+    processes: BTreeMap<BrokerId, SimBrokerProcessState>,
     active_faults: BTreeMap<String, SimActiveFault>,
     next_snapshot: Instant,
 }
@@ -142,7 +142,7 @@ impl SimObserver {
         for (id, node) in &world.nodes {
             if !self.processes.contains_key(id) {
                 self.observer.add_broker(*id, node.config.port);
-                let observed = ObservedBrokerProcess {
+                let observed = SimBrokerProcessState {
                     incarnation: 0,
                     power: SimProcessState::Off,
                     power_losses: 0,
@@ -171,7 +171,7 @@ impl SimObserver {
         }
         let before = std::mem::replace(
             observed,
-            ObservedBrokerProcess {
+            SimBrokerProcessState {
                 incarnation: node.incarnation,
                 power: node.power,
                 power_losses: node.power_losses,
@@ -259,47 +259,51 @@ impl SimObserver {
 }
 
 /// The event for the start of a fault; stopped and suspended brokers have their own.
-fn fault_event_kind(fault: &FaultDescription) -> Option<TimelineEventKind> {
+fn fault_event_kind(fault: &ActiveFaultDescription) -> Option<TimelineEventKind> {
     match fault.kind {
-        FaultKind::Down | FaultKind::Suspended => None,
-        FaultKind::Cut => Some(TimelineEventKind::LinkCut),
-        FaultKind::Slow if fault.text.starts_with("disk") => Some(TimelineEventKind::DiskSlow),
-        FaultKind::Slow => Some(TimelineEventKind::LinkSlow),
-        FaultKind::Loss => Some(TimelineEventKind::LinkLossy),
-        FaultKind::Disk => Some(TimelineEventKind::DiskFault),
-        FaultKind::Clock => Some(TimelineEventKind::Clock),
-        FaultKind::Access => Some(TimelineEventKind::Access),
+        FaultGlyphKind::Down | FaultGlyphKind::Suspended => None,
+        FaultGlyphKind::Cut => Some(TimelineEventKind::LinkCut),
+        FaultGlyphKind::Slow if fault.text.starts_with("disk") => Some(TimelineEventKind::DiskSlow),
+        FaultGlyphKind::Slow => Some(TimelineEventKind::LinkSlow),
+        FaultGlyphKind::Loss => Some(TimelineEventKind::LinkLossy),
+        FaultGlyphKind::Disk => Some(TimelineEventKind::DiskFault),
+        FaultGlyphKind::Clock => Some(TimelineEventKind::Clock),
+        FaultGlyphKind::Access => Some(TimelineEventKind::Access),
     }
 }
 
 /// The active faults.
-pub(super) fn find_faults(world: &World) -> Vec<FaultDescription> {
+pub(super) fn find_faults(world: &World) -> Vec<ActiveFaultDescription> {
     let mut found = broker_faults(world);
     found.extend(link_faults(world));
     found
 }
 
-fn broker_faults(world: &World) -> Vec<FaultDescription> {
+fn broker_faults(world: &World) -> Vec<ActiveFaultDescription> {
     let mut found = Vec::new();
     for (id, node) in &world.nodes {
         match node.power {
             SimProcessState::Off => {
-                found.push(FaultDescription::new(
-                    FaultKind::Down,
+                found.push(ActiveFaultDescription::new(
+                    FaultGlyphKind::Down,
                     format!("broker {id} is down"),
                     &format!("start {id}"),
                 ));
             }
             SimProcessState::Suspended => {
                 let undo = format!("resume {id}");
-                found.push(FaultDescription::new(FaultKind::Suspended, format!("broker {id} suspended"), &undo));
+                found.push(ActiveFaultDescription::new(
+                    FaultGlyphKind::Suspended,
+                    format!("broker {id} suspended"),
+                    &undo,
+                ));
             }
             SimProcessState::On => {}
         }
         if world.expired_certs.as_ref().is_some_and(|expired| expired.contains(id)) {
             let text = format!("certificate of {id} expired");
             found.push(
-                FaultDescription::new(FaultKind::Access, text, &format!("cert renew {id}"))
+                ActiveFaultDescription::new(FaultGlyphKind::Access, text, &format!("cert renew {id}"))
                     .with_broker_label(*id, "expired"),
             );
         }
@@ -307,7 +311,7 @@ fn broker_faults(world: &World) -> Vec<FaultDescription> {
             let by = active_faults::format_signed_ms(node.skew_ms);
             let undo = format!("clock skew {id} +0s");
             found.push(
-                FaultDescription::new(FaultKind::Clock, format!("clock of {id} {by}"), &undo)
+                ActiveFaultDescription::new(FaultGlyphKind::Clock, format!("clock of {id} {by}"), &undo)
                     .with_broker_label(*id, &by),
             );
         }
@@ -318,14 +322,15 @@ fn broker_faults(world: &World) -> Vec<FaultDescription> {
                 DiskFailureMode::Failing => "failing",
             };
             found.push(
-                FaultDescription::new(FaultKind::Disk, format!("disk of {id} {how}"), &undo)
+                ActiveFaultDescription::new(FaultGlyphKind::Disk, format!("disk of {id} {how}"), &undo)
                     .with_broker_label(*id, how),
             );
         }
         if !node.write_delay.is_zero() {
             let by = active_faults::format_delay(node.write_delay);
             found.push(
-                FaultDescription::new(FaultKind::Slow, format!("disk of {id} {by}"), &undo).with_broker_label(*id, &by),
+                ActiveFaultDescription::new(FaultGlyphKind::Slow, format!("disk of {id} {by}"), &undo)
+                    .with_broker_label(*id, &by),
             );
         }
     }
@@ -333,19 +338,19 @@ fn broker_faults(world: &World) -> Vec<FaultDescription> {
 }
 
 /// Faults of links, by commands or by the plan.
-fn link_faults(world: &World) -> Vec<FaultDescription> {
+fn link_faults(world: &World) -> Vec<ActiveFaultDescription> {
     let mut found = active_faults::describe_link_faults(&world.links);
     for ((from, to), link) in world.network.faulty_links() {
         let undo = format!("link heal {from} to {to}");
         found.push(if link.is_cut {
             let text = format!("link {from} → {to} cut");
-            FaultDescription::new(FaultKind::Cut, text, &undo)
+            ActiveFaultDescription::new(FaultGlyphKind::Cut, text, &undo)
                 .with_links(vec![(from, to)])
                 .with_broker_label(from, &format!("cut {to}"))
                 .with_broker_label(to, &format!("cut {from}"))
         } else {
             let by = format!("+{}", format_duration(link.delay_us_max / 1_000));
-            FaultDescription::new(FaultKind::Slow, format!("link {from} → {to} {by}"), &undo)
+            ActiveFaultDescription::new(FaultGlyphKind::Slow, format!("link {from} → {to} {by}"), &undo)
                 .with_links(vec![(from, to)])
                 .with_broker_label(from, &by)
         });

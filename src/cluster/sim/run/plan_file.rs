@@ -12,8 +12,8 @@ use crate::sim::run::{BROKER_COUNTS, FAULT_SECONDS, SimOptions, SimRun, SimRunRe
 use kafkarium_command::link_faults::CLIENTS;
 use kafkarium_command::values::format_duration_arg;
 use kafkarium_command::{
-    BrokerSelector, ClockSkewCommand, Command, DiskCommand, DropMessageCommand, LinkFaultCommand, RequestOrResponse,
-    parse_line,
+    BrokerSelector, ClockSkewCommand, Command, DiskFaultCommand, DropMessageCommand, LinkFaultCommand,
+    RequestOrResponse, parse_line,
 };
 use kafkarium_engine::mutant::Mutant;
 use kafkarium_engine::time::Instant;
@@ -286,14 +286,18 @@ fn single_broker_id(selector: &BrokerSelector) -> Option<BrokerId> {
     }
 }
 
-fn disk_command_to_fault(command: &DiskCommand) -> Option<SimFault> {
+fn disk_command_to_fault(command: &DiskFaultCommand) -> Option<SimFault> {
     let (selector, fault) = match command {
-        DiskCommand::Slow { who: selector, by } => (selector, SimDiskFault::Slow(u64::try_from(by.as_micros()).ok()?)),
-        DiskCommand::Full { who: selector } => (selector, SimDiskFault::Full),
-        DiskCommand::Fail { who: selector } => (selector, SimDiskFault::Fail),
-        DiskCommand::Corrupt { who: selector, partition: None, offset: None } => (selector, SimDiskFault::DamageTail),
-        DiskCommand::Corrupt { .. } => return None,
-        DiskCommand::Heal { who: selector } => (selector, SimDiskFault::Heal),
+        DiskFaultCommand::Slow { who: selector, by } => {
+            (selector, SimDiskFault::Slow(u64::try_from(by.as_micros()).ok()?))
+        }
+        DiskFaultCommand::Full { who: selector } => (selector, SimDiskFault::Full),
+        DiskFaultCommand::Fail { who: selector } => (selector, SimDiskFault::Fail),
+        DiskFaultCommand::Corrupt { who: selector, partition: None, offset: None } => {
+            (selector, SimDiskFault::DamageTail)
+        }
+        DiskFaultCommand::Corrupt { .. } => return None,
+        DiskFaultCommand::Heal { who: selector } => (selector, SimDiskFault::Heal),
     };
     Some(SimFault::Disk(single_broker_id(selector)?, fault))
 }

@@ -9,7 +9,7 @@ use super::{ScheduledSimEvent, SimProcessState, SimStepOutcome, SimUnansweredReq
 use crate::sim::clients::connections::{API_VERSIONS_CALL_ID, SimConnection, SimConnectionKey};
 use crate::sim::clients::{ClientContext, SimClient, SimClientId};
 use kafka_protocol::messages::ApiVersionsRequest;
-use kafkarium_client::{ClientRequestResult, OutgoingRequest, RequestError, max_request_version};
+use kafkarium_client::{ClientRequestError, ClientRequestResult, OutgoingClientRequest, max_request_version};
 use kafkarium_command::link_faults::{CLIENTS, Link};
 use kafkarium_engine::io::{Input, RequestToken};
 use kafkarium_engine::time::Instant;
@@ -400,7 +400,7 @@ impl World {
     }
 
     /// Sends a call, or lets it wait for its connection. Returns false if it has failed at once.
-    fn dispatch_request(&mut self, client: &mut SimClient, call: OutgoingRequest) -> bool {
+    fn dispatch_request(&mut self, client: &mut SimClient, call: OutgoingClientRequest) -> bool {
         let now = self.now;
         let route = client
             .connections
@@ -410,14 +410,18 @@ impl World {
             client.on_result(
                 now,
                 call.id,
-                ClientRequestResult::Failed(RequestError::connection_failed("the address is not known")),
+                ClientRequestResult::Failed(ClientRequestError::connection_failed("the address is not known")),
             );
             return false;
         };
         if client.connections.connection(route).is_none() {
             if self.expired_certs.as_ref().is_some_and(|expired| expired.contains(&route.broker)) {
                 let reason = format!("broker {}: its certificate has expired", route.broker);
-                client.on_result(now, call.id, ClientRequestResult::Failed(RequestError::connection_failed(reason)));
+                client.on_result(
+                    now,
+                    call.id,
+                    ClientRequestResult::Failed(ClientRequestError::connection_failed(reason)),
+                );
                 return false;
             }
             self.connections += 1;
@@ -444,7 +448,7 @@ impl World {
         &mut self,
         client: &mut SimClient,
         route: SimConnectionKey,
-        call: OutgoingRequest,
+        call: OutgoingClientRequest,
     ) -> bool {
         let api: ApiKey = call.request.api();
         let version = client.connections.connection(route).and_then(|connection| connection.usable_version(api));
@@ -454,7 +458,10 @@ impl World {
             client.on_result(
                 now,
                 call.id,
-                ClientRequestResult::Failed(RequestError::connection_failed(format!("{} is not served", api.name()))),
+                ClientRequestResult::Failed(ClientRequestError::connection_failed(format!(
+                    "{} is not served",
+                    api.name()
+                ))),
             );
             return false;
         };
@@ -504,7 +511,7 @@ impl World {
             self.record_client_failure(client.id());
         }
         for call in calls {
-            client.on_result(now, call, ClientRequestResult::Failed(RequestError::connection_failed(reason)));
+            client.on_result(now, call, ClientRequestResult::Failed(ClientRequestError::connection_failed(reason)));
         }
         // The broker notices it after all earlier messages.
         let at = connection.schedule_arrival(Instant(now.0 + CONNECTION_REFUSED_NS) + client.delay);

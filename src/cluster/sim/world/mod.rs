@@ -26,7 +26,7 @@ use kafkarium_command::link_faults::{Link, LinkDeliveryDecision, LinkFaultTable}
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::config::{BrokerConfig, ClusterConfig, Timing};
 use kafkarium_engine::controller::image::MetadataImage;
-use kafkarium_engine::io::{Ctx, Effect, Input, LogReader, RequestToken, WriteAndEventCounters};
+use kafkarium_engine::io::{Ctx, Effect, Input, LogReader, RequestToken, WriteAndEventSequences};
 use kafkarium_engine::mutant::Mutant;
 use kafkarium_engine::observe::{BrokerEvent, EventKind};
 use kafkarium_engine::prng::Prng;
@@ -86,11 +86,11 @@ pub enum ScheduledSimEvent {
     /// A client's process is paused.
     ClientPause { client: SimClientId },
     /// A planned fault.
-    Fault(Arc<dyn InjectableFault>),
+    Fault(Arc<dyn SimFaultInjector>),
 }
 
 /// A fault in a simulated cluster, or its end. `faults` defines the kinds, and when each is allowed.
-pub trait InjectableFault: fmt::Debug + Send + Sync {
+pub trait SimFaultInjector: fmt::Debug + Send + Sync {
     /// Injects it, if it is allowed now. Returns the events of the broker concerned.
     fn inject(&self, world: &mut World) -> SimStepOutcome;
 }
@@ -574,7 +574,7 @@ impl World {
         if node.short_runs == CRASH_LOOP_STARTS {
             *self.counts.entry("crash loops").or_default() += 1;
         }
-        node.seqs = WriteAndEventCounters { persist: 0, event: node.seqs.event };
+        node.seqs = WriteAndEventSequences { persist: 0, event: node.seqs.event };
         node.planned_wake = None;
         node.config.incarnation = incarnation_id;
         if node.disk.recover_torn_write() {

@@ -8,7 +8,7 @@ use crate::sim::world::disk::SimDisk;
 use kafkarium_engine::broker::Broker;
 use kafkarium_engine::config::{BrokerConfig, ClusterConfig};
 use kafkarium_engine::controller::image::MetadataImage;
-use kafkarium_engine::io::{Ctx, Effect, Input, RequestToken, WriteAndEventCounters};
+use kafkarium_engine::io::{Ctx, Effect, Input, RequestToken, WriteAndEventSequences};
 use kafkarium_engine::prng::Prng;
 use kafkarium_engine::time::{Instant, WallTime};
 use kafkarium_protocol::codec::{Request, RequestHeader, Response};
@@ -59,7 +59,7 @@ pub struct SimBroker {
     /// Its clock: it may run faster or slower than the simulation's.
     pub(super) clock: DriftingClock,
     pub(super) rng: Prng,
-    pub(super) seqs: WriteAndEventCounters,
+    pub(super) seqs: WriteAndEventSequences,
     pub(super) planned_wake: Option<Instant>,
     /// When the disk has finished its writes: a later write is never safe before an earlier one.
     pub(super) disk_busy_until: Instant,
@@ -99,7 +99,7 @@ impl SimBroker {
             skew_ms: 0,
             clock: DriftingClock::default(),
             rng,
-            seqs: WriteAndEventCounters::default(),
+            seqs: WriteAndEventSequences::default(),
             planned_wake: None,
             disk_busy_until: Instant::ZERO,
             deferred: Vec::new(),

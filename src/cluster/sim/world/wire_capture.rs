@@ -11,7 +11,7 @@ use super::{ScheduledSimEvent, World};
 use crate::sim::clients::SimClientId;
 use kafkarium_command::{InFlightMessageCommand, values};
 use kafkarium_engine::time::Instant;
-use kafkarium_observer::messages::{CapturedBody, InFlightMessageKey, MessageCaptureRing, RpcDirection};
+use kafkarium_observer::messages::{CapturedMessageBody, InFlightMessageKey, MessageCaptureRing, RpcDirection};
 use kafkarium_observer::view::{CapturedMessageEndpoint, NetworkMessageState};
 use kafkarium_protocol::codec::{RequestHeader, Response};
 use kafkarium_protocol::ids::{BrokerId, ConnectionId};
@@ -29,16 +29,16 @@ pub(super) fn peer_message_key(from: BrokerId, to: BrokerId, message: &PeerMessa
 
 /// The path of a message: messages on it keep their order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum MessageRoute {
+enum SimMessageRoute {
     Peers(BrokerId, BrokerId),
     Client(ConnectionId, RpcDirection),
 }
 
-impl MessageRoute {
-    fn from_key(key: InFlightMessageKey) -> MessageRoute {
+impl SimMessageRoute {
+    fn from_key(key: InFlightMessageKey) -> SimMessageRoute {
         match key {
-            InFlightMessageKey::Peer(from, to, ..) => MessageRoute::Peers(from, to),
-            InFlightMessageKey::Client(connection, _, direction) => MessageRoute::Client(connection, direction),
+            InFlightMessageKey::Peer(from, to, ..) => SimMessageRoute::Peers(from, to),
+            InFlightMessageKey::Client(connection, _, direction) => SimMessageRoute::Client(connection, direction),
         }
     }
 }
@@ -77,7 +77,7 @@ impl World {
         }
         let planned = self.queue.iter().find(|(_, event)| message_key(event) == Some(key)).map(|(planned, _)| *planned);
         let planned = planned.ok_or_else(|| format!("{api} {route} waits for its receiver, which is suspended"))?;
-        let stream = MessageRoute::from_key(key);
+        let stream = SimMessageRoute::from_key(key);
         Ok(match command {
             InFlightMessageCommand::Deliver { .. } => {
                 self.reschedule_messages(stream, |at| at <= planned, self.now);
@@ -98,9 +98,14 @@ impl World {
     }
 
     /// Moves messages of a stream to another time of arrival, in the same order.
-    fn reschedule_messages(&mut self, stream: MessageRoute, is_selected: impl Fn((Instant, u64)) -> bool, to: Instant) {
+    fn reschedule_messages(
+        &mut self,
+        stream: SimMessageRoute,
+        is_selected: impl Fn((Instant, u64)) -> bool,
+        to: Instant,
+    ) {
         let in_stream =
-            |event: &ScheduledSimEvent| message_key(event).filter(|key| MessageRoute::from_key(*key) == stream);
+            |event: &ScheduledSimEvent| message_key(event).filter(|key| SimMessageRoute::from_key(*key) == stream);
         let selected: Vec<((Instant, u64), InFlightMessageKey)> = self
             .queue
             .iter()
@@ -115,10 +120,10 @@ impl World {
     }
 
     /// Later messages do not overtake delayed ones.
-    fn delay_later_messages(&mut self, stream: MessageRoute, at: Instant) {
+    fn delay_later_messages(&mut self, stream: SimMessageRoute, at: Instant) {
         match stream {
-            MessageRoute::Peers(from, to) => self.links.delay_later_messages((from, to), at),
-            MessageRoute::Client(connection, _) => {
+            SimMessageRoute::Peers(from, to) => self.links.delay_later_messages((from, to), at),
+            SimMessageRoute::Client(connection, _) => {
                 let open = self.clients.values_mut().find_map(|client| {
                     let route = client.connections.key_of(connection)?;
                     client.connections.connection(route)
@@ -146,7 +151,7 @@ impl World {
         message: &PeerMessage,
     ) -> InFlightMessageKey {
         let key = peer_message_key(from, to, message);
-        let body = || CapturedBody::Peer(message.clone());
+        let body = || CapturedMessageBody::Peer(message.clone());
         self.with_capture_ring(|ring, now| {
             ring.record_sent(
                 now,
@@ -197,7 +202,7 @@ impl World {
                 key,
                 from,
                 CapturedMessageEndpoint::Broker(broker),
-                CapturedBody::Request(header, request.clone()),
+                CapturedMessageBody::Request(header, request.clone()),
             );
             match arrives {
                 Some(at) => ring.set_arrival_time(key, at),
@@ -218,7 +223,7 @@ impl World {
         if self.wire.is_some() {
             let to = self.client_endpoint(client, None);
             let header = RequestHeader { correlation_id: to_correlation_id(attempt), ..header.clone() };
-            let body = CapturedBody::Response(header, response.clone());
+            let body = CapturedMessageBody::Response(header, response.clone());
             self.with_capture_ring(|ring, now| {
                 ring.record_sent(now, key, CapturedMessageEndpoint::Broker(broker), to, body)
             });

@@ -3,7 +3,7 @@
 //! `auto_create.rs` decides whether a requested topic that does not exist is created. Every broker forwards requests to
 //! the controller, so the controller id is the one that the broker knows, or −1.
 
-use crate::api::{BrokerWideRequestHandler, MetadataView, RequestContext, visible};
+use crate::api::{BrokerMetadataContext, BrokerWideRequestHandler, RequestContext, visible};
 use crate::broker::Broker;
 use crate::controller::image::{MetadataImage, TopicImage};
 use crate::controller::record::PartitionState;
@@ -29,8 +29,8 @@ impl BrokerWideRequestHandler for MetadataRequest {
     }
 }
 
-fn build_response(view: &MetadataView, header: &RequestHeader, request: &MetadataRequest) -> Response {
-    let &MetadataView { image, config, controller, .. } = view;
+fn build_response(view: &BrokerMetadataContext, header: &RequestHeader, request: &MetadataRequest) -> Response {
+    let &BrokerMetadataContext { image, config, controller, .. } = view;
     let brokers = visible::visible_brokers(image).map(|(id, broker)| {
         MetadataResponseBroker::default()
             .with_node_id(id.into())

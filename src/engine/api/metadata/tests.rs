@@ -1,6 +1,6 @@
 //! Responses from the image: Metadata and its relatives, in every version that is served.
 
-use crate::api::{MetadataHandler, MetadataView, metadata, visible};
+use crate::api::{BrokerMetadataContext, MetadataBackedRequestHandler, metadata, visible};
 use crate::config::{ClusterConfig, Timing};
 use crate::controller::image::{BrokerImage, MetadataDelta, MetadataImage};
 use crate::controller::record::{ConfigResource, MetadataRecord, PartitionState};
@@ -75,10 +75,10 @@ fn header(api: ApiKey, version: i16) -> RequestHeader {
 }
 
 /// The first broker's response to a request.
-fn handle<R: MetadataHandler>(version: i16, request: &R) -> Response {
+fn handle<R: MetadataBackedRequestHandler>(version: i16, request: &R) -> Response {
     let (image, config) = &sample();
     R::handle(
-        &MetadataView { image, config, broker: SELF, controller: None },
+        &BrokerMetadataContext { image, config, broker: SELF, controller: None },
         &header(ApiKey::Metadata, version),
         request,
     )
@@ -87,7 +87,7 @@ fn handle<R: MetadataHandler>(version: i16, request: &R) -> Response {
 fn request_metadata(version: i16, request: &MetadataRequest) -> MetadataResponse {
     let (image, config) = sample();
     let header = header(ApiKey::Metadata, version);
-    let view = MetadataView { image: &image, config: &config, broker: SELF, controller: Some(BrokerId(2)) };
+    let view = BrokerMetadataContext { image: &image, config: &config, broker: SELF, controller: Some(BrokerId(2)) };
     match metadata::build_response(&view, &header, request) {
         Response::Metadata(response) => response,
         other => panic!("Metadata is answered, not {other:?}"),

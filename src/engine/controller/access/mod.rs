@@ -4,7 +4,7 @@
 use crate::access::acl::{Acl, CLUSTER_NAME, Operation, PatternType, Permission, ResourceType};
 use crate::access::filter::AclBindingFilter;
 use crate::access::scram::{ITERATIONS_MAX, ScramCredential, mechanism_from_code};
-use crate::api::{ControllerHandler, ToErrorResponse};
+use crate::api::{ControllerRequestHandler, ToErrorResponse};
 use crate::controller::admin_context::ControllerRequestContext;
 use crate::controller::decision_builder::ControllerDecisionBuilder;
 use crate::controller::record::MetadataRecord;
@@ -44,7 +44,7 @@ impl ToErrorResponse for CreateAclsRequest {
     }
 }
 
-impl ControllerHandler for CreateAclsRequest {
+impl ControllerRequestHandler for CreateAclsRequest {
     fn decide(&self, context: &mut ControllerRequestContext) -> Response {
         if !context.draft.config.has_authorizer {
             let disabled = || Err((ErrorCode::SecurityDisabled, NO_AUTHORIZER.to_owned()));
@@ -108,7 +108,7 @@ impl ToErrorResponse for DeleteAclsRequest {
     }
 }
 
-impl ControllerHandler for DeleteAclsRequest {
+impl ControllerRequestHandler for DeleteAclsRequest {
     fn decide(&self, context: &mut ControllerRequestContext) -> Response {
         let image = context.draft.image;
         if !context.draft.config.has_authorizer {
@@ -166,7 +166,7 @@ impl ToErrorResponse for AlterUserScramCredentialsRequest {
     }
 }
 
-impl ControllerHandler for AlterUserScramCredentialsRequest {
+impl ControllerRequestHandler for AlterUserScramCredentialsRequest {
     /// A request can change a user only once, whatever the mechanism.
     fn decide(&self, context: &mut ControllerRequestContext) -> Response {
         let mut results: BTreeMap<&str, Result<MetadataRecord, ApiError>> = BTreeMap::new();

@@ -7,7 +7,7 @@ use crate::access::delegation::{DelegationToken, USER_TYPE, split_principal};
 use crate::access::login::ANONYMOUS;
 use crate::access::rules::Authorizer;
 use crate::api::delegation_tokens::{authorizer_for, check_token_requester};
-use crate::api::{ControllerHandler, MetadataView, RequestContext, ToErrorResponse};
+use crate::api::{BrokerMetadataContext, ControllerRequestHandler, RequestContext, ToErrorResponse};
 use crate::controller::admin_context::ControllerRequestContext;
 use crate::controller::decision_builder::ControllerDecisionBuilder;
 use crate::controller::record::MetadataRecord;
@@ -62,8 +62,8 @@ impl ToErrorResponse for CreateDelegationTokenRequest {
     }
 }
 
-impl ControllerHandler for CreateDelegationTokenRequest {
-    fn validate_on_broker(&self, view: &MetadataView, caller: &RequestContext) -> Option<Response> {
+impl ControllerRequestHandler for CreateDelegationTokenRequest {
+    fn validate_on_broker(&self, view: &BrokerMetadataContext, caller: &RequestContext) -> Option<Response> {
         validate_create_token(view, caller, self)
     }
 
@@ -123,8 +123,8 @@ impl ToErrorResponse for RenewDelegationTokenRequest {
     }
 }
 
-impl ControllerHandler for RenewDelegationTokenRequest {
-    fn validate_on_broker(&self, view: &MetadataView, caller: &RequestContext) -> Option<Response> {
+impl ControllerRequestHandler for RenewDelegationTokenRequest {
+    fn validate_on_broker(&self, view: &BrokerMetadataContext, caller: &RequestContext) -> Option<Response> {
         check_token_requester(view, caller).err().map(|error| self.error_response(caller.header.version, error))
     }
 
@@ -159,8 +159,8 @@ impl ToErrorResponse for ExpireDelegationTokenRequest {
     }
 }
 
-impl ControllerHandler for ExpireDelegationTokenRequest {
-    fn validate_on_broker(&self, view: &MetadataView, caller: &RequestContext) -> Option<Response> {
+impl ControllerRequestHandler for ExpireDelegationTokenRequest {
+    fn validate_on_broker(&self, view: &BrokerMetadataContext, caller: &RequestContext) -> Option<Response> {
         check_token_requester(view, caller).err().map(|error| self.error_response(caller.header.version, error))
     }
 
@@ -194,7 +194,7 @@ pub(in crate::controller) fn remove_expired_tokens(draft: &mut ControllerDecisio
 
 /// Checks a request for a new token on the broker.
 fn validate_create_token(
-    view: &MetadataView,
+    view: &BrokerMetadataContext,
     caller: &RequestContext,
     request: &CreateDelegationTokenRequest,
 ) -> Option<Response> {

@@ -51,17 +51,17 @@ struct PreviousBrokerShutdown {
 
 /// The sessions of all brokers.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct BrokerSessions {
+pub(super) struct BrokerHeartbeatSessions {
     timeout_ms: u64,
     by_broker: BTreeMap<BrokerId, BrokerSession>,
     /// When the old sessions of returned brokers end.
     restart_grace_until: Instant,
 }
 
-impl BrokerSessions {
+impl BrokerHeartbeatSessions {
     /// A new session for every registered broker.
-    pub fn from_image(image: &MetadataImage, now: Instant, timeout_ms: u64) -> BrokerSessions {
-        let mut sessions = BrokerSessions { timeout_ms, by_broker: BTreeMap::new(), restart_grace_until: now };
+    pub fn from_image(image: &MetadataImage, now: Instant, timeout_ms: u64) -> BrokerHeartbeatSessions {
+        let mut sessions = BrokerHeartbeatSessions { timeout_ms, by_broker: BTreeMap::new(), restart_grace_until: now };
         for (broker, registration) in &image.brokers {
             sessions.touch(*broker, now, -1).is_fenced = registration.fenced;
         }
@@ -139,7 +139,7 @@ pub(super) fn check_broker_epoch(
 
 /// Registers a broker that has started.
 pub(super) fn register(
-    sessions: &mut BrokerSessions,
+    sessions: &mut BrokerHeartbeatSessions,
     draft: &mut ControllerDecisionBuilder,
     now: Instant,
     request: &RegisterBrokerRequest,
@@ -219,7 +219,7 @@ enum BrokerControlState {
 
 /// A broker is alive, and can request another state.
 pub(super) fn handle_heartbeat(
-    sessions: &mut BrokerSessions,
+    sessions: &mut BrokerHeartbeatSessions,
     draft: &mut ControllerDecisionBuilder,
     now: Instant,
     request: &BrokerHeartbeatRequest,
@@ -276,7 +276,7 @@ fn has_leaderships(draft: &ControllerDecisionBuilder, broker: BrokerId) -> bool 
 }
 
 fn next_state(
-    sessions: &BrokerSessions,
+    sessions: &BrokerHeartbeatSessions,
     draft: &ControllerDecisionBuilder,
     current: BrokerControlState,
     request: &BrokerHeartbeatRequest,
@@ -334,7 +334,11 @@ fn apply_transition(
 }
 
 /// Fences every broker whose session has expired.
-pub(super) fn fence_expired(sessions: &mut BrokerSessions, draft: &mut ControllerDecisionBuilder, now: Instant) {
+pub(super) fn fence_expired(
+    sessions: &mut BrokerHeartbeatSessions,
+    draft: &mut ControllerDecisionBuilder,
+    now: Instant,
+) {
     let image = draft.image;
     let is_unfenced = |broker: &BrokerId| image.brokers.get(broker).is_some_and(|registration| !registration.fenced);
     let is_expired = |session: &BrokerSession| session.expires_at <= now && !session.is_fenced;
@@ -354,7 +358,7 @@ pub(super) fn fence_expired(sessions: &mut BrokerSessions, draft: &mut Controlle
 
 /// Removes a broker. Its replicas stay assigned, but leave ISR and ELR.
 pub(super) fn unregister(
-    sessions: &mut BrokerSessions,
+    sessions: &mut BrokerHeartbeatSessions,
     draft: &mut ControllerDecisionBuilder,
     request: &UnregisterBrokerRequest,
 ) -> UnregisterBrokerResponse {

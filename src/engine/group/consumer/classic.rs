@@ -7,7 +7,7 @@ use crate::group::classic::CONSUMER_PROTOCOL_TYPE;
 use crate::group::consumer::classic_conversion::to_topic_ids;
 use crate::group::consumer::image::ConsumerGroupImage;
 use crate::group::consumer::record::{
-    ClassicMemberMetadata, ConsumerGroupMember, CurrentAssignment, MemberReconciliationState,
+    ClassicMemberMetadata, ConsumerGroupMember, ConsumerMemberAssignment, MemberReconciliationState,
 };
 use crate::group::consumer::update::ConsumerGroupUpdater;
 use crate::group::member::JoinGroupParams;
@@ -54,7 +54,7 @@ pub fn join(
     join: &JoinGroupParams,
     subscription: &ConsumerSubscription,
     has_new_topics: bool,
-) -> Result<CurrentAssignment, ErrorCode> {
+) -> Result<ConsumerMemberAssignment, ErrorCode> {
     if let Some(instance) = &join.instance {
         match update.image().static_member_id(instance).cloned() {
             Some(holder) if join.member.is_empty() => update.replace_static_member(&holder, id),

@@ -6,7 +6,7 @@ use crate::group::classic::{CONSUMER_PROTOCOL_TYPE, RebalanceStart};
 use crate::group::consumer::heartbeat::{self, ConsumerHeartbeatResult, LEAVE_EPOCH};
 use crate::group::consumer::image::{ConsumerGroupImage, ConsumerGroupState, STATIC_LEAVE_EPOCH};
 use crate::group::consumer::record::{ConsumerGroupRecord, MemberReconciliationState, PartitionSet};
-use crate::group::consumer::timers::{GroupRuntimeState, MemberTimer};
+use crate::group::consumer::timers::{InMemoryGroupState, MemberTimer};
 use crate::group::consumer::update::{ConsumerGroupUpdater, ConsumerHeartbeat, GroupCoordinatorError, GroupUpdateEnv};
 use crate::group::consumer::{classic, classic_conversion, migration};
 use crate::group::member::JoinGroupParams;
@@ -44,7 +44,7 @@ impl GroupShard {
     }
 
     /// The part of a consumer group's state that is not in its records.
-    pub fn consumer_runtime(&self, id: &str) -> Option<&GroupRuntimeState> {
+    pub fn consumer_runtime(&self, id: &str) -> Option<&InMemoryGroupState> {
         self.consumers.get(id)
     }
 

@@ -10,7 +10,7 @@
 use crate::group::consumer::image::{ConsumerGroupImage, STATIC_LEAVE_EPOCH};
 use crate::group::consumer::reconcile::difference;
 use crate::group::consumer::record::{
-    ConsumerGroupMember, ConsumerGroupRecord, CurrentAssignment, MemberReconciliationState, PartitionSet,
+    ConsumerGroupMember, ConsumerGroupRecord, ConsumerMemberAssignment, MemberReconciliationState, PartitionSet,
     iter_partitions,
 };
 use crate::group::consumer::update::{ConsumerGroupUpdater, ConsumerHeartbeat, GroupCoordinatorError};
@@ -27,7 +27,7 @@ pub struct ConsumerHeartbeatResult {
     /// Its new assignment, if that has changed.
     pub assignment: Option<PartitionSet>,
     /// Its state in the coordinator.
-    pub current: CurrentAssignment,
+    pub current: ConsumerMemberAssignment,
     /// Whether its state has changed.
     pub has_state_changed: bool,
     /// Whether it has not taken over its assignment yet, so that its next step has to wait.
@@ -71,7 +71,7 @@ pub fn handle_heartbeat(
 /// Whether partitions to revoke are missing only because the member has not taken them over yet. The Java client first
 /// acknowledges the partitions whose topic names it knows, maybe none. It takes over the others when it has the names.
 /// Kafka's coordinator considers them revoked by then, so that for a moment two members read them.
-fn is_assignment_pending(current: &CurrentAssignment, target: &PartitionSet, owned: &PartitionSet) -> bool {
+fn is_assignment_pending(current: &ConsumerMemberAssignment, target: &PartitionSet, owned: &PartitionSet) -> bool {
     let to_revoke = difference(&current.assigned, target);
     current.state != MemberReconciliationState::UnrevokedPartitions
         && difference(&to_revoke, owned) == to_revoke
@@ -123,7 +123,7 @@ fn validate_member(
 }
 
 /// A static member can be replaced only after it has left temporarily.
-fn may_be_replaced(holder: &CurrentAssignment) -> bool {
+fn may_be_replaced(holder: &ConsumerMemberAssignment) -> bool {
     holder.epoch == STATIC_LEAVE_EPOCH
 }
 
@@ -146,7 +146,7 @@ fn check_instance_owner(holder: &Arc<str>, member: &Arc<str>, instance: &str) ->
 /// Checks a member's epoch. The previous epoch is valid if all owned partitions are still assigned: then the response
 /// with the new epoch was lost.
 fn check_epoch(
-    current: &CurrentAssignment,
+    current: &ConsumerMemberAssignment,
     epoch: i32,
     owned: Option<&PartitionSet>,
 ) -> Result<(), GroupCoordinatorError> {
@@ -224,7 +224,7 @@ pub fn leave_temporarily(update: &mut ConsumerGroupUpdater, id: &Arc<str>) {
     let current = update.image().current_assignment(id);
     // When it rejoins it may commit with any epoch, so its partitions count as assigned since epoch 0.
     let assignment_epochs = iter_partitions(&current.assigned).map(|partition| (partition, 0)).collect();
-    let current = CurrentAssignment {
+    let current = ConsumerMemberAssignment {
         epoch: STATIC_LEAVE_EPOCH,
         pending_revocation: PartitionSet::new(),
         assignment_epochs,

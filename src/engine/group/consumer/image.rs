@@ -5,8 +5,8 @@
 //! partition counts. In an image from decisions no partition has two owners.
 
 use crate::group::consumer::record::{
-    ConsumerGroupMember, ConsumerGroupRecord, CurrentAssignment, GroupEpoch, MemberReconciliationState, PartitionSet,
-    ResolvedRegex, iter_partitions,
+    ConsumerGroupMember, ConsumerGroupRecord, ConsumerMemberAssignment, GroupEpoch, MemberReconciliationState,
+    PartitionSet, ResolvedRegex, iter_partitions,
 };
 use crate::group::insert_or_remove;
 use kafkarium_protocol::ids::TopicId;
@@ -50,7 +50,7 @@ pub struct ConsumerGroupImage {
     target_epoch: Option<i32>,
     members: BTreeMap<Arc<str>, Arc<ConsumerGroupMember>>,
     targets: BTreeMap<Arc<str>, Arc<PartitionSet>>,
-    assignments: BTreeMap<Arc<str>, Arc<CurrentAssignment>>,
+    assignments: BTreeMap<Arc<str>, Arc<ConsumerMemberAssignment>>,
     regexes: BTreeMap<Arc<str>, Arc<ResolvedRegex>>,
     owners: BTreeMap<(TopicId, i32), Arc<str>>,
 }
@@ -110,7 +110,7 @@ impl ConsumerGroupImage {
     }
 
     /// A member's current assignment; empty, in epoch 0, for a new member.
-    pub fn current_assignment(&self, member: &str) -> CurrentAssignment {
+    pub fn current_assignment(&self, member: &str) -> ConsumerMemberAssignment {
         self.assignments.get(member).map(|current| (**current).clone()).unwrap_or_default()
     }
 
@@ -213,7 +213,7 @@ impl ConsumerGroupImage {
 }
 
 /// All partitions that a member owns or still has to revoke.
-fn held_partitions(current: &CurrentAssignment) -> impl Iterator<Item = (TopicId, i32)> {
+fn held_partitions(current: &ConsumerMemberAssignment) -> impl Iterator<Item = (TopicId, i32)> {
     iter_partitions(&current.assigned).chain(iter_partitions(&current.pending_revocation))
 }
 
@@ -229,7 +229,7 @@ mod tests {
         let assigned = PartitionSet::from([(TOPIC, numbers.iter().copied().collect::<BTreeSet<i32>>())]);
         ConsumerGroupRecord::Current(
             Arc::from(member),
-            Some(CurrentAssignment { epoch: 1, assigned, ..CurrentAssignment::default() }),
+            Some(ConsumerMemberAssignment { epoch: 1, assigned, ..ConsumerMemberAssignment::default() }),
         )
     }
 

@@ -9,7 +9,7 @@ use crate::group::classic::{CONSUMER_PROTOCOL_TYPE, ClassicGroup};
 use crate::group::consumer::classic_conversion::{read_assignment, to_topic_ids, write_assignment};
 use crate::group::consumer::image::ConsumerGroupImage;
 use crate::group::consumer::record::{
-    ClassicMemberMetadata, ConsumerGroupMember, ConsumerGroupRecord, CurrentAssignment, GroupEpoch,
+    ClassicMemberMetadata, ConsumerGroupMember, ConsumerGroupRecord, ConsumerMemberAssignment, GroupEpoch,
     MemberReconciliationState, iter_partitions,
 };
 use crate::group::consumer::update::{ConsumerGroupUpdater, GroupCoordinatorError};
@@ -85,13 +85,13 @@ pub fn upgrade(update: &mut ConsumerGroupUpdater, group: &ClassicGroup) -> Resul
                 assigned.entry(topic).or_default().insert(number);
             }
         }
-        let current = CurrentAssignment {
+        let current = ConsumerMemberAssignment {
             epoch,
             previous_epoch: epoch,
             state: MemberReconciliationState::Stable,
             assignment_epochs: iter_partitions(&assigned).map(|partition| (partition, epoch)).collect(),
             assigned: assigned.clone(),
-            ..CurrentAssignment::default()
+            ..ConsumerMemberAssignment::default()
         };
         let converted = ConsumerGroupMember {
             instance: member.instance.clone(),

@@ -5,7 +5,7 @@
 //! partition has two owners.
 
 use crate::group::consumer::record::{
-    AssignmentEpochs, CurrentAssignment, MemberReconciliationState, PartitionSet, iter_partitions,
+    AssignmentEpochs, ConsumerMemberAssignment, MemberReconciliationState, PartitionSet, iter_partitions,
 };
 use kafkarium_protocol::ids::TopicId;
 use std::collections::BTreeSet;
@@ -23,7 +23,7 @@ pub struct AssignmentReconciler<'a> {
 
 impl AssignmentReconciler<'_> {
     /// The member's state after the step; unchanged if it has to wait.
-    pub fn reconcile(&self, current: &CurrentAssignment) -> CurrentAssignment {
+    pub fn reconcile(&self, current: &ConsumerMemberAssignment) -> ConsumerMemberAssignment {
         match current.state {
             MemberReconciliationState::Stable if current.epoch == self.target_epoch => current.clone(),
             MemberReconciliationState::UnrevokedPartitions if self.still_owns(&current.pending_revocation) => {
@@ -42,13 +42,13 @@ impl AssignmentReconciler<'_> {
         partitions.iter().any(|(topic, numbers)| owned.get(topic).is_some_and(|has| !has.is_disjoint(numbers)))
     }
 
-    fn next_assignment(&self, current: &CurrentAssignment, epoch: i32) -> CurrentAssignment {
+    fn next_assignment(&self, current: &ConsumerMemberAssignment, epoch: i32) -> ConsumerMemberAssignment {
         let retained = intersection(&current.assigned, self.target);
         let to_revoke = difference(&current.assigned, self.target);
         if !to_revoke.is_empty() && self.still_owns(&to_revoke) {
             let assignment_epochs =
                 self.assignment_epochs(current, iter_partitions(&retained).chain(iter_partitions(&to_revoke)));
-            return CurrentAssignment {
+            return ConsumerMemberAssignment {
                 epoch,
                 previous_epoch: current.epoch,
                 state: MemberReconciliationState::UnrevokedPartitions,
@@ -63,7 +63,7 @@ impl AssignmentReconciler<'_> {
         for (topic, numbers) in free {
             assigned.entry(topic).or_default().extend(numbers);
         }
-        CurrentAssignment {
+        ConsumerMemberAssignment {
             epoch: self.target_epoch,
             previous_epoch: current.epoch,
             state: if is_waiting {
@@ -80,7 +80,7 @@ impl AssignmentReconciler<'_> {
     /// The epochs in which the member got its partitions: the target epoch for new ones.
     fn assignment_epochs(
         &self,
-        current: &CurrentAssignment,
+        current: &ConsumerMemberAssignment,
         partitions: impl Iterator<Item = (TopicId, i32)>,
     ) -> AssignmentEpochs {
         let had = |(topic, number): (TopicId, i32)| {
@@ -139,14 +139,14 @@ mod tests {
         if numbers.is_empty() { PartitionSet::new() } else { PartitionSet::from([(TOPIC, numbers)]) }
     }
 
-    fn stable(epoch: i32, numbers: &[i32]) -> CurrentAssignment {
+    fn stable(epoch: i32, numbers: &[i32]) -> ConsumerMemberAssignment {
         let assignment_epochs = numbers.iter().map(|number| ((TOPIC, *number), epoch)).collect();
-        CurrentAssignment {
+        ConsumerMemberAssignment {
             epoch,
             previous_epoch: epoch - 1,
             assigned: partition_set(numbers),
             assignment_epochs,
-            ..CurrentAssignment::default()
+            ..ConsumerMemberAssignment::default()
         }
     }
 
@@ -155,12 +155,12 @@ mod tests {
     }
 
     fn step(
-        current: &CurrentAssignment,
+        current: &ConsumerMemberAssignment,
         target_epoch: i32,
         target: &[i32],
         owned: Option<&[i32]>,
         held: &[i32],
-    ) -> CurrentAssignment {
+    ) -> ConsumerMemberAssignment {
         let owned = owned.map(partition_set);
         let is_held = |_: TopicId, number: i32| held.contains(&number);
         let target = partition_set(target);
@@ -170,7 +170,7 @@ mod tests {
 
     #[test]
     fn a_new_member_gets_free_partitions_and_waits_for_the_rest() {
-        let joined = step(&CurrentAssignment::default(), 3, &[0, 1], Some(&[]), &[1]);
+        let joined = step(&ConsumerMemberAssignment::default(), 3, &[0, 1], Some(&[]), &[1]);
         assert_eq!((joined.epoch, joined.state), (3, MemberReconciliationState::UnreleasedPartitions));
         assert_eq!(joined.assigned, partition_set(&[0]));
         assert_eq!(step(&joined, 3, &[0, 1], None, &[0, 1]).assigned, partition_set(&[0]), "still not free");

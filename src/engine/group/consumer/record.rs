@@ -5,7 +5,7 @@
 //! another hash function, so a log that Kafka has written causes one additional rebalance.
 
 use crate::coordinator::fields::{
-    CoordinatorDecodeError, CoordinatorRecordReader, encode_key, put_length, put_string, put_varint,
+    CoordinatorDecodeError, CoordinatorRecordFieldReader, encode_key, put_length, put_string, put_varint,
 };
 use bytes::{BufMut, Bytes, BytesMut};
 use kafkarium_protocol::ids::TopicId;
@@ -101,7 +101,7 @@ impl MemberReconciliationState {
 
 /// A member's current assignment.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct CurrentAssignment {
+pub struct ConsumerMemberAssignment {
     /// Its epoch: −2 for a static member that left temporarily, 0 for one that has not joined yet.
     pub epoch: i32,
     /// The previous epoch: the response with the current one may have been lost.
@@ -146,7 +146,7 @@ pub enum ConsumerGroupRecord {
     /// A member's target assignment.
     Target(Arc<str>, Option<PartitionSet>),
     /// A member's current assignment.
-    Current(Arc<str>, Option<CurrentAssignment>),
+    Current(Arc<str>, Option<ConsumerMemberAssignment>),
     /// A regular expression that members subscribe to.
     Regex(Arc<str>, Option<ResolvedRegex>),
 }
@@ -203,11 +203,11 @@ impl ConsumerGroupRecord {
     /// If the bytes do not match their type and version.
     pub(in crate::group) fn read(
         kind: i16,
-        key: &mut CoordinatorRecordReader,
+        key: &mut CoordinatorRecordFieldReader,
         value: Option<&[u8]>,
     ) -> Result<ConsumerGroupRecord, CoordinatorDecodeError> {
         let mut value =
-            value.map(|bytes| CoordinatorRecordReader::for_value(bytes, 0)).transpose()?.map(|(_, from)| from);
+            value.map(|bytes| CoordinatorRecordFieldReader::for_value(bytes, 0)).transpose()?.map(|(_, from)| from);
         let from = value.as_mut();
         Ok(match kind {
             EPOCH_KEY => ConsumerGroupRecord::Epoch(from.map(read_epoch).transpose()?),
@@ -302,7 +302,7 @@ pub(in crate::group) fn write_partitions(
     }
 }
 
-fn write_current_assignment(to: &mut BytesMut, value: &CurrentAssignment) {
+fn write_current_assignment(to: &mut BytesMut, value: &ConsumerMemberAssignment) {
     to.put_i32(value.epoch);
     to.put_i32(value.previous_epoch);
     to.put_u8(value.state.code());
@@ -311,24 +311,24 @@ fn write_current_assignment(to: &mut BytesMut, value: &CurrentAssignment) {
     put_varint(to, 0);
 }
 
-fn read_epoch(from: &mut CoordinatorRecordReader) -> Result<GroupEpoch, CoordinatorDecodeError> {
+fn read_epoch(from: &mut CoordinatorRecordFieldReader) -> Result<GroupEpoch, CoordinatorDecodeError> {
     let epoch = from.read_i32()?;
     let mut metadata_hash = 0;
     for (tag, bytes) in from.read_tagged_fields()? {
         if tag == 0 {
-            metadata_hash = CoordinatorRecordReader::for_tagged_field(bytes).read_i64()?;
+            metadata_hash = CoordinatorRecordFieldReader::for_tagged_field(bytes).read_i64()?;
         }
     }
     Ok(GroupEpoch { epoch, metadata_hash })
 }
 
 pub(in crate::group) fn read_names(
-    from: &mut CoordinatorRecordReader,
+    from: &mut CoordinatorRecordFieldReader,
 ) -> Result<BTreeSet<Arc<str>>, CoordinatorDecodeError> {
     (0..from.read_array_length()?.ok_or(CoordinatorDecodeError)?).map(|_| from.read_string()).collect()
 }
 
-fn read_member(from: &mut CoordinatorRecordReader) -> Result<ConsumerGroupMember, CoordinatorDecodeError> {
+fn read_member(from: &mut CoordinatorRecordFieldReader) -> Result<ConsumerGroupMember, CoordinatorDecodeError> {
     let mut member = ConsumerGroupMember {
         instance: from.read_nullable_string()?,
         rack: from.read_nullable_string()?,
@@ -342,14 +342,14 @@ fn read_member(from: &mut CoordinatorRecordReader) -> Result<ConsumerGroupMember
     };
     for (tag, bytes) in from.read_tagged_fields()? {
         if tag == 0 {
-            member.classic = read_classic_metadata(&mut CoordinatorRecordReader::for_tagged_field(bytes))?;
+            member.classic = read_classic_metadata(&mut CoordinatorRecordFieldReader::for_tagged_field(bytes))?;
         }
     }
     Ok(member)
 }
 
 fn read_classic_metadata(
-    from: &mut CoordinatorRecordReader,
+    from: &mut CoordinatorRecordFieldReader,
 ) -> Result<Option<ClassicMemberMetadata>, CoordinatorDecodeError> {
     if from.read_i8()? != 1 {
         return Ok(None);
@@ -366,7 +366,7 @@ fn read_classic_metadata(
 
 /// Reads partitions. Their assignment epochs, if the record has them, go to `assignment_epochs`.
 pub(in crate::group) fn read_partitions(
-    from: &mut CoordinatorRecordReader,
+    from: &mut CoordinatorRecordFieldReader,
     assignment_epochs: &mut AssignmentEpochs,
 ) -> Result<PartitionSet, CoordinatorDecodeError> {
     let mut partitions = PartitionSet::new();
@@ -375,7 +375,7 @@ pub(in crate::group) fn read_partitions(
         let numbers = read_numbers(from)?;
         for (tag, bytes) in from.read_tagged_fields()? {
             if tag == 0 {
-                let epochs = read_numbers(&mut CoordinatorRecordReader::for_tagged_field(bytes))?;
+                let epochs = read_numbers(&mut CoordinatorRecordFieldReader::for_tagged_field(bytes))?;
                 if epochs.len() == numbers.len() {
                     assignment_epochs.extend(numbers.iter().map(|number| (id, *number)).zip(epochs));
                 }
@@ -388,25 +388,29 @@ pub(in crate::group) fn read_partitions(
     Ok(partitions)
 }
 
-pub(in crate::group) fn read_numbers(from: &mut CoordinatorRecordReader) -> Result<Vec<i32>, CoordinatorDecodeError> {
+pub(in crate::group) fn read_numbers(
+    from: &mut CoordinatorRecordFieldReader,
+) -> Result<Vec<i32>, CoordinatorDecodeError> {
     (0..from.read_array_length()?.ok_or(CoordinatorDecodeError)?).map(|_| from.read_i32()).collect()
 }
 
-fn read_target_epoch(from: &mut CoordinatorRecordReader) -> Result<i32, CoordinatorDecodeError> {
+fn read_target_epoch(from: &mut CoordinatorRecordFieldReader) -> Result<i32, CoordinatorDecodeError> {
     let epoch = from.read_i32()?;
     from.skip_tagged_fields()?;
     Ok(epoch)
 }
 
-fn read_target(from: &mut CoordinatorRecordReader) -> Result<PartitionSet, CoordinatorDecodeError> {
+fn read_target(from: &mut CoordinatorRecordFieldReader) -> Result<PartitionSet, CoordinatorDecodeError> {
     let partitions = read_partitions(from, &mut AssignmentEpochs::new())?;
     from.skip_tagged_fields()?;
     Ok(partitions)
 }
 
-fn read_current_assignment(from: &mut CoordinatorRecordReader) -> Result<CurrentAssignment, CoordinatorDecodeError> {
+fn read_current_assignment(
+    from: &mut CoordinatorRecordFieldReader,
+) -> Result<ConsumerMemberAssignment, CoordinatorDecodeError> {
     let mut assignment_epochs = AssignmentEpochs::new();
-    let mut current = CurrentAssignment {
+    let mut current = ConsumerMemberAssignment {
         epoch: from.read_i32()?,
         previous_epoch: from.read_i32()?,
         state: MemberReconciliationState::from_code(from.read_i8()?.cast_unsigned()),
@@ -422,7 +426,7 @@ fn read_current_assignment(from: &mut CoordinatorRecordReader) -> Result<Current
     Ok(current)
 }
 
-fn read_regex(from: &mut CoordinatorRecordReader) -> Result<ResolvedRegex, CoordinatorDecodeError> {
+fn read_regex(from: &mut CoordinatorRecordFieldReader) -> Result<ResolvedRegex, CoordinatorDecodeError> {
     let regex = ResolvedRegex { topics: read_names(from)?, version: from.read_i64()?, at_ms: from.read_i64()? };
     from.skip_tagged_fields()?;
     Ok(regex)
@@ -456,7 +460,7 @@ mod tests {
             session_timeout_ms: 10_000,
             protocols: vec![(Arc::from("range"), Bytes::from(vec![7; 200])), (Arc::from("other"), Bytes::new())],
         };
-        let current = CurrentAssignment {
+        let current = ConsumerMemberAssignment {
             epoch: 5,
             previous_epoch: 4,
             state: MemberReconciliationState::UnrevokedPartitions,
@@ -521,16 +525,16 @@ mod tests {
         assert_eq!(target.encode_value().expect("a value")[..], value);
         let current = ConsumerGroupRecord::Current(
             Arc::from("m"),
-            Some(CurrentAssignment { epoch: -2, ..CurrentAssignment::default() }),
+            Some(ConsumerMemberAssignment { epoch: -2, ..ConsumerMemberAssignment::default() }),
         );
         assert_eq!(current.encode_key("g")[..2], [0, 8]);
         assert_eq!(current.encode_value().expect("a value")[..], [0, 0, 255, 255, 255, 254, 0, 0, 0, 0, 0, 1, 1, 0]);
         let topic = TopicId(Uuid::from_u128(7));
-        let with_epochs = CurrentAssignment {
+        let with_epochs = ConsumerMemberAssignment {
             epoch: 5,
             assigned: PartitionSet::from([(topic, BTreeSet::from([2]))]),
             assignment_epochs: AssignmentEpochs::from([((topic, 2), 3)]),
-            ..CurrentAssignment::default()
+            ..ConsumerMemberAssignment::default()
         };
         let mut value = vec![0, 0, 0, 0, 0, 5, 0, 0, 0, 0, 0, 2];
         value.extend(topic.0.as_bytes());

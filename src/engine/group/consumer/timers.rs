@@ -38,7 +38,7 @@ impl MemberTimer {
 /// The in-memory state of a consumer, share or Streams group: its members' timers, the last check of its topics, and
 /// its latest rebalances.
 #[derive(Debug, Clone, Default)]
-pub struct GroupRuntimeState {
+pub struct InMemoryGroupState {
     timers: BTreeMap<(Arc<str>, MemberTimer), Instant>,
     due: BTreeSet<(Instant, Arc<str>, MemberTimer)>,
     /// The end offset of the metadata at the last check of the topics.
@@ -48,10 +48,10 @@ pub struct GroupRuntimeState {
     acquiring: BTreeSet<Arc<str>>,
 }
 
-impl GroupRuntimeState {
+impl InMemoryGroupState {
     /// The timers of a loaded group: its members' sessions start now.
-    pub fn load(image: &ConsumerGroupImage, now: Instant, session_timeout_ms: u64) -> GroupRuntimeState {
-        let mut group = GroupRuntimeState::default();
+    pub fn load(image: &ConsumerGroupImage, now: Instant, session_timeout_ms: u64) -> InMemoryGroupState {
+        let mut group = InMemoryGroupState::default();
         for (id, member) in image.members() {
             let classic = member.classic.as_ref().and_then(|classic| u64::try_from(classic.session_timeout_ms).ok());
             group.set_timer(id, MemberTimer::Session, now.plus_millis(classic.unwrap_or(session_timeout_ms)));

@@ -9,11 +9,11 @@ use crate::access::login::ClientPrincipalAndHost;
 use crate::access::rules::Authorizer;
 use crate::config::ClusterConfig;
 use crate::controller::image::MetadataImage;
-use crate::group::consumer::assignor::{AssignorMember, ServerSideAssignor};
+use crate::group::consumer::assignor::{ConsumerGroupAssignorMember, ServerSideAssignor};
 use crate::group::consumer::image::ConsumerGroupImage;
 use crate::group::consumer::reconcile::AssignmentReconciler;
 use crate::group::consumer::record::{
-    ConsumerGroupMember, ConsumerGroupRecord, CurrentAssignment, GroupEpoch, PartitionSet, ResolvedRegex,
+    ConsumerGroupMember, ConsumerGroupRecord, ConsumerMemberAssignment, GroupEpoch, PartitionSet, ResolvedRegex,
 };
 use crate::group::consumer::regex;
 use crate::group::image::metadata_hash;
@@ -158,7 +158,7 @@ impl<'a> ConsumerGroupUpdater<'a> {
         self.remove_member(old);
         self.push(ConsumerGroupRecord::Member(Arc::clone(new), Some(member)));
         self.push(ConsumerGroupRecord::Target(Arc::clone(new), Some(target)));
-        let current = CurrentAssignment { epoch: 0, previous_epoch: 0, ..current };
+        let current = ConsumerMemberAssignment { epoch: 0, previous_epoch: 0, ..current };
         self.push(ConsumerGroupRecord::Current(Arc::clone(new), Some(current)));
     }
 
@@ -251,14 +251,14 @@ impl<'a> ConsumerGroupUpdater<'a> {
         }
         let candidate = |(id, member): (&Arc<str>, &Arc<ConsumerGroupMember>)| {
             let topics = self.image.member_topics(member).filter_map(|name| self.env.metadata.topic_by_name(name));
-            AssignorMember {
+            ConsumerGroupAssignorMember {
                 member: Arc::clone(id),
                 instance: member.instance.clone(),
                 topics: topics.map(|topic| topic.id).collect(),
                 target: self.image.target_assignment(id),
             }
         };
-        let candidates: Vec<AssignorMember> = self.image.members().map(candidate).collect();
+        let candidates: Vec<ConsumerGroupAssignorMember> = self.image.members().map(candidate).collect();
         let targets = select_assignor(&self.image, self.env.config).assign(&candidates, &self.partition_counts());
         let before: BTreeMap<Arc<str>, PartitionSet> =
             self.image.targets().map(|(id, target)| (Arc::clone(id), target.clone())).collect();
@@ -271,7 +271,7 @@ impl<'a> ConsumerGroupUpdater<'a> {
     }
 
     /// Moves a member one step towards its target.
-    pub fn reconcile(&mut self, id: &Arc<str>, owned: Option<&PartitionSet>) -> CurrentAssignment {
+    pub fn reconcile(&mut self, id: &Arc<str>, owned: Option<&PartitionSet>) -> ConsumerMemberAssignment {
         let before = self.image.current_assignment(id);
         let target = self.image.target_assignment(id);
         let gives_at_once = self.env.config.has_mutant(Mutant::AssignedBeforeRevoked);

@@ -5,7 +5,7 @@ use crate::coordinator::CoordinatorContext;
 use crate::group::classic::RebalanceStart;
 use crate::group::consumer::heartbeat::LEAVE_EPOCH;
 use crate::group::consumer::record::PartitionSet;
-use crate::group::consumer::timers::{GroupRuntimeState, MemberTimer};
+use crate::group::consumer::timers::{InMemoryGroupState, MemberTimer};
 use crate::group::consumer::update::GroupCoordinatorError;
 use crate::group::membership::GroupStabilityStatus;
 use crate::group::shard::GroupShard;
@@ -34,7 +34,7 @@ impl GroupShard {
     }
 
     /// The timers and rebalances of a share group.
-    pub fn share_runtime(&self, id: &str) -> Option<&GroupRuntimeState> {
+    pub fn share_runtime(&self, id: &str) -> Option<&InMemoryGroupState> {
         self.shares.get(id).map(|group| &group.timers)
     }
 

@@ -16,7 +16,7 @@ pub mod record;
 pub mod states;
 pub mod update;
 
-use crate::group::consumer::timers::{GroupRuntimeState, MemberTimer};
+use crate::group::consumer::timers::{InMemoryGroupState, MemberTimer};
 use crate::group::share::image::ShareGroupImage;
 use crate::time::Instant;
 
@@ -24,7 +24,7 @@ use crate::time::Instant;
 #[derive(Debug, Clone, Default)]
 pub struct ShareGroupRuntime {
     /// Its members' timers, and its last rebalances.
-    pub timers: GroupRuntimeState,
+    pub timers: InMemoryGroupState,
     /// Whether share coordinators are initializing states of its partitions.
     pub is_initializing: bool,
 }

@@ -2,7 +2,7 @@
 //! keys have the old encoding, their values are flexible from version 0 on.
 
 use crate::coordinator::fields::{
-    CoordinatorDecodeError, CoordinatorRecordReader, encode_key, put_length, put_string, put_varint,
+    CoordinatorDecodeError, CoordinatorRecordFieldReader, encode_key, put_length, put_string, put_varint,
 };
 use crate::group::consumer::record::{
     AssignmentEpochs, GroupEpoch, PartitionSet, put_nullable, read_names, read_numbers, read_partitions, write_names,
@@ -145,16 +145,18 @@ impl ShareGroupRecord {
     /// If the bytes do not match their type and version.
     pub(in crate::group) fn read(
         kind: i16,
-        key: &mut CoordinatorRecordReader,
+        key: &mut CoordinatorRecordFieldReader,
         value: Option<&[u8]>,
     ) -> Result<ShareGroupRecord, CoordinatorDecodeError> {
         let mut value =
-            value.map(|bytes| CoordinatorRecordReader::for_value(bytes, 0)).transpose()?.map(|(_, from)| from);
+            value.map(|bytes| CoordinatorRecordFieldReader::for_value(bytes, 0)).transpose()?.map(|(_, from)| from);
         let from = value.as_mut();
         let record = match kind {
             MEMBER_KEY => ShareGroupRecord::Member(key.read_string()?, from.map(read_member).transpose()?),
             EPOCH_KEY => ShareGroupRecord::Epoch(from.map(read_epoch).transpose()?),
-            TARGET_EPOCH_KEY => ShareGroupRecord::TargetEpoch(from.map(CoordinatorRecordReader::read_i32).transpose()?),
+            TARGET_EPOCH_KEY => {
+                ShareGroupRecord::TargetEpoch(from.map(CoordinatorRecordFieldReader::read_i32).transpose()?)
+            }
             TARGET_KEY => {
                 ShareGroupRecord::Target(key.read_string()?, from.map(read_partitions_without_epochs).transpose()?)
             }
@@ -184,7 +186,7 @@ fn write_topics(to: &mut BytesMut, topics: &ShareStateTopics) {
     }
 }
 
-fn read_member(from: &mut CoordinatorRecordReader) -> Result<ShareMember, CoordinatorDecodeError> {
+fn read_member(from: &mut CoordinatorRecordFieldReader) -> Result<ShareMember, CoordinatorDecodeError> {
     Ok(ShareMember {
         rack: from.read_nullable_string()?,
         client_id: from.read_string()?,
@@ -193,25 +195,27 @@ fn read_member(from: &mut CoordinatorRecordReader) -> Result<ShareMember, Coordi
     })
 }
 
-fn read_epoch(from: &mut CoordinatorRecordReader) -> Result<GroupEpoch, CoordinatorDecodeError> {
+fn read_epoch(from: &mut CoordinatorRecordFieldReader) -> Result<GroupEpoch, CoordinatorDecodeError> {
     Ok(GroupEpoch { epoch: from.read_i32()?, metadata_hash: from.read_i64()? })
 }
 
-fn read_partitions_without_epochs(from: &mut CoordinatorRecordReader) -> Result<PartitionSet, CoordinatorDecodeError> {
+fn read_partitions_without_epochs(
+    from: &mut CoordinatorRecordFieldReader,
+) -> Result<PartitionSet, CoordinatorDecodeError> {
     read_partitions(from, &mut AssignmentEpochs::new())
 }
 
-fn read_current_assignment(from: &mut CoordinatorRecordReader) -> Result<ShareAssignment, CoordinatorDecodeError> {
+fn read_current_assignment(from: &mut CoordinatorRecordFieldReader) -> Result<ShareAssignment, CoordinatorDecodeError> {
     let (epoch, previous_epoch) = (from.read_i32()?, from.read_i32()?);
     from.read_i8()?;
     Ok(ShareAssignment { epoch, previous_epoch, assigned: read_partitions_without_epochs(from)? })
 }
 
-fn read_topic_id(from: &mut CoordinatorRecordReader) -> Result<TopicId, CoordinatorDecodeError> {
+fn read_topic_id(from: &mut CoordinatorRecordFieldReader) -> Result<TopicId, CoordinatorDecodeError> {
     Uuid::from_slice(from.take_slice(16)?).map(TopicId).map_err(|_| CoordinatorDecodeError)
 }
 
-fn read_topics(from: &mut CoordinatorRecordReader) -> Result<ShareStateTopics, CoordinatorDecodeError> {
+fn read_topics(from: &mut CoordinatorRecordFieldReader) -> Result<ShareStateTopics, CoordinatorDecodeError> {
     let mut topics = ShareStateTopics::new();
     for _ in 0..from.read_array_length()?.ok_or(CoordinatorDecodeError)? {
         let (id, name) = (read_topic_id(from)?, from.read_string()?);
@@ -223,7 +227,7 @@ fn read_topics(from: &mut CoordinatorRecordReader) -> Result<ShareStateTopics, C
 }
 
 fn read_state_metadata(
-    from: &mut CoordinatorRecordReader,
+    from: &mut CoordinatorRecordFieldReader,
 ) -> Result<ShareGroupStatePartitions, CoordinatorDecodeError> {
     let (initializing, initialized) = (read_topics(from)?, read_topics(from)?);
     let mut deleting = BTreeMap::new();

@@ -44,7 +44,7 @@ impl MemberTaskQuota {
 }
 
 /// The assignment so far.
-struct TaskAssignmentState<'a> {
+struct StreamsAssignorState<'a> {
     candidates: &'a [TaskAssignorMember],
     assigned: Vec<TasksByRole>,
     /// How many tasks each member has.
@@ -53,14 +53,14 @@ struct TaskAssignmentState<'a> {
     processes: BTreeMap<&'a str, (usize, usize, BTreeSet<TaskId>)>,
 }
 
-impl<'a> TaskAssignmentState<'a> {
-    fn new(candidates: &'a [TaskAssignorMember]) -> TaskAssignmentState<'a> {
+impl<'a> StreamsAssignorState<'a> {
+    fn new(candidates: &'a [TaskAssignorMember]) -> StreamsAssignorState<'a> {
         let mut processes: BTreeMap<&str, (usize, usize, BTreeSet<TaskId>)> = BTreeMap::new();
         for candidate in candidates {
             processes.entry(&candidate.process).or_default().0 += 1;
         }
         let assigned = vec![TasksByRole::default(); candidates.len()];
-        TaskAssignmentState { candidates, assigned, counts: vec![0; candidates.len()], processes }
+        StreamsAssignorState { candidates, assigned, counts: vec![0; candidates.len()], processes }
     }
 
     fn assign_task(&mut self, index: usize, task: &TaskId, is_active: bool) -> usize {
@@ -100,7 +100,7 @@ pub fn assign(
     topology: &ConfiguredTopology,
     standbys: usize,
 ) -> BTreeMap<Arc<str>, TasksByRole> {
-    let mut state = TaskAssignmentState::new(candidates);
+    let mut state = StreamsAssignorState::new(candidates);
     let tasks_of = |is_stateful: bool| -> Vec<TaskId> {
         let matching = topology.tasks.iter().filter(|(id, _)| topology.stateful.contains(*id) == is_stateful);
         matching.flat_map(|(id, count)| (0..*count).map(|number| (Arc::clone(id), number))).collect()
@@ -112,7 +112,7 @@ pub fn assign(
     candidates.iter().map(|candidate| Arc::clone(&candidate.member)).zip(state.assigned).collect()
 }
 
-fn assign_active(state: &mut TaskAssignmentState, tasks: &[TaskId], total: usize) {
+fn assign_active(state: &mut StreamsAssignorState, tasks: &[TaskId], total: usize) {
     let mut quota = MemberTaskQuota { tasks: total, members: state.candidates.len() };
     for count in state.counts.clone().into_iter().filter(|count| *count > 0) {
         quota.track_task_count(count);
@@ -144,7 +144,7 @@ fn assign_active(state: &mut TaskAssignmentState, tasks: &[TaskId], total: usize
     }
 }
 
-fn assign_standby(state: &mut TaskAssignmentState, tasks: &[TaskId], standbys: usize) {
+fn assign_standby(state: &mut StreamsAssignorState, tasks: &[TaskId], standbys: usize) {
     let members = state.candidates.len().max(1);
     let max_tasks = (state.counts.iter().sum::<usize>() + tasks.len() * standbys).div_ceil(members);
     // A member that runs a task has its state, and would be a good standby if another runs it now.

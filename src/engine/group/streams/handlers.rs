@@ -5,7 +5,7 @@ use crate::controller::configs::{ResolvedStreamsConfig, streams_group_settings};
 use crate::coordinator::CoordinatorContext;
 use crate::group::classic::ClassicGroupState;
 use crate::group::consumer::record::MemberReconciliationState;
-use crate::group::consumer::timers::{GroupRuntimeState, MemberTimer};
+use crate::group::consumer::timers::{InMemoryGroupState, MemberTimer};
 use crate::group::consumer::update::{GroupCoordinatorError, GroupUpdateEnv};
 use crate::group::membership::GroupStabilityStatus;
 use crate::group::record::GroupRecord;
@@ -51,7 +51,7 @@ impl GroupShard {
     }
 
     /// The timers and rebalances of a Streams group.
-    pub fn streams_runtime(&self, id: &str) -> Option<&GroupRuntimeState> {
+    pub fn streams_runtime(&self, id: &str) -> Option<&InMemoryGroupState> {
         self.streams.get(id).map(|group| &group.timers)
     }
 

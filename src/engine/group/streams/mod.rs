@@ -21,7 +21,7 @@ pub mod topics;
 pub mod update;
 
 use crate::group::consumer::record::MemberReconciliationState;
-use crate::group::consumer::timers::{GroupRuntimeState, MemberTimer};
+use crate::group::consumer::timers::{InMemoryGroupState, MemberTimer};
 use crate::group::streams::image::StreamsGroupImage;
 use crate::group::streams::record::StreamsMember;
 use crate::group::streams::topics::ConfiguredTopology;
@@ -31,9 +31,9 @@ use std::sync::Arc;
 
 /// The part of a Streams group's state that is not in its records. It is lost with the coordinator.
 #[derive(Debug, Clone, Default)]
-pub struct StreamsGroupRuntime {
+pub struct StreamsGroupTransientState {
     /// Its members' timers, and when the topics were last checked.
-    pub timers: GroupRuntimeState,
+    pub timers: InMemoryGroupState,
     /// The result of the last check of the topics.
     topology: Option<Arc<ConfiguredTopology>>,
     /// The first member that requested a shutdown of the application.
@@ -44,10 +44,10 @@ pub struct StreamsGroupRuntime {
     endpoint_epoch: i32,
 }
 
-impl StreamsGroupRuntime {
+impl StreamsGroupTransientState {
     /// The group of an image: its members' sessions start now.
-    pub fn load(image: &StreamsGroupImage, now: Instant, session_timeout_ms: u64) -> StreamsGroupRuntime {
-        let mut group = StreamsGroupRuntime::default();
+    pub fn load(image: &StreamsGroupImage, now: Instant, session_timeout_ms: u64) -> StreamsGroupTransientState {
+        let mut group = StreamsGroupTransientState::default();
         for (id, member) in image.members() {
             group.timers.set_timer(id, MemberTimer::Session, now.plus_millis(session_timeout_ms));
             if image.current_assignment(id).state == MemberReconciliationState::UnrevokedPartitions {

@@ -4,7 +4,7 @@
 //! Kafka uses another hash function for the topics, so a log that Kafka has written causes one additional rebalance.
 
 use crate::coordinator::fields::{
-    CoordinatorDecodeError, CoordinatorRecordReader, encode_key, put_length, put_string, put_varint,
+    CoordinatorDecodeError, CoordinatorRecordFieldReader, encode_key, put_length, put_string, put_varint,
 };
 use crate::group::consumer::record::{MemberReconciliationState, put_nullable, read_numbers};
 use bytes::{BufMut, Bytes, BytesMut};
@@ -180,7 +180,7 @@ impl StreamsGroupRecord {
     /// If the bytes do not match their type and version.
     pub(in crate::group) fn read(
         kind: i16,
-        key: &mut CoordinatorRecordReader,
+        key: &mut CoordinatorRecordFieldReader,
         value: Option<&[u8]>,
     ) -> Result<StreamsGroupRecord, CoordinatorDecodeError> {
         if kind == TOPOLOGY_KEY {
@@ -191,16 +191,16 @@ impl StreamsGroupRecord {
             return Ok(StreamsGroupRecord::Topology(value.map(read).transpose()?));
         }
         let mut value =
-            value.map(|bytes| CoordinatorRecordReader::for_value(bytes, 0)).transpose()?.map(|(_, from)| from);
+            value.map(|bytes| CoordinatorRecordFieldReader::for_value(bytes, 0)).transpose()?.map(|(_, from)| from);
         let from = value.as_mut();
         Ok(match kind {
             EPOCH_KEY => StreamsGroupRecord::Epoch(from.map(read_epoch).transpose()?),
             MEMBER_KEY => StreamsGroupRecord::Member(key.read_string()?, from.map(read_member).transpose()?),
             TARGET_EPOCH_KEY => {
-                StreamsGroupRecord::TargetEpoch(from.map(CoordinatorRecordReader::read_i32).transpose()?)
+                StreamsGroupRecord::TargetEpoch(from.map(CoordinatorRecordFieldReader::read_i32).transpose()?)
             }
             TARGET_KEY => {
-                let read = |from: &mut CoordinatorRecordReader| read_tasks(from, &mut BTreeMap::new());
+                let read = |from: &mut CoordinatorRecordFieldReader| read_tasks(from, &mut BTreeMap::new());
                 StreamsGroupRecord::Target(key.read_string()?, from.map(read).transpose()?)
             }
             CURRENT_KEY => {
@@ -220,7 +220,7 @@ fn write_pairs(to: &mut BytesMut, pairs: &BTreeMap<Arc<str>, Arc<str>>) {
     }
 }
 
-fn read_pairs(from: &mut CoordinatorRecordReader) -> Result<BTreeMap<Arc<str>, Arc<str>>, CoordinatorDecodeError> {
+fn read_pairs(from: &mut CoordinatorRecordFieldReader) -> Result<BTreeMap<Arc<str>, Arc<str>>, CoordinatorDecodeError> {
     let mut pairs = BTreeMap::new();
     for _ in 0..from.read_array_length()?.unwrap_or(0) {
         pairs.insert(from.read_string()?, from.read_string()?);
@@ -245,13 +245,13 @@ fn write_epoch(to: &mut BytesMut, value: &StreamsEpochRecord) {
     to.put_slice(&configs);
 }
 
-fn read_epoch(from: &mut CoordinatorRecordReader) -> Result<StreamsEpochRecord, CoordinatorDecodeError> {
+fn read_epoch(from: &mut CoordinatorRecordFieldReader) -> Result<StreamsEpochRecord, CoordinatorDecodeError> {
     let (epoch, metadata_hash) = (from.read_i32()?, from.read_i64()?);
     let (mut validated_topology_epoch, mut configs) = (NOT_VALIDATED, BTreeMap::new());
     for (tag, bytes) in from.read_tagged_fields()? {
         match tag {
-            0 => validated_topology_epoch = CoordinatorRecordReader::for_tagged_field(bytes).read_i32()?,
-            1 => configs = read_pairs(&mut CoordinatorRecordReader::for_tagged_field(bytes))?,
+            0 => validated_topology_epoch = CoordinatorRecordFieldReader::for_tagged_field(bytes).read_i32()?,
+            1 => configs = read_pairs(&mut CoordinatorRecordFieldReader::for_tagged_field(bytes))?,
             _ => {}
         }
     }
@@ -279,7 +279,7 @@ fn write_member(to: &mut BytesMut, member: &StreamsMember) {
     put_varint(to, 0);
 }
 
-fn read_member(from: &mut CoordinatorRecordReader) -> Result<StreamsMember, CoordinatorDecodeError> {
+fn read_member(from: &mut CoordinatorRecordFieldReader) -> Result<StreamsMember, CoordinatorDecodeError> {
     let mut member = StreamsMember {
         instance: from.read_nullable_string()?,
         rack: from.read_nullable_string()?,
@@ -324,7 +324,7 @@ fn write_tasks(to: &mut BytesMut, tasks: &TasksByRole, assignment_epochs: Option
 }
 
 fn read_tasks(
-    from: &mut CoordinatorRecordReader,
+    from: &mut CoordinatorRecordFieldReader,
     assignment_epochs: &mut BTreeMap<(Arc<str>, i32), i32>,
 ) -> Result<TasksByRole, CoordinatorDecodeError> {
     let mut read = || {
@@ -333,7 +333,7 @@ fn read_tasks(
             let (subtopology, numbers) = (from.read_string()?, read_numbers(from)?);
             for (tag, bytes) in from.read_tagged_fields()? {
                 if tag == 0 {
-                    let epochs = read_numbers(&mut CoordinatorRecordReader::for_tagged_field(bytes))?;
+                    let epochs = read_numbers(&mut CoordinatorRecordFieldReader::for_tagged_field(bytes))?;
                     let task_ids = numbers.iter().map(|number| (Arc::clone(&subtopology), *number));
                     assignment_epochs.extend(task_ids.zip(epochs));
                 }
@@ -356,7 +356,9 @@ fn write_current_assignment(to: &mut BytesMut, value: &StreamsAssignment) {
     put_varint(to, 0);
 }
 
-fn read_current_assignment(from: &mut CoordinatorRecordReader) -> Result<StreamsAssignment, CoordinatorDecodeError> {
+fn read_current_assignment(
+    from: &mut CoordinatorRecordFieldReader,
+) -> Result<StreamsAssignment, CoordinatorDecodeError> {
     let mut assignment_epochs = BTreeMap::new();
     let current = StreamsAssignment {
         epoch: from.read_i32()?,

@@ -22,7 +22,7 @@ use std::sync::Arc;
 
 /// The reason why a topology cannot run (`StreamsGroupHeartbeatResponse.Status`).
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum TopologyProblem {
+pub enum StreamsTopologyProblem {
     /// Topics that it reads do not exist.
     MissingSources(String),
     /// Topics have the wrong numbers of partitions.
@@ -31,13 +31,13 @@ pub enum TopologyProblem {
     MissingInternal(String),
 }
 
-impl TopologyProblem {
+impl StreamsTopologyProblem {
     /// Its code in the protocol, and its message.
     pub fn code_and_detail(&self) -> (i8, &str) {
         match self {
-            TopologyProblem::MissingSources(detail) => (1, detail),
-            TopologyProblem::IncorrectlyPartitioned(detail) => (2, detail),
-            TopologyProblem::MissingInternal(detail) => (3, detail),
+            StreamsTopologyProblem::MissingSources(detail) => (1, detail),
+            StreamsTopologyProblem::IncorrectlyPartitioned(detail) => (2, detail),
+            StreamsTopologyProblem::MissingInternal(detail) => (3, detail),
         }
     }
 }
@@ -54,7 +54,7 @@ pub struct ConfiguredTopology {
     /// Topics that are still to be created.
     pub missing: Vec<CreatableTopic>,
     /// Why it cannot run yet.
-    pub status: Option<TopologyProblem>,
+    pub status: Option<StreamsTopologyProblem>,
     /// A hash of all its topics and their partitions.
     pub metadata_hash: i64,
 }
@@ -112,12 +112,12 @@ pub fn configure_topics(topology: &Topology, metadata: &MetadataImage) -> Result
         .collect();
     if !absent.is_empty() {
         let names = absent.into_iter().collect::<Vec<_>>().join(", ");
-        let status = Some(TopologyProblem::MissingSources(format!("Source topics {names} are missing.")));
+        let status = Some(StreamsTopologyProblem::MissingSources(format!("Source topics {names} are missing.")));
         return Ok(ConfiguredTopology { status, metadata_hash, ..ConfiguredTopology::default() });
     }
     let mut decided = repartition_partition_counts(all, &existing)?;
     if let Err(detail) = enforce_copartitioning(all, &existing, &mut decided) {
-        let status = Some(TopologyProblem::IncorrectlyPartitioned(detail));
+        let status = Some(StreamsTopologyProblem::IncorrectlyPartitioned(detail));
         return Ok(ConfiguredTopology { status, metadata_hash, ..ConfiguredTopology::default() });
     }
     let mut configured = ConfiguredTopology { metadata_hash, ..ConfiguredTopology::default() };
@@ -148,7 +148,7 @@ pub fn configure_topics(topology: &Topology, metadata: &MetadataImage) -> Result
                     "Existing topic {} has different number of partitions: expected {expected}, found {found}",
                     info.name.as_str()
                 );
-                let status = Some(TopologyProblem::IncorrectlyPartitioned(detail));
+                let status = Some(StreamsTopologyProblem::IncorrectlyPartitioned(detail));
                 return Ok(ConfiguredTopology { status, metadata_hash, ..ConfiguredTopology::default() });
             }
             None if configured.missing.iter().any(|topic| topic.name.0 == info.name) => {}
@@ -159,7 +159,7 @@ pub fn configure_topics(topology: &Topology, metadata: &MetadataImage) -> Result
         let mut names: Vec<&str> = configured.missing.iter().map(|topic| topic.name.as_str()).collect();
         names.sort();
         let detail = format!("Internal topics are missing: [{}]", names.join(", "));
-        configured.status = Some(TopologyProblem::MissingInternal(detail));
+        configured.status = Some(StreamsTopologyProblem::MissingInternal(detail));
     }
     let sources = all.iter().flat_map(|one| &one.source_topics);
     let sources = sources.filter_map(|name| Some((Arc::from(name.as_str()), existing(name.as_str())?)));

@@ -10,7 +10,7 @@ use crate::config::TopicConfig;
 use crate::io::{Ctx, LogReadError, LogReader, StorageOp, StoreLogSummary};
 use crate::log::epochs::LeaderEpochCache;
 use crate::log::partition_log::{BatchFingerprint, PartitionLog};
-use crate::log::producer_state::{EndTxnMarker, ProducerStateManager, UnresolvedTxnMarker};
+use crate::log::producer_state::{EndTxnMarker, HeaderOnlyTxnMarker, ProducerStateManager};
 use crate::log::segments::LogSegments;
 use crate::log::time_index::TimeIndex;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
@@ -97,7 +97,7 @@ impl PartitionLog {
         &mut self,
         read: &dyn LogReader,
         from: i64,
-    ) -> Result<Vec<UnresolvedTxnMarker>, LogReadError> {
+    ) -> Result<Vec<HeaderOnlyTxnMarker>, LogReadError> {
         let mut unresolved = Vec::new();
         let (id, start_offset) = (self.id, self.start_offset);
         let mut end = from;
@@ -160,7 +160,7 @@ impl PartitionLog {
     fn resolve_markers(
         &mut self,
         read: &dyn LogReader,
-        unresolved: Vec<UnresolvedTxnMarker>,
+        unresolved: Vec<HeaderOnlyTxnMarker>,
     ) -> Result<(), LogReadError> {
         for unresolved in unresolved {
             let batch = read.read(self.id, unresolved.offset, 1)?.into_iter().next();

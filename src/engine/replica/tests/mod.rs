@@ -15,7 +15,7 @@ use crate::controller::image::{BrokerImage, MetadataDelta, MetadataImage, TopicI
 use crate::controller::record::{ConfigResource, PartitionState};
 use crate::data_loss::StoreDataLoss;
 use crate::io::{Ctx, Input, Wake};
-use crate::observe::{BrokerSnapshotScope, EventKind, ReplicaSnapshot};
+use crate::observe::{BrokerSnapshotScope, EventKind, ReplicaStateReport};
 use crate::replica::verification::TxnVerificationResults;
 use crate::rpc::{RpcPurpose, RpcTracker};
 use crate::test_cluster::{Envelope, Fixture, TestCluster, rpc_results};
@@ -390,12 +390,12 @@ impl World {
         }
     }
 
-    fn find_replica(&self, broker: i32) -> Option<ReplicaSnapshot> {
+    fn find_replica(&self, broker: i32) -> Option<ReplicaStateReport> {
         let scope = BrokerSnapshotScope { partitions: Some(vec![P0]), ..BrokerSnapshotScope::default() };
         self.process(broker).replicas.snapshot(&scope).pop()
     }
 
-    fn replica(&self, broker: i32) -> ReplicaSnapshot {
+    fn replica(&self, broker: i32) -> ReplicaStateReport {
         self.find_replica(broker).expect("a replica")
     }
 

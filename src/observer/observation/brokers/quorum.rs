@@ -10,7 +10,7 @@ use super::super::Observer;
 use super::super::metadata_text::{TopicNameResolver, describe_record};
 use super::broker::ObservedBroker;
 use crate::view::{
-    BrokerState, CandidateVotes, FaultKind, InFlightQuorumRequestView, MetadataRecordRow, NextBrokerTimer,
+    BrokerState, CandidateVotes, FaultGlyphKind, InFlightQuorumRequestView, MetadataRecordRow, NextBrokerTimer,
     QuorumLeaderTerm, QuorumMemberView, QuorumOutage, QuorumReachability, QuorumState, QuorumView, VoteHistoryEntry,
     VoterAnswer,
 };
@@ -231,7 +231,7 @@ impl Observer {
     }
 
     fn is_link_cut(&self, one: BrokerId, other: BrokerId) -> bool {
-        let cut = self.faults.iter().filter(|fault| fault.active.kind == FaultKind::Cut);
+        let cut = self.faults.iter().filter(|fault| fault.active.kind == FaultGlyphKind::Cut);
         cut.into_iter().any(|fault| fault.active.links.iter().any(|link| [(one, other), (other, one)].contains(link)))
     }
 

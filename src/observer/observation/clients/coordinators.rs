@@ -6,7 +6,7 @@
 
 use super::super::Observer;
 use super::super::partition::{BrokerAvailability, LivenessByBroker, liveness_of};
-use crate::view::{GroupsView, GroupsViewRequest, OpenTransaction, PartitionName, TransactionRow};
+use crate::view::{GroupsView, GroupsViewParameters, OpenTransaction, PartitionName, TransactionRow};
 use kafkarium_command::CompletionCandidate;
 use kafkarium_engine::observe::BrokerSnapshot;
 use kafkarium_engine::share::snapshot::SharePartitionSnapshot;
@@ -190,7 +190,7 @@ impl Observer {
     }
 
     /// The groups and transactional ids.
-    pub(crate) fn groups_view(&self, request: &GroupsViewRequest) -> GroupsView {
+    pub(crate) fn groups_view(&self, request: &GroupsViewParameters) -> GroupsView {
         let known = &self.coordinated.transactions;
         let up = known.iter().filter(|(id, _)| is_up(&self.liveness, **id));
         let mut all: Vec<(BrokerId, &ObservedTransactionalId)> =

@@ -4,8 +4,8 @@ use super::super::Observer;
 use super::super::broker::ObservedBroker;
 use super::super::partition::{BrokerAvailability, ObservedPartition, liveness_of};
 use super::certain_diagnosis;
-use super::io_anomalies::{IoAnomaly, IoAnomalyKind, MeasuredDevice};
-use crate::view::{BrokerState, Diagnosis, DiagnosisCause, FaultSuspect, PartitionSeverity};
+use super::io_anomalies::{DiskOrNetworkAnomaly, DiskOrNetworkAnomalyKind, MonitoredDiskOrLink};
+use crate::view::{BrokerState, ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, PartitionSeverity};
 use kafkarium_command::values::join_ids;
 use kafkarium_engine::time::format_duration;
 use kafkarium_protocol::ids::BrokerId;
@@ -16,8 +16,9 @@ const SYMPTOM_RETENTION_MS: u64 = 3_000;
 
 impl Observer {
     /// The causes of the cluster's problems, the most severe first.
-    pub(in crate::observation) fn cluster_diagnoses(&self) -> Vec<Diagnosis> {
-        let mut found: Vec<Diagnosis> = self.brokers.values().filter_map(|one| self.diagnose_process(one)).collect();
+    pub(in crate::observation) fn cluster_diagnoses(&self) -> Vec<ClusterProblemDiagnosis> {
+        let mut found: Vec<ClusterProblemDiagnosis> =
+            self.brokers.values().filter_map(|one| self.diagnose_process(one)).collect();
         found.extend(self.diagnose_measured_devices());
         found.extend(self.disk_loss().map(|loss| {
             let (broker, name) = (loss.broker, loss.name);
@@ -32,7 +33,7 @@ impl Observer {
         found
     }
 
-    fn diagnose_process(&self, known: &ObservedBroker) -> Option<Diagnosis> {
+    fn diagnose_process(&self, known: &ObservedBroker) -> Option<ClusterProblemDiagnosis> {
         if !known.state.is_dead() && known.state != BrokerState::Suspended {
             return None;
         }
@@ -42,7 +43,7 @@ impl Observer {
             let summary = format!("Broker {broker} has ended: its disk failed.");
             let suspects = vec![FaultSuspect::Disk { broker }];
             let diagnosis = certain_diagnosis(DiagnosisCause::DiskFailed, suspects, symptom, summary, since_ms);
-            return Some(Diagnosis { details: vec![format!("The error: {error}.")], ..diagnosis });
+            return Some(ClusterProblemDiagnosis { details: vec![format!("The error: {error}.")], ..diagnosis });
         }
         let summary = match &known.state {
             BrokerState::Silent { reason } => format!("Broker {broker} does not answer: {reason}."),
@@ -64,7 +65,7 @@ impl Observer {
         Some(diagnosis)
     }
 
-    fn diagnose_catch_up(&self, known: &ObservedBroker) -> Option<Diagnosis> {
+    fn diagnose_catch_up(&self, known: &ObservedBroker) -> Option<ClusterProblemDiagnosis> {
         let broker = known.id;
         let is_returning = known.is_back || known.state == BrokerState::Starting && known.outage.is_some();
         let symptom = is_returning.then(|| self.symptom_of(&[broker]))??;
@@ -74,9 +75,9 @@ impl Observer {
     }
 
     /// The anomalies with a recent symptom. All links with the same kind of anomaly are one diagnosis.
-    pub(super) fn diagnose_measured_devices(&self) -> Vec<Diagnosis> {
+    pub(super) fn diagnose_measured_devices(&self) -> Vec<ClusterProblemDiagnosis> {
         let mut found = Vec::new();
-        let mut links: BTreeMap<DiagnosisCause, Vec<(BrokerId, BrokerId, &IoAnomaly)>> = BTreeMap::new();
+        let mut links: BTreeMap<DiagnosisCause, Vec<(BrokerId, BrokerId, &DiskOrNetworkAnomaly)>> = BTreeMap::new();
         for (device, anomaly) in &self.io.anomalies {
             let is_recent = |(at_ms, _): &&(u64, String)| self.time.at_ms < at_ms + SYMPTOM_RETENTION_MS;
             let Some((_, symptom)) = anomaly.symptom.as_ref().filter(is_recent) else { continue };
@@ -84,20 +85,20 @@ impl Observer {
                 found.push(certain_diagnosis(cause, vec![suspect], symptom.clone(), summary, anomaly.since_ms));
             };
             match (*device, anomaly.kind) {
-                (MeasuredDevice::Disk(broker), IoAnomalyKind::Slow(took_ms)) => {
+                (MonitoredDiskOrLink::Disk(broker), DiskOrNetworkAnomalyKind::Slow(took_ms)) => {
                     let summary = format!("Broker {broker}'s disk takes {} for a write.", format_duration(took_ms));
                     add(DiagnosisCause::SlowDisk, FaultSuspect::Disk { broker }, summary);
                 }
-                (MeasuredDevice::Disk(_), _) => {}
-                (MeasuredDevice::ClientLink(broker), _) => {
+                (MonitoredDiskOrLink::Disk(_), _) => {}
+                (MonitoredDiskOrLink::ClientLink(broker), _) => {
                     let summary = format!("Clients do not reach broker {broker}.");
                     add(DiagnosisCause::ClientLinkDown, FaultSuspect::ClientLink { broker }, summary);
                 }
-                (MeasuredDevice::Link(from, to), kind) => {
+                (MonitoredDiskOrLink::Link(from, to), kind) => {
                     let cause = match kind {
-                        IoAnomalyKind::Silent => DiagnosisCause::LinkDown,
-                        IoAnomalyKind::Loss(_) => DiagnosisCause::LinkLosesMessages,
-                        IoAnomalyKind::Slow(_) => DiagnosisCause::SlowLink,
+                        DiskOrNetworkAnomalyKind::Silent => DiagnosisCause::LinkDown,
+                        DiskOrNetworkAnomalyKind::Loss(_) => DiagnosisCause::LinkLosesMessages,
+                        DiskOrNetworkAnomalyKind::Slow(_) => DiagnosisCause::SlowLink,
                     };
                     links.entry(cause).or_default().push((from, to, anomaly));
                 }
@@ -108,7 +109,7 @@ impl Observer {
     }
 
     /// The worst partition that no diagnosis explains, with everything that its offsets and its ISR leave possible.
-    fn diagnose_from_replicas(&self, found: &[Diagnosis]) -> Option<Diagnosis> {
+    fn diagnose_from_replicas(&self, found: &[ClusterProblemDiagnosis]) -> Option<ClusterProblemDiagnosis> {
         let is_explained = |partition: &ObservedPartition| {
             let blocking = partition.blocking_broker(partition.counted.severity, &self.liveness);
             let is_down = |id: &BrokerId| !matches!(liveness_of(&self.liveness, *id), BrokerAvailability::Up { .. });
@@ -140,7 +141,7 @@ impl Observer {
         };
         let (cause, since_ms) = (DiagnosisCause::Unknown, partition.severity_since_ms);
         let diagnosis = certain_diagnosis(cause, suspects.into_iter().collect(), symptom, summary.to_owned(), since_ms);
-        Some(Diagnosis { is_certain: false, ..diagnosis })
+        Some(ClusterProblemDiagnosis { is_certain: false, ..diagnosis })
     }
 
     /// The leaders of the partitions in which a broker's replica is out of sync.
@@ -152,7 +153,10 @@ impl Observer {
 }
 
 /// One diagnosis for directions of links with the same kind of anomaly.
-fn diagnose_links(cause: DiagnosisCause, links: &[(BrokerId, BrokerId, &IoAnomaly)]) -> Diagnosis {
+fn diagnose_links(
+    cause: DiagnosisCause,
+    links: &[(BrokerId, BrokerId, &DiskOrNetworkAnomaly)],
+) -> ClusterProblemDiagnosis {
     let pairs: BTreeSet<[BrokerId; 2]> = links.iter().map(|(from, to, _)| [*from.min(to), *from.max(to)]).collect();
     let (from, to, first) = links[0];
     let shared_end = [from, to].into_iter().find(|end| pairs.iter().all(|pair| pair.contains(end)));
@@ -166,17 +170,17 @@ fn diagnose_links(cause: DiagnosisCause, links: &[(BrokerId, BrokerId, &IoAnomal
         (_, count, None) => format!("Each of {count} links"),
     };
     let effect = |kind| match kind {
-        IoAnomalyKind::Silent => "delivers nothing".to_owned(),
-        IoAnomalyKind::Loss(_) => "loses messages".to_owned(),
-        IoAnomalyKind::Slow(took_ms) => format!("takes {} for a message", format_duration(took_ms)),
+        DiskOrNetworkAnomalyKind::Silent => "delivers nothing".to_owned(),
+        DiskOrNetworkAnomalyKind::Loss(_) => "loses messages".to_owned(),
+        DiskOrNetworkAnomalyKind::Slow(took_ms) => format!("takes {} for a message", format_duration(took_ms)),
     };
-    let detail = |(from, to, anomaly): &(BrokerId, BrokerId, &IoAnomaly)| match anomaly.kind {
-        IoAnomalyKind::Loss(count) => Some(format!("{count} messages from {from} have not reached {to}.")),
+    let detail = |(from, to, anomaly): &(BrokerId, BrokerId, &DiskOrNetworkAnomaly)| match anomaly.kind {
+        DiskOrNetworkAnomalyKind::Loss(count) => Some(format!("{count} messages from {from} have not reached {to}.")),
         kind => (shared_end.is_none()).then(|| format!("Link {from} → {to} {}.", effect(kind))),
     };
     let symptom = first.symptom.as_ref().map(|(_, symptom)| symptom.clone()).unwrap_or_default();
     let suspects = pairs.iter().map(|brokers| FaultSuspect::Link { brokers: *brokers }).collect();
     let since_ms = links.iter().map(|(.., anomaly)| anomaly.since_ms).min().unwrap_or(first.since_ms);
     let diagnosis = certain_diagnosis(cause, suspects, symptom, format!("{subject} {}.", effect(first.kind)), since_ms);
-    Diagnosis { details: links.iter().filter_map(detail).collect(), ..diagnosis }
+    ClusterProblemDiagnosis { details: links.iter().filter_map(detail).collect(), ..diagnosis }
 }

@@ -23,7 +23,7 @@ const LOST_MIN: u64 = 2;
 
 /// A disk, or one direction of a link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) enum MeasuredDevice {
+pub(crate) enum MonitoredDiskOrLink {
     Disk(BrokerId),
     /// Sender and receiver.
     Link(BrokerId, BrokerId),
@@ -31,18 +31,18 @@ pub(crate) enum MeasuredDevice {
     ClientLink(BrokerId),
 }
 
-impl MeasuredDevice {
+impl MonitoredDiskOrLink {
     pub(crate) fn involves(self, id: BrokerId) -> bool {
         match self {
-            MeasuredDevice::Disk(broker) | MeasuredDevice::ClientLink(broker) => broker == id,
-            MeasuredDevice::Link(from, to) => from == id || to == id,
+            MonitoredDiskOrLink::Disk(broker) | MonitoredDiskOrLink::ClientLink(broker) => broker == id,
+            MonitoredDiskOrLink::Link(from, to) => from == id || to == id,
         }
     }
 }
 
 /// What is not normal about a disk or a link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum IoAnomalyKind {
+pub(crate) enum DiskOrNetworkAnomalyKind {
     /// Nothing arrives.
     Silent,
     /// This many messages were lost lately.
@@ -53,8 +53,8 @@ pub(crate) enum IoAnomalyKind {
 
 /// A measurement of a disk or link that is not normal.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct IoAnomaly {
-    pub(crate) kind: IoAnomalyKind,
+pub(crate) struct DiskOrNetworkAnomaly {
+    pub(crate) kind: DiskOrNetworkAnomalyKind,
     pub(crate) since_ms: u64,
     /// When it last had a symptom, and the symptom in a sentence.
     pub(crate) symptom: Option<(u64, String)>,
@@ -72,7 +72,7 @@ struct BrokerIoReport {
 
 /// The progress of one direction of a link.
 #[derive(Debug, Clone, Copy, Default)]
-struct LinkDeliveryProgress {
+struct ObservedLinkDeliveryState {
     /// The send time of a message that has not arrived, nor has a later one.
     undelivered_since_ms: Option<u64>,
     /// The receiver's count of missing messages before the present series of losses, and now.
@@ -83,11 +83,11 @@ struct LinkDeliveryProgress {
 /// Compares the measurements of brokers, and keeps the anomalies that last.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct IoAnomalyDetector {
-    pub(super) anomalies: BTreeMap<MeasuredDevice, IoAnomaly>,
+    pub(super) anomalies: BTreeMap<MonitoredDiskOrLink, DiskOrNetworkAnomaly>,
     #[serde(skip)]
     reports: BTreeMap<BrokerId, BrokerIoReport>,
     #[serde(skip)]
-    links: BTreeMap<Link, LinkDeliveryProgress>,
+    links: BTreeMap<Link, ObservedLinkDeliveryState>,
 }
 
 impl IoAnomalyDetector {
@@ -108,7 +108,7 @@ impl IoAnomalyDetector {
         let (id, now_ms, metrics) = (snapshot.broker, snapshot.at.as_millis(), &snapshot.io);
         let before = self.reports.remove(&id);
         let running_since_ms = before.as_ref().map_or(now_ms, |before| before.running_since_ms);
-        self.set_anomaly(MeasuredDevice::Disk(id), judge_disk(metrics, running_since_ms, now_ms));
+        self.set_anomaly(MonitoredDiskOrLink::Disk(id), judge_disk(metrics, running_since_ms, now_ms));
         let mut judged = Vec::with_capacity(self.reports.len());
         for (from, sender) in &self.reports {
             let valid_since_ms = running_since_ms.max(sender.running_since_ms);
@@ -118,7 +118,7 @@ impl IoAnomalyDetector {
             let progress = self.links.entry((*from, id)).or_default();
             let anomaly =
                 progress.update(is_used.then_some(sent_ms), metrics.received.get(from), valid_since_ms, now_ms);
-            judged.push((MeasuredDevice::Link(*from, id), anomaly));
+            judged.push((MonitoredDiskOrLink::Link(*from, id), anomaly));
         }
         judged.into_iter().for_each(|(device, anomaly)| self.set_anomaly(device, anomaly));
         let written_ms = match before.map(|before| before.records_in) {
@@ -130,10 +130,15 @@ impl IoAnomalyDetector {
     }
 
     /// Sets the anomaly of a device with its start, or ends it.
-    pub(super) fn set_anomaly(&mut self, device: MeasuredDevice, anomaly: Option<(IoAnomalyKind, u64)>) {
+    pub(super) fn set_anomaly(
+        &mut self,
+        device: MonitoredDiskOrLink,
+        anomaly: Option<(DiskOrNetworkAnomalyKind, u64)>,
+    ) {
         match anomaly {
             Some((kind, since_ms)) => {
-                self.anomalies.entry(device).or_insert(IoAnomaly { kind, since_ms, symptom: None }).kind = kind;
+                self.anomalies.entry(device).or_insert(DiskOrNetworkAnomaly { kind, since_ms, symptom: None }).kind =
+                    kind;
             }
             None => _ = self.anomalies.remove(&device),
         }
@@ -141,8 +146,11 @@ impl IoAnomalyDetector {
 
     /// Whether messages between two brokers do not arrive, in either direction.
     pub(crate) fn is_link_silent(&self, one: BrokerId, other: BrokerId) -> bool {
-        let directions = [MeasuredDevice::Link(one, other), MeasuredDevice::Link(other, one)];
-        directions.iter().filter_map(|device| self.anomalies.get(device)).any(|one| one.kind == IoAnomalyKind::Silent)
+        let directions = [MonitoredDiskOrLink::Link(one, other), MonitoredDiskOrLink::Link(other, one)];
+        directions
+            .iter()
+            .filter_map(|device| self.anomalies.get(device))
+            .any(|one| one.kind == DiskOrNetworkAnomalyKind::Silent)
     }
 
     /// The brokers that producers have written to, each with the time of its last data request and of its last write.
@@ -154,16 +162,16 @@ impl IoAnomalyDetector {
     }
 }
 
-fn judge_disk(metrics: &BrokerIoMetrics, valid_since_ms: u64, now_ms: u64) -> Option<(IoAnomalyKind, u64)> {
+fn judge_disk(metrics: &BrokerIoMetrics, valid_since_ms: u64, now_ms: u64) -> Option<(DiskOrNetworkAnomalyKind, u64)> {
     let pending = metrics.oldest_pending_write_ms.map(|started_ms| (started_ms, now_ms));
     let last = metrics.last_write_ms.filter(|(_, ended_ms)| now_ms < ended_ms + CURRENT_MS);
     let writes = pending.into_iter().chain(last).filter(|(started_ms, _)| *started_ms >= valid_since_ms);
     let (took_ms, started_ms) =
         writes.map(|(started_ms, ended_ms)| (ended_ms.saturating_sub(started_ms), started_ms)).max()?;
-    (took_ms >= SLOW_MS).then_some((IoAnomalyKind::Slow(took_ms), started_ms))
+    (took_ms >= SLOW_MS).then_some((DiskOrNetworkAnomalyKind::Slow(took_ms), started_ms))
 }
 
-impl LinkDeliveryProgress {
+impl ObservedLinkDeliveryState {
     /// Compares the sender's last message with what the receiver has. Returns the anomaly and its start.
     fn update(
         &mut self,
@@ -171,7 +179,7 @@ impl LinkDeliveryProgress {
         received: Option<&ReceivedMessageMetrics>,
         valid_since_ms: u64,
         now_ms: u64,
-    ) -> Option<(IoAnomalyKind, u64)> {
+    ) -> Option<(DiskOrNetworkAnomalyKind, u64)> {
         let is_undelivered = |sent_ms: &u64| received.is_none_or(|received| received.newest.sent_at_ms < *sent_ms);
         let oldest_ms = sent_ms.and(self.undelivered_since_ms).filter(is_undelivered);
         self.undelivered_since_ms = oldest_ms.or(sent_ms.filter(is_undelivered));
@@ -183,10 +191,12 @@ impl LinkDeliveryProgress {
         let overdue_ms = self.undelivered_since_ms.filter(|sent_ms| now_ms >= sent_ms + SILENT_MS + 2 * transit_ms);
         match (overdue_ms, current) {
             (Some(sent_ms), _) if lost < LOST_MIN || now_ms >= sent_ms + CURRENT_MS => {
-                Some((IoAnomalyKind::Silent, sent_ms))
+                Some((DiskOrNetworkAnomalyKind::Silent, sent_ms))
             }
-            _ if lost >= LOST_MIN => Some((IoAnomalyKind::Loss(lost), self.last_loss_ms)),
-            (_, Some(one)) if transit_ms >= SLOW_MS => Some((IoAnomalyKind::Slow(transit_ms), one.newest.sent_at_ms)),
+            _ if lost >= LOST_MIN => Some((DiskOrNetworkAnomalyKind::Loss(lost), self.last_loss_ms)),
+            (_, Some(one)) if transit_ms >= SLOW_MS => {
+                Some((DiskOrNetworkAnomalyKind::Slow(transit_ms), one.newest.sent_at_ms))
+            }
             _ => None,
         }
     }

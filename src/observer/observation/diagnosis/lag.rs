@@ -9,8 +9,8 @@ use super::super::groups::{COMMIT_DELAY_MS, PartitionLagTrend};
 use super::super::numbers::format_thousands;
 use super::certain_diagnosis;
 use crate::view::{
-    Diagnosis, DiagnosisCause, FaultSuspect, GroupDetail, GroupLagDiagnosis, GroupState, GroupsView, STUCK_AFTER_MS,
-    shorten_member_ids,
+    ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, GroupDetail, GroupLagDiagnosis, GroupState, GroupsView,
+    STUCK_AFTER_MS, shorten_member_ids,
 };
 use kafkarium_engine::time::format_duration;
 use kafkarium_protocol::ids::BrokerId;
@@ -99,7 +99,7 @@ impl Observer {
         Some(GroupLagDiagnosis { group: Arc::clone(&group.detail.name), lag, behind_ms, diagnosis })
     }
 
-    fn diagnose_growing_lag(&self, group: &LaggingGroup) -> Diagnosis {
+    fn diagnose_growing_lag(&self, group: &LaggingGroup) -> ClusterProblemDiagnosis {
         let known = self
             .client_link_cause(group)
             .or_else(|| self.rebalance_cause(group))

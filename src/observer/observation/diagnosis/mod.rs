@@ -14,7 +14,7 @@ mod symptoms;
 pub(super) use io_anomalies::IoAnomalyDetector;
 
 use super::Observer;
-use crate::view::{Diagnosis, DiagnosisCause, FaultSuspect, GroupLagDiagnosis};
+use crate::view::{ClusterProblemDiagnosis, DiagnosisCause, FaultSuspect, GroupLagDiagnosis};
 use kafkarium_command::Reply;
 use serde::Serialize;
 
@@ -25,7 +25,7 @@ const GROUPS_MAX: usize = 20;
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
 pub struct ClusterDiagnosisReport {
     /// The problems of brokers, disks and links, the most severe first.
-    pub cluster: Vec<Diagnosis>,
+    pub cluster: Vec<ClusterProblemDiagnosis>,
     /// The groups that fall behind: those with members first, then by lag.
     pub groups: Vec<GroupLagDiagnosis>,
 }
@@ -62,6 +62,6 @@ fn certain_diagnosis(
     symptom: String,
     summary: String,
     since_ms: u64,
-) -> Diagnosis {
-    Diagnosis { cause, is_certain: true, suspects, symptom, summary, details: Vec::new(), since_ms }
+) -> ClusterProblemDiagnosis {
+    ClusterProblemDiagnosis { cause, is_certain: true, suspects, symptom, summary, details: Vec::new(), since_ms }
 }

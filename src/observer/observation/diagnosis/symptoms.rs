@@ -4,7 +4,7 @@
 
 use super::super::Observer;
 use super::super::partition::ObservedPartition;
-use super::io_anomalies::{IoAnomalyKind, MeasuredDevice};
+use super::io_anomalies::{DiskOrNetworkAnomalyKind, MonitoredDiskOrLink};
 use crate::client_counters::TopicTrafficDirection;
 use crate::view::{BrokerState, PartitionSeverity};
 use kafkarium_command::values::format_counted_noun;
@@ -25,12 +25,12 @@ impl Observer {
     pub(in crate::observation) fn update_io_symptoms(&mut self) {
         self.update_client_links();
         let now_ms = self.time.at_ms;
-        let devices: Vec<MeasuredDevice> = self.io.anomalies.keys().copied().collect();
+        let devices: Vec<MonitoredDiskOrLink> = self.io.anomalies.keys().copied().collect();
         for device in devices {
             let symptom = match device {
-                MeasuredDevice::Disk(broker) => self.symptom_of(&[broker]),
-                MeasuredDevice::Link(from, to) => self.symptom_of(&[from, to]),
-                MeasuredDevice::ClientLink(broker) => {
+                MonitoredDiskOrLink::Disk(broker) => self.symptom_of(&[broker]),
+                MonitoredDiskOrLink::Link(from, to) => self.symptom_of(&[from, to]),
+                MonitoredDiskOrLink::ClientLink(broker) => {
                     let led = self.partitions.broker_partition_counts(broker).leaders as usize;
                     Some(format!("Clients cannot use the {} that it leads.", format_counted_noun(led, "partition")))
                 }
@@ -79,7 +79,7 @@ impl Observer {
         let now_ms = self.time.at_ms;
         let activity: Vec<(BrokerId, u64, u64)> = self.io.client_activity().collect();
         for (broker, request_ms, written_ms) in activity {
-            let (device, silent_ms) = (MeasuredDevice::ClientLink(broker), now_ms.saturating_sub(request_ms));
+            let (device, silent_ms) = (MonitoredDiskOrLink::ClientLink(broker), now_ms.saturating_sub(request_ms));
             if !(CLIENT_SILENCE_MS.start..CLIENT_SILENCE_MAX_MS).contains(&silent_ms) {
                 self.io.set_anomaly(device, None);
             } else if CLIENT_SILENCE_MS.contains(&silent_ms)
@@ -87,7 +87,7 @@ impl Observer {
                 && !self.io.anomalies.contains_key(&device)
                 && self.has_active_reader(broker, request_ms + TOGETHER_MS)
             {
-                self.io.set_anomaly(device, Some((IoAnomalyKind::Silent, request_ms)));
+                self.io.set_anomaly(device, Some((DiskOrNetworkAnomalyKind::Silent, request_ms)));
             }
         }
     }

@@ -5,7 +5,7 @@
 //! Not here: causes and durations (`event_ring`).
 
 use super::super::Observer;
-use crate::event_buffer::EventBuffer;
+use crate::event_buffer::RecentEventBuffer;
 use crate::view::{PartitionName, TimelineEventKind as TimelineKind, to_wall_ms};
 use kafkarium_engine::observe::{EventKind, GroupCoordinatorEvent};
 use kafkarium_protocol::ids::BrokerId;
@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 const CAPACITY: usize = 10_000;
 
 #[derive(Debug, Clone)]
-struct EventLogEntry {
+struct ObservedEventLogEntry {
     at_ms: u64,
     kind: TimelineKind,
     text: String,
@@ -28,9 +28,9 @@ struct EventLogEntry {
 
 /// The latest events, one entry each, with their topic, partition or group.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct EventLog(EventBuffer<EventLogEntry, CAPACITY>);
+pub(crate) struct ObservedEventLog(RecentEventBuffer<ObservedEventLogEntry, CAPACITY>);
 
-impl EventLog {
+impl ObservedEventLog {
     pub(super) fn add(
         &mut self,
         at_ms: u64,
@@ -39,7 +39,7 @@ impl EventLog {
         broker: Option<BrokerId>,
         partition: Option<PartitionName>,
     ) {
-        self.0.push(EventLogEntry { at_ms, kind, text, broker, partition, topic: None, group: None });
+        self.0.push(ObservedEventLogEntry { at_ms, kind, text, broker, partition, topic: None, group: None });
     }
 
     /// Adds the topic or group of this event to the last entry, which was made from it.
@@ -64,10 +64,10 @@ impl Observer {
     /// `consumer_group` and `text`.
     pub fn event_log_json(&self) -> Vec<Value> {
         let now = (self.time.at_ms, self.time.wall_ms);
-        let mut entries: Vec<&EventLogEntry> = self.events.log.0.iter().collect();
+        let mut entries: Vec<&ObservedEventLogEntry> = self.events.log.0.iter().collect();
         // Events of the host arrive at once, and those of brokers a little later.
         entries.sort_by_key(|entry| entry.at_ms);
-        let row = |entry: &&EventLogEntry| {
+        let row = |entry: &&ObservedEventLogEntry| {
             let of_partition = entry.partition.as_ref().map(|name| &*name.topic);
             json!({
                 "timestamp": to_wall_ms(now, entry.at_ms),

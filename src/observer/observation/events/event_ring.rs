@@ -7,8 +7,8 @@
 //!
 //! Not here: the meaning of the engine's events (`describe`), and explanations (`explain`).
 
-use super::event_log::EventLog;
-use crate::event_buffer::{EventBuffer, NumberedEvent};
+use super::event_log::ObservedEventLog;
+use crate::event_buffer::{NumberedEvent, RecentEventBuffer};
 use crate::view::{PartitionName, Timeline, TimelineEvent, TimelineEventKind};
 use kafkarium_engine::observe::CausalEventId;
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
@@ -145,7 +145,7 @@ enum EventCauseLink {
 /// A bounded buffer of cluster events with their causes and durations. Similar events are merged.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct EventRing {
-    ring: EventBuffer<ClusterEvent, EVENTS_MAX>,
+    ring: RecentEventBuffer<ClusterEvent, EVENTS_MAX>,
     /// In a state of a recording, the ring also has later events.
     last_id: u64,
     links: HashMap<CausalEventId, EventCauseLink>,
@@ -163,7 +163,7 @@ pub(crate) struct EventRing {
     pub(crate) revision: u64,
     /// The entries before they are combined. A recording does not have them.
     #[serde(skip)]
-    pub(crate) log: EventLog,
+    pub(crate) log: ObservedEventLog,
 }
 
 impl EventRing {

@@ -1,7 +1,9 @@
 //! Adds diagnoses to explanations: the causes that no event reports, such as a slow disk or a silent link.
 
 use super::super::Observer;
-use crate::view::{CausalExplanation, CausalExplanationStep, Diagnosis, DiagnosisCause, TimelineEventKind};
+use crate::view::{
+    CausalExplanation, CausalExplanationStep, ClusterProblemDiagnosis, DiagnosisCause, TimelineEventKind,
+};
 
 /// The kind of event whose symbol stands for a cause.
 fn event_kind(cause: DiagnosisCause) -> TimelineEventKind {
@@ -20,19 +22,19 @@ fn event_kind(cause: DiagnosisCause) -> TimelineEventKind {
 }
 
 /// The cause, the suspects and the details, without the symptom.
-fn cause_step(diagnosis: &Diagnosis) -> CausalExplanationStep {
+fn cause_step(diagnosis: &ClusterProblemDiagnosis) -> CausalExplanationStep {
     let text = diagnosis.sentences().skip(1).collect::<Vec<_>>().join(" ");
     CausalExplanationStep { at_ms: diagnosis.since_ms, kind: event_kind(diagnosis.cause), text, expected: false }
 }
 
 impl Observer {
-    fn symptom_step(&self, diagnosis: &Diagnosis) -> CausalExplanationStep {
+    fn symptom_step(&self, diagnosis: &ClusterProblemDiagnosis) -> CausalExplanationStep {
         let (at_ms, kind) = (self.time.at_ms, TimelineEventKind::HighWatermarkStalled);
         CausalExplanationStep { at_ms, kind, text: diagnosis.symptom.clone(), expected: false }
     }
 
     /// The diagnoses that say more than the events of a chain do.
-    fn diagnoses_beyond_events(&self) -> Vec<Diagnosis> {
+    fn diagnoses_beyond_events(&self) -> Vec<ClusterProblemDiagnosis> {
         let mut found = self.cluster_diagnoses();
         found.retain(|one| match one.cause {
             DiagnosisCause::BrokerDown => !one.is_certain,
@@ -45,10 +47,12 @@ impl Observer {
     pub(super) fn prepend_diagnoses(
         &self,
         explanation: &mut CausalExplanation,
-        is_relevant: impl Fn(&Diagnosis) -> bool,
+        is_relevant: impl Fn(&ClusterProblemDiagnosis) -> bool,
     ) -> bool {
-        let found: Vec<Diagnosis> = self.diagnoses_beyond_events().into_iter().filter(is_relevant).collect();
-        let (certain, uncertain): (Vec<&Diagnosis>, Vec<&Diagnosis>) = found.iter().partition(|one| one.is_certain);
+        let found: Vec<ClusterProblemDiagnosis> =
+            self.diagnoses_beyond_events().into_iter().filter(is_relevant).collect();
+        let (certain, uncertain): (Vec<&ClusterProblemDiagnosis>, Vec<&ClusterProblemDiagnosis>) =
+            found.iter().partition(|one| one.is_certain);
         // A cause is measured a moment after its first effect.
         let first_ms = explanation.steps.first().map_or(u64::MAX, |step| step.at_ms);
         let causes = certain

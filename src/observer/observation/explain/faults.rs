@@ -3,7 +3,9 @@
 //! Invariant: a fault has the same text as in the list of faults, followed by its effect.
 
 use super::super::Observer;
-use crate::view::{ActiveFault, CausalExplanation, CausalExplanationStep, FaultKind, TimelineEventKind, ViewTimeMode};
+use crate::view::{
+    ActiveFault, CausalExplanation, CausalExplanationStep, FaultGlyphKind, TimelineEventKind, ViewTimeMode,
+};
 use kafkarium_protocol::ids::BrokerId;
 
 /// How many faults are explained one by one.
@@ -13,33 +15,35 @@ const FAULTS_MAX: usize = 6;
 fn describe_fault_effect(fault: &ActiveFault) -> &'static str {
     let is_disk = fault.text.starts_with("disk");
     match fault.kind {
-        FaultKind::Down => "its partitions are led by others, and under-replicated.",
-        FaultKind::Suspended => "it does not answer, and its sockets stay open.",
-        FaultKind::Cut => "messages over it are lost, and neither side gets an error.",
-        FaultKind::Slow if is_disk => "acks=all waits for it, as long as it is in sync.",
-        FaultKind::Slow => "each answer over it takes longer.",
-        FaultKind::Loss => "what does not arrive is sent again after a time-out.",
-        FaultKind::Disk if fault.text.ends_with("full") => "a write fails, and a broker that cannot write ends.",
-        FaultKind::Disk => "a broker that cannot read or write its log ends.",
-        FaultKind::Access if fault.text.starts_with("certificate") => {
+        FaultGlyphKind::Down => "its partitions are led by others, and under-replicated.",
+        FaultGlyphKind::Suspended => "it does not answer, and its sockets stay open.",
+        FaultGlyphKind::Cut => "messages over it are lost, and neither side gets an error.",
+        FaultGlyphKind::Slow if is_disk => "acks=all waits for it, as long as it is in sync.",
+        FaultGlyphKind::Slow => "each answer over it takes longer.",
+        FaultGlyphKind::Loss => "what does not arrive is sent again after a time-out.",
+        FaultGlyphKind::Disk if fault.text.ends_with("full") => "a write fails, and a broker that cannot write ends.",
+        FaultGlyphKind::Disk => "a broker that cannot read or write its log ends.",
+        FaultGlyphKind::Access if fault.text.starts_with("certificate") => {
             "new TLS connections to the broker fail; open ones continue."
         }
-        FaultKind::Access => "new logins of the user fail; open connections continue.",
-        FaultKind::Clock => "it stamps records and judges their age by that; sessions and elections do not go by it.",
+        FaultGlyphKind::Access => "new logins of the user fail; open connections continue.",
+        FaultGlyphKind::Clock => {
+            "it stamps records and judges their age by that; sessions and elections do not go by it."
+        }
     }
 }
 
 fn event_kind(fault: &ActiveFault) -> TimelineEventKind {
     match fault.kind {
-        FaultKind::Down => TimelineEventKind::BrokerDied,
-        FaultKind::Suspended => TimelineEventKind::Suspended,
-        FaultKind::Cut => TimelineEventKind::LinkCut,
-        FaultKind::Slow if fault.text.starts_with("disk") => TimelineEventKind::DiskSlow,
-        FaultKind::Slow => TimelineEventKind::LinkSlow,
-        FaultKind::Loss => TimelineEventKind::LinkLossy,
-        FaultKind::Disk => TimelineEventKind::DiskFault,
-        FaultKind::Clock => TimelineEventKind::Clock,
-        FaultKind::Access => TimelineEventKind::Access,
+        FaultGlyphKind::Down => TimelineEventKind::BrokerDied,
+        FaultGlyphKind::Suspended => TimelineEventKind::Suspended,
+        FaultGlyphKind::Cut => TimelineEventKind::LinkCut,
+        FaultGlyphKind::Slow if fault.text.starts_with("disk") => TimelineEventKind::DiskSlow,
+        FaultGlyphKind::Slow => TimelineEventKind::LinkSlow,
+        FaultGlyphKind::Loss => TimelineEventKind::LinkLossy,
+        FaultGlyphKind::Disk => TimelineEventKind::DiskFault,
+        FaultGlyphKind::Clock => TimelineEventKind::Clock,
+        FaultGlyphKind::Access => TimelineEventKind::Access,
     }
 }
 

@@ -6,8 +6,8 @@ use super::super::Observer;
 use super::super::numbers::format_thousands;
 use super::pipelines::PAUSE_MS;
 use crate::view::{
-    CausalExplanation, CausalExplanationStep, Diagnosis, GroupDetail, GroupMember, GroupState, StuckGroup,
-    TimelineEventKind,
+    CausalExplanation, CausalExplanationStep, ClusterProblemDiagnosis, GroupDetail, GroupMember, GroupState,
+    StuckGroup, TimelineEventKind,
 };
 use kafkarium_engine::time::format_duration;
 
@@ -118,7 +118,7 @@ impl Observer {
         let leader = self.partitions.by_name(&partition.topic, partition.partition);
         let leader = leader.and_then(|known| known.reachable_leader(&self.liveness));
         // A leader that clients or followers cannot reach returns no records, and no error.
-        let is_of_leader = |one: &Diagnosis| leader.is_some_and(|leader| one.involves(leader));
+        let is_of_leader = |one: &ClusterProblemDiagnosis| leader.is_some_and(|leader| one.involves(leader));
         let has_cause = self.cluster_diagnoses().iter().any(is_of_leader);
         if let Some(known) = known {
             let offset = known.committed.map_or_else(|| "–".to_owned(), format_thousands);

@@ -13,10 +13,10 @@ pub(super) mod topics;
 
 use super::shared_map::CowMap;
 use crate::view::{
-    CollapsedPartitions, PartitionHealthCounts, PartitionName, PartitionRow, PartitionRowOrder, PartitionRows,
-    PartitionSeverity, PipelineTopic, UnhealthyPartition, ViewRequest,
+    CollapsedPartitions, PartitionHealthCounts, PartitionName, PartitionRow, PartitionRowOrder, PartitionSeverity,
+    PipelineTopic, UnhealthyPartition, ViewRequest, VisiblePartitionRows,
 };
-use kafkarium_engine::observe::ReplicaSnapshot;
+use kafkarium_engine::observe::ReplicaStateReport;
 use kafkarium_protocol::ids::{BrokerId, PartitionId, TopicId};
 use partition::{LivenessByBroker, ObservedPartition, ObservedReplicaUpdate, PartitionRateMeters};
 use ranked_set::RankedSet;
@@ -358,7 +358,7 @@ impl ObservedPartitions {
         &mut self,
         at_ms: u64,
         broker: BrokerId,
-        replica: &ReplicaSnapshot,
+        replica: &ReplicaStateReport,
     ) -> Option<ObservedReplicaUpdate> {
         let partition = self.map.get(&replica.partition)?;
         partition.compute_replica_update(self.rates.entry(replica.partition).or_default(), at_ms, broker, replica)
@@ -399,7 +399,7 @@ impl ObservedPartitions {
     }
 
     /// The requested window of rows.
-    pub(super) fn rows(&mut self, request: &ViewRequest, liveness: &LivenessByBroker) -> PartitionRows {
+    pub(super) fn rows(&mut self, request: &ViewRequest, liveness: &LivenessByBroker) -> VisiblePartitionRows {
         if !self.tally.listing.is_built_for(request) {
             self.rebuild_listing(request);
         }
@@ -419,7 +419,7 @@ impl ObservedPartitions {
             (!listing.shares_topic_row(partition)).then(|| listing.sort_key(partition))
         });
         self.rows_touched += rows.len();
-        PartitionRows {
+        VisiblePartitionRows {
             total: listing.rows.len(),
             attention_total: listing.rows.count_while(|key| key.0 < PartitionSeverity::Healthy as u8),
             first: request.first_row,

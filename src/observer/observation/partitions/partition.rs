@@ -7,10 +7,12 @@
 //! Not here: the other partitions (`partitions`), and texts except the short reason in a row.
 
 use crate::meter::RateMeter;
-use crate::view::{CollapsedPartitions, PartitionName, PartitionRow, PartitionSeverity, ReplicaStatus, ReplicaView};
+use crate::view::{
+    CollapsedPartitions, PartitionName, PartitionRow, PartitionSeverity, ReplicaSyncStatus, ReplicaView,
+};
 use kafkarium_command::values::join_ids;
 use kafkarium_engine::controller::record::PartitionState;
-use kafkarium_engine::observe::{self, CausalEventId, PartitionElectionReason, ReplicaSnapshot};
+use kafkarium_engine::observe::{self, CausalEventId, PartitionElectionReason, ReplicaStateReport};
 use kafkarium_protocol::ids::{BrokerId, PartitionId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -71,12 +73,12 @@ pub(crate) struct PartitionRateMeters {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ObservedReplicaUpdate {
     report: ObservedReplica,
-    of_leader: Option<LeaderOffsetRates>,
+    of_leader: Option<LeaderReportedPartitionStats>,
 }
 
 /// The data that only the leader reports.
 #[derive(Debug, Clone, Copy)]
-struct LeaderOffsetRates {
+struct LeaderReportedPartitionStats {
     open_transaction_offset: Option<i64>,
     stalled_since_ms: Option<u64>,
     watermark_per_s: u64,
@@ -92,7 +94,7 @@ pub(crate) struct EventIdAndTime {
 
 /// What a partition adds to the totals.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct PartitionContribution {
+pub(crate) struct PartitionTotalsContribution {
     pub(crate) severity: PartitionSeverity,
     pub(crate) is_under_replicated: bool,
     pub(crate) leader: Option<BrokerId>,
@@ -139,7 +141,7 @@ pub(crate) struct ObservedPartition {
     pub(crate) severity_since_ms: u64,
     watermark_per_s: u64,
     end_per_s: u64,
-    pub(crate) counted: PartitionContribution,
+    pub(crate) counted: PartitionTotalsContribution,
 }
 
 impl ObservedPartition {
@@ -161,7 +163,7 @@ impl ObservedPartition {
             severity_since_ms: at_ms,
             watermark_per_s: 0,
             end_per_s: 0,
-            counted: PartitionContribution::default(),
+            counted: PartitionTotalsContribution::default(),
             state: Arc::new(state),
         }
     }
@@ -217,7 +219,7 @@ impl ObservedPartition {
         rates: &mut PartitionRateMeters,
         at_ms: u64,
         broker: BrokerId,
-        replica: &ReplicaSnapshot,
+        replica: &ReplicaStateReport,
     ) -> Option<ObservedReplicaUpdate> {
         let leader_end = self.reference_log_end();
         let before = self.replica_report(broker);
@@ -256,8 +258,12 @@ impl ObservedPartition {
         let (watermark_per_s, end_per_s) = (rates.watermark.per_second(), rates.end.per_second());
         let open_transaction_offset =
             Some(replica.last_stable_offset).filter(|offset| *offset < replica.high_watermark);
-        let of_leader =
-            Some(LeaderOffsetRates { open_transaction_offset, stalled_since_ms, watermark_per_s, end_per_s });
+        let of_leader = Some(LeaderReportedPartitionStats {
+            open_transaction_offset,
+            stalled_since_ms,
+            watermark_per_s,
+            end_per_s,
+        });
         (!is_unchanged).then_some(ObservedReplicaUpdate { report, of_leader })
     }
 
@@ -352,7 +358,7 @@ impl ObservedPartition {
     }
 
     /// What the partition adds to the totals now.
-    pub(crate) fn totals_contribution(&self, now_ms: u64, liveness: &LivenessByBroker) -> PartitionContribution {
+    pub(crate) fn totals_contribution(&self, now_ms: u64, liveness: &LivenessByBroker) -> PartitionTotalsContribution {
         let leader = self.reachable_leader(liveness);
         let is_stalled = self.stalled_since_ms.is_some_and(|since| now_ms.saturating_sub(since) >= STALL_MS);
         let is_under_replicated = self.state.is_under_replicated();
@@ -364,7 +370,7 @@ impl ObservedPartition {
         };
         let replica = |broker: &BrokerId| (*broker, !self.state.isr.contains(broker), self.replica_lag(*broker).0);
         let replicas: Vec<_> = self.state.replicas.iter().map(replica).collect();
-        PartitionContribution {
+        PartitionTotalsContribution {
             severity,
             is_under_replicated,
             leader,
@@ -412,28 +418,33 @@ impl ObservedPartition {
         (unsigned(end - shared), unsigned(to_cut))
     }
 
-    fn replica_status(&self, broker: BrokerId, leader: Option<BrokerId>, liveness: &LivenessByBroker) -> ReplicaStatus {
+    fn replica_status(
+        &self,
+        broker: BrokerId,
+        leader: Option<BrokerId>,
+        liveness: &LivenessByBroker,
+    ) -> ReplicaSyncStatus {
         let in_isr = self.state.isr.contains(&broker);
         let report = self.replica_report(broker);
         let is_back = match liveness_of(liveness, broker) {
             BrokerAvailability::Dead if self.last_complete_replica() == Some(broker) => {
-                return ReplicaStatus::LastComplete;
+                return ReplicaSyncStatus::LastComplete;
             }
-            BrokerAvailability::Dead => return ReplicaStatus::Dead,
-            BrokerAvailability::Suspended => return ReplicaStatus::Suspended,
-            BrokerAvailability::Starting => return ReplicaStatus::CatchingUp,
+            BrokerAvailability::Dead => return ReplicaSyncStatus::Dead,
+            BrokerAvailability::Suspended => return ReplicaSyncStatus::Suspended,
+            BrokerAvailability::Starting => return ReplicaSyncStatus::CatchingUp,
             BrokerAvailability::Up { is_back } => is_back,
         };
         if leader == Some(broker) {
-            ReplicaStatus::Leader
+            ReplicaSyncStatus::Leader
         } else if report.is_some_and(|report| report.role == observe::ReplicaRole::Truncating) {
-            ReplicaStatus::Truncating
+            ReplicaSyncStatus::Truncating
         } else if in_isr {
-            ReplicaStatus::InSync
+            ReplicaSyncStatus::InSync
         } else if is_back || self.state.adding.contains(&broker) || report.is_some_and(|report| report.is_catching_up) {
-            ReplicaStatus::CatchingUp
+            ReplicaSyncStatus::CatchingUp
         } else {
-            ReplicaStatus::OutOfSync
+            ReplicaSyncStatus::OutOfSync
         }
     }
 

@@ -6,13 +6,13 @@
 //! Not here: single partitions (`partitions`) and settings (`engine::controller`).
 
 use super::super::shared_map::CowMap;
-use super::partition::PartitionContribution;
+use super::partition::PartitionTotalsContribution;
 use super::ranked_set::RankedSet;
 use crate::meter::TimeSeriesRing;
 use crate::partition_name::is_internal;
 use crate::view::{
-    AllTopicsTotals, PartitionSeverity, PipelineTopic, PlacementPreview, PlacementPreviewRequest,
-    TopicConfigSourceView, TopicDetail, TopicRow, TopicSetting, TopicSort, TopicsView, TopicsViewRequest,
+    AllTopicsTotals, PartitionSeverity, PipelineTopic, PlacementPreview, PlacementPreviewRequest, TopicConfigRow,
+    TopicConfigSourceView, TopicDetail, TopicRow, TopicSort, TopicsView, TopicsViewRequest,
 };
 use kafkarium_engine::config::ClusterConfig;
 use kafkarium_engine::controller::config_entries;
@@ -133,7 +133,12 @@ pub(crate) struct ObservedTopics {
 
 impl ObservedTopics {
     /// Adds a partition to the sums of its topic, or removes it.
-    pub(crate) fn add_or_remove_partition(&mut self, name: &Arc<str>, counted: &PartitionContribution, add: bool) {
+    pub(crate) fn add_or_remove_partition(
+        &mut self,
+        name: &Arc<str>,
+        counted: &PartitionTotalsContribution,
+        add: bool,
+    ) {
         let is_new = self.known.get(name).is_none();
         if is_new {
             self.known.insert(Arc::clone(name), TopicPartitionTotals::default());
@@ -290,7 +295,7 @@ impl ObservedTopics {
     }
 }
 
-fn topic_settings(topic: &str, image: &MetadataImage, cluster: &ClusterConfig) -> Vec<TopicSetting> {
+fn topic_settings(topic: &str, image: &MetadataImage, cluster: &ClusterConfig) -> Vec<TopicConfigRow> {
     let none = BTreeMap::new();
     let own = image.configs.get(&ConfigResource::Topic(topic.to_owned())).unwrap_or(&none);
     let entries = config_entries::topic_entries(image, cluster, None, own);
@@ -302,9 +307,9 @@ fn topic_settings(topic: &str, image: &MetadataImage, cluster: &ClusterConfig) -
             ConfigSource::Static => TopicConfigSourceView::Start,
             ConfigSource::Default => TopicConfigSourceView::Default,
         };
-        Some(TopicSetting { name: def.name, value: entry.value, set_by, default: def.default, doc: def.doc })
+        Some(TopicConfigRow { name: def.name, value: entry.value, set_by, default: def.default, doc: def.doc })
     };
-    let mut settings: Vec<TopicSetting> = entries.into_iter().filter_map(setting).collect();
+    let mut settings: Vec<TopicConfigRow> = entries.into_iter().filter_map(setting).collect();
     settings.sort_by_key(|setting| (setting.set_by, setting.name));
     settings
 }

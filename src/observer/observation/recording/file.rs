@@ -18,7 +18,7 @@
 
 use super::super::Observer;
 use super::recorder::ClusterStateRecorder;
-pub use super::recorder::Recording;
+pub use super::recorder::ClusterStateRecording;
 use crate::once::{with_read_deduplication, with_write_deduplication};
 use rmp_serde::decode::{self, ReadReader};
 use serde::{Deserialize, Serialize};
@@ -73,7 +73,7 @@ pub enum RecordingFileError {
     Io(#[from] io::Error),
 }
 
-impl Recording {
+impl ClusterStateRecording {
     /// Its content as a file. The time grows with its size: milliseconds for a test of some seconds.
     ///
     /// # Errors
@@ -112,7 +112,7 @@ impl Recording {
     ///
     /// # Errors
     /// Why the file cannot be shown.
-    pub fn from_reader(file: impl Read) -> Result<Recording, RecordingFileError> {
+    pub fn from_reader(file: impl Read) -> Result<ClusterStateRecording, RecordingFileError> {
         let mut bytes = Vec::new();
         file.take(SIZE_MAX as u64 + 1).read_to_end(&mut bytes)?;
         let Some((mark, rest)) = bytes.split_at_checked(MAGIC.len()) else {
@@ -145,7 +145,7 @@ fn deserializer<R: Read>(content: R) -> rmp_serde::Deserializer<ReadReader<R>> {
     deserializer
 }
 
-fn decode(packed: &[u8]) -> Result<Recording, RecordingFileError> {
+fn decode(packed: &[u8]) -> Result<ClusterStateRecording, RecordingFileError> {
     let unpacker = zstd::Decoder::with_buffer(packed)?.single_frame();
     let mut content = BufReader::new(unpacker.take(CONTENT_MAX));
     let mut from = deserializer(&mut content);
@@ -153,7 +153,7 @@ fn decode(packed: &[u8]) -> Result<Recording, RecordingFileError> {
         let head = RecordingHeader::deserialize(&mut from)?;
         let frames = (0..head.frames).map(|_| Observer::deserialize(&mut from).map(Arc::new));
         let frames = frames.collect::<Result<Vec<_>, _>>()?;
-        Ok(Recording { frames, present: Observer::deserialize(&mut from)? })
+        Ok(ClusterStateRecording { frames, present: Observer::deserialize(&mut from)? })
     });
     let recording = read.map_err(|cause| match cause {
         decode::Error::InvalidMarkerRead(error) | decode::Error::InvalidDataRead(error) => to_recording_error(&error),
@@ -234,7 +234,7 @@ mod tests {
         let header = rmp_serde::to_vec_named(&RecordingHeader { program: "0".to_owned(), frames: 1 }).expect("written");
         let read = |content: &[u8]| {
             let file = [&MAGIC[..], &[VERSION], &zstd::encode_all(content, ZSTD_LEVEL).expect("compressed")].concat();
-            Recording::from_reader(&file[..]).expect_err("no recording").to_string()
+            ClusterStateRecording::from_reader(&file[..]).expect_err("no recording").to_string()
         };
         for end in 0..=header.len() {
             assert_eq!(read(&header[..end]), "it was cut short: its end is missing", "at {end}");

@@ -9,7 +9,7 @@
 use super::super::groups::ObservedGroups;
 use super::super::{ClusterTime, Observer, STRIP_EVERY_MS};
 use crate::meter::TimeSeriesRing;
-use crate::rules::InvariantChecker;
+use crate::rules::ObservedInvariantCheckers;
 use crate::view::{
     AttachedClusterStatus, ClusterHostView, ClusterView, HostCapabilities, Timeline, ViewRequest, ViewTimeMode,
 };
@@ -47,7 +47,7 @@ impl Observer {
             settings: self.settings.clone(),
             unknown_since_ms: self.unknown_since_ms,
             // Rules are not checked there.
-            rules: InvariantChecker::default(),
+            rules: ObservedInvariantCheckers::default(),
             broken: self.broken.clone(),
             controller: self.controller,
             no_controller_since_ms: self.no_controller_since_ms,

@@ -48,7 +48,7 @@ struct ObserverRecordingFrame {
 
 /// The recorded states of a cluster: see [`ClusterStateRecorder::to_recording`].
 #[derive(Debug)]
-pub struct Recording {
+pub struct ClusterStateRecording {
     pub(crate) frames: Vec<Arc<Observer>>,
     pub(crate) present: Observer,
 }
@@ -104,9 +104,9 @@ impl ClusterStateRecorder {
     }
 
     /// All recorded states and the present one. Costs a pointer per state.
-    pub fn to_recording(&self, live: &Observer) -> Recording {
+    pub fn to_recording(&self, live: &Observer) -> ClusterStateRecording {
         let frames = self.frames.iter().map(|frame| Arc::clone(&frame.observer)).collect();
-        Recording { frames, present: live.clone() }
+        ClusterStateRecording { frames, present: live.clone() }
     }
 
     /// How many states are kept.

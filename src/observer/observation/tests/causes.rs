@@ -1,9 +1,9 @@
 //! Tests the explanation of each kind of headline, from the first cause to the expected recovery, also for the past.
 
 use super::*;
-use crate::observation::active_faults::{self, FaultDescription};
+use crate::observation::active_faults::{self, ActiveFaultDescription};
 use crate::observation::recorder::{ClusterStateRecorder, LIMITS};
-use crate::view::FaultKind;
+use crate::view::FaultGlyphKind;
 
 #[test]
 fn an_outage_is_explained_from_the_kill_to_the_new_leaders_and_isrs() {
@@ -184,7 +184,7 @@ fn a_stalled_high_watermark_names_the_slow_replica_until_it_moves() {
 fn a_full_disk_is_named_before_the_crash_and_a_start_is_predicted_to_fail() {
     let mut host = FakeHost::new(6);
     host.advance(100);
-    let full = FaultDescription::new(FaultKind::Disk, "disk of 2 full".into(), "disk heal 2")
+    let full = ActiveFaultDescription::new(FaultGlyphKind::Disk, "disk of 2 full".into(), "disk heal 2")
         .with_broker_label(broker_id(2), "full");
     let full_ms = host.now_ms;
     host.observer.set_faults(active_faults::to_displayed_faults(vec![full], |_| full_ms));
@@ -206,12 +206,12 @@ fn a_full_disk_is_named_before_the_crash_and_a_start_is_predicted_to_fail() {
 #[test]
 fn tolerated_faults_are_each_explained_with_their_effect() {
     let mut host = FakeHost::new(6);
-    let skewed = FaultDescription::new(
-        FaultKind::Clock,
+    let skewed = ActiveFaultDescription::new(
+        FaultGlyphKind::Clock,
         format!("clock of 2 {}", active_faults::format_signed_ms(5_000)),
         "clock skew 2 +0s",
     );
-    let cut = FaultDescription::new(FaultKind::Cut, "link 1 ⇄ 3 cut".into(), "link heal 1 3");
+    let cut = ActiveFaultDescription::new(FaultGlyphKind::Cut, "link 1 ⇄ 3 cut".into(), "link heal 1 3");
     host.observer
         .set_faults(active_faults::to_displayed_faults(vec![skewed, cut], |text| u64::from(text.starts_with("link"))));
     for about in [ExplanationSubject::Faults, ExplanationSubject::Headline] {

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::ledger::AckedRecordLoss;
-use crate::observation::partition::PartitionContribution;
+use crate::observation::partition::PartitionTotalsContribution;
 use crate::view::{
     CommandEffectSeverity, ExplanationSubject, PartitionName, PartitionRowOrder, PartitionSeverity, QuorumRoleView,
     TopicSort, TopicsViewRequest, ViewTimeMode,
@@ -20,7 +20,7 @@ use kafkarium_engine::io::StoreLogSummary;
 use kafkarium_engine::io_metrics::BrokerIoMetrics;
 use kafkarium_engine::observe::{
     self, BrokerEvent, BrokerSnapshot, PartitionElectionReason, QuorumNodeStatus, QuorumRole as Role, ReplicaRole,
-    ReplicaSnapshot, TruncationReason,
+    ReplicaStateReport, TruncationReason,
 };
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::ids::{DirectoryId, LogId, TopicId};
@@ -145,7 +145,7 @@ impl FakeHost {
             let committed = state.isr.iter().map(|broker| self.end(*broker, partition)).min().unwrap_or(0);
             // A follower that lags knows no high watermark beyond its log end.
             let committed = committed.min(self.end(id, partition));
-            replicas.push(ReplicaSnapshot {
+            replicas.push(ReplicaStateReport {
                 partition,
                 log: LogId(1),
                 role: if leads { ReplicaRole::Leader } else { ReplicaRole::Follower },
@@ -345,7 +345,7 @@ fn between_a_death_and_the_fence_its_partitions_have_no_leader_and_then_they_do(
     }
     let row = &view.rows.rows[0];
     let dead = row.replicas.iter().find(|replica| replica.broker == broker_id(2)).expect("it is still assigned");
-    assert_eq!((dead.role, dead.in_isr), (crate::view::ReplicaStatus::Dead, false));
+    assert_eq!((dead.role, dead.in_isr), (crate::view::ReplicaSyncStatus::Dead, false));
 }
 
 #[test]
@@ -415,7 +415,7 @@ fn a_broker_that_comes_back_catches_up_until_it_is_in_sync() {
         let row = view.rows.rows.iter().find(|row| row.name.partition == 1).expect("it is in view").clone();
         row.replicas.into_iter().find(|replica| replica.broker == broker_id(2)).expect("it is assigned")
     };
-    assert_eq!((bar(&view).role, bar(&view).behind), (crate::view::ReplicaStatus::CatchingUp, 50));
+    assert_eq!((bar(&view).role, bar(&view).behind), (crate::view::ReplicaSyncStatus::CatchingUp, 50));
     for number in 0..6 {
         host.ends.insert((broker_id(2), orders(number)), 50);
         host.change(orders(number), |state| state.isr.push(broker_id(2)));
@@ -425,7 +425,7 @@ fn a_broker_that_comes_back_catches_up_until_it_is_in_sync() {
     host.report_snapshots();
     let view = host.view();
     assert!(view.health.catching_up.is_empty());
-    assert_eq!((view.totals.all_in_sync, bar(&view).role), (6, crate::view::ReplicaStatus::InSync));
+    assert_eq!((view.totals.all_in_sync, bar(&view).role), (6, crate::view::ReplicaSyncStatus::InSync));
     let died = view.timeline.events.iter().find(|event| event.text == "kill −9 broker 2").expect("it is kept");
     assert!(!died.ongoing && died.until_ms.is_some());
 }
@@ -457,7 +457,7 @@ fn the_last_complete_copy_is_marked_and_waited_for() {
         (1, PartitionSeverity::NoLeader, "waits for 2")
     );
     let last = row.replicas.iter().find(|replica| replica.broker == broker_id(2)).expect("it is assigned");
-    assert_eq!(last.role, crate::view::ReplicaStatus::LastComplete);
+    assert_eq!(last.role, crate::view::ReplicaSyncStatus::LastComplete);
     let worst = &view.health.worst[0];
     assert_eq!((worst.severity, worst.waits_for), (PartitionSeverity::NoLeader, Some(broker_id(2))));
     assert!(host.explain(ExplanationSubject::Headline).last().is_some_and(|text| !text.is_empty()));

@@ -1,11 +1,11 @@
 //! Tests recordings: which states are kept, their content and their size.
 
 use super::*;
-use crate::observation::file::{Recording, RecordingFileError, VERSION};
+use crate::observation::file::{ClusterStateRecording, RecordingFileError, VERSION};
 use crate::observation::recorder::{
     ClusterStateRecorder, FRAME_INTERVAL_MS, LIMITS, OLD_FRAME_INTERVAL_MS, RecordingLimits,
 };
-use crate::view::GroupsViewRequest;
+use crate::view::GroupsViewParameters;
 
 /// A cluster whose observer is recorded after every round.
 struct RecordedHost {
@@ -239,7 +239,7 @@ fn failover() -> RecordedHost {
 fn a_file_shows_every_moment_as_the_recording_does() {
     let mut recorded = failover();
     let file = recorded.recorder.to_recording(&recorded.host.observer).to_bytes().expect("written");
-    let (mut recorder, mut present) = Recording::from_reader(&file[..]).expect("read").into_parts();
+    let (mut recorder, mut present) = ClusterStateRecording::from_reader(&file[..]).expect("read").into_parts();
     assert_eq!(recorder.len(), recorded.recorder.len());
     let topics = TopicsViewRequest {
         sort: TopicSort::default(),
@@ -253,7 +253,7 @@ fn a_file_shows_every_moment_as_the_recording_does() {
     let partition = PartitionName::new("orders", 1);
     let requests = [
         ViewRequest { explain: Some(ExplanationSubject::Headline), quorum: true, ..ViewRequest::default() },
-        ViewRequest { topics: Some(topics), groups: Some(GroupsViewRequest::default()), ..ViewRequest::default() },
+        ViewRequest { topics: Some(topics), groups: Some(GroupsViewParameters::default()), ..ViewRequest::default() },
         ViewRequest {
             filter: "-1".into(),
             sort: PartitionRowOrder::Rate,
@@ -289,7 +289,7 @@ fn what_frames_share_is_in_a_file_once() {
 fn a_file_that_is_damaged_cut_short_or_something_else_is_refused_with_the_reason() {
     let recorded = failover();
     let file = recorded.recorder.to_recording(&recorded.host.observer).to_bytes().expect("written");
-    let refused = |bytes: &[u8]| Recording::from_reader(bytes).expect_err("it cannot be shown");
+    let refused = |bytes: &[u8]| ClusterStateRecording::from_reader(bytes).expect_err("it cannot be shown");
     for end in [1, 7, 8, 9, 60, file.len() / 2, file.len() - 1] {
         assert!(matches!(refused(&file[..end]), RecordingFileError::Truncated), "{end}: {}", refused(&file[..end]));
     }
@@ -299,7 +299,7 @@ fn a_file_that_is_damaged_cut_short_or_something_else_is_refused_with_the_reason
         // Some bits of the compressed data have no effect.
         let decodes_the_same = || zstd::decode_all(&damaged[8..]).ok() == zstd::decode_all(&file[8..]).ok();
         assert!(
-            Recording::from_reader(&damaged[..]).is_err() || decodes_the_same(),
+            ClusterStateRecording::from_reader(&damaged[..]).is_err() || decodes_the_same(),
             "a bit of byte {index} is another one"
         );
     }

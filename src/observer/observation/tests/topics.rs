@@ -29,10 +29,10 @@ fn a_topic_adds_up_its_partitions_as_they_change() {
 fn topics_are_listed_by_size_as_they_grow() {
     let mut topics = crate::observation::topics::ObservedTopics::default();
     let (image, cluster) = (MetadataImage::default(), ClusterConfig::for_timing(Timing::Lab, "a cluster", 3));
-    let counted = |bytes| PartitionContribution {
+    let counted = |bytes| PartitionTotalsContribution {
         bytes,
         severity: PartitionSeverity::Healthy,
-        ..PartitionContribution::default()
+        ..PartitionTotalsContribution::default()
     };
     let listed = |topics: &mut crate::observation::topics::ObservedTopics, sort| -> Vec<String> {
         let request = TopicsViewRequest { row_count: 9, sort, ..TopicsViewRequest::default() };

@@ -13,13 +13,13 @@ use prost_reflect::prost_types::{
 /// The features of a field, inherited from the file on.
 #[derive(Debug, Clone, Copy)]
 struct EditionFeatures {
-    presence: FieldPresence,
+    presence: ProtoFieldPresence,
     is_packed: bool,
     is_delimited: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum FieldPresence {
+enum ProtoFieldPresence {
     Explicit,
     Implicit,
     Required,
@@ -27,7 +27,7 @@ enum FieldPresence {
 
 /// The defaults of the editions 2023 and 2024.
 const DEFAULT_FEATURES: EditionFeatures =
-    EditionFeatures { presence: FieldPresence::Explicit, is_packed: true, is_delimited: false };
+    EditionFeatures { presence: ProtoFieldPresence::Explicit, is_packed: true, is_delimited: false };
 
 impl EditionFeatures {
     /// Removes the features from some options, and applies them.
@@ -61,9 +61,9 @@ impl EditionFeatures {
 
     fn set(&mut self, name: &str, value: &str) -> Result<(), String> {
         match (name, value) {
-            ("field_presence", "EXPLICIT") => self.presence = FieldPresence::Explicit,
-            ("field_presence", "IMPLICIT") => self.presence = FieldPresence::Implicit,
-            ("field_presence", "LEGACY_REQUIRED") => self.presence = FieldPresence::Required,
+            ("field_presence", "EXPLICIT") => self.presence = ProtoFieldPresence::Explicit,
+            ("field_presence", "IMPLICIT") => self.presence = ProtoFieldPresence::Implicit,
+            ("field_presence", "LEGACY_REQUIRED") => self.presence = ProtoFieldPresence::Required,
             ("repeated_field_encoding", "PACKED" | "EXPANDED") => self.is_packed = value == "PACKED",
             ("message_encoding", "DELIMITED" | "LENGTH_PREFIXED") => self.is_delimited = value == "DELIMITED",
             ("field_presence" | "repeated_field_encoding" | "message_encoding", _) => {
@@ -161,13 +161,16 @@ impl ProtoEditionConverter {
             }
             return Ok(());
         }
-        if features.presence == FieldPresence::Required && field.oneof_index.is_none() && field.extendee.is_none() {
+        if features.presence == ProtoFieldPresence::Required && field.oneof_index.is_none() && field.extendee.is_none()
+        {
             field.label = Some(Label::Required.into());
         }
-        let is_implicit = features.presence == FieldPresence::Implicit && !is_message && field.oneof_index.is_none();
+        let is_implicit =
+            features.presence == ProtoFieldPresence::Implicit && !is_message && field.oneof_index.is_none();
         self.has_implicit |= is_implicit;
-        let is_explicit =
-            features.presence == FieldPresence::Explicit && field.oneof_index.is_none() && field.extendee.is_none();
+        let is_explicit = features.presence == ProtoFieldPresence::Explicit
+            && field.oneof_index.is_none()
+            && field.extendee.is_none();
         field.proto3_optional = (self.is_proto3 && is_explicit).then_some(true);
         Ok(())
     }

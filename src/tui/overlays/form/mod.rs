@@ -22,14 +22,14 @@ use crate::input::{KeyCode, KeyEvent, KeyModifiers};
 use crate::msg::Cmd;
 use crate::text_input::{edit_input, insert_text};
 use kafkarium_command::values::format_duration_arg;
-use kafkarium_command::{Acks, DisplayRecord, ProduceFormInput, RecordBytes, quote_word};
+use kafkarium_command::{Acks, DisplayRecord, ProduceFormInput, RawRecordFields, quote_word};
 use kafkarium_observer::view::{ClusterView, PlacementPreviewRequest, TailStart, TopicDetail, TopicSummary};
-use resend::{ResendField, ResendRecord};
+use resend::{EditableResendKeyOrValue, ResendFormRecord};
 use std::time::Duration;
 use tui_input::Input;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum TopicActionKind {
+pub enum TopicFormKind {
     /// Send records.
     Produce,
     /// Read records.
@@ -55,13 +55,13 @@ struct TopicFormOriginalValues {
 /// The state of a form that produces, consumes, creates a topic or alters one.
 #[derive(Debug, Clone)]
 pub struct TopicActionForm {
-    pub kind: TopicActionKind,
+    pub kind: TopicFormKind,
     fields: Vec<FormField>,
     focus: usize,
     topics: Vec<TopicSummary>,
     current: Option<TopicFormOriginalValues>,
     /// The record that is sent again.
-    resend: Option<ResendRecord>,
+    resend: Option<ResendFormRecord>,
     brokers: usize,
     alive_brokers: usize,
     bootstrap: String,
@@ -88,13 +88,13 @@ const MIN_ISR_HELP: &str = "In-sync replicas that acks=all needs. Empty: the clu
 const SETTINGS_HELP: &str = "Any other setting: segment.bytes=1048576 max.message.bytes=2000000 …";
 
 fn build_fields(
-    kind: TopicActionKind,
+    kind: TopicFormKind,
     topic: &str,
     brokers: usize,
     current: Option<&TopicFormOriginalValues>,
 ) -> Vec<FormField> {
     match (kind, current) {
-        (TopicActionKind::Produce, _) => vec![
+        (TopicFormKind::Produce, _) => vec![
             FormField::new_text("topic", topic, "The topic. Tab: next field. ↑ ↓ change a choice."),
             FormField::new_text(
                 "key",
@@ -116,13 +116,13 @@ fn build_fields(
             ),
             FormField::new_text("headers", "", "Names and values: trace=7f3a source=web"),
         ],
-        (TopicActionKind::Consume, _) => {
+        (TopicFormKind::Consume, _) => {
             vec![
                 FormField::new_text("topic", topic, "The topic."),
                 FormField::new_choice("from", FROM, 0, "Where to start reading."),
             ]
         }
-        (TopicActionKind::AlterTopic, Some(current)) => {
+        (TopicFormKind::AlterTopic, Some(current)) => {
             let cleanup = CLEANUP.iter().position(|policy| *policy == current.cleanup).unwrap_or(0);
             vec![
                 FormField::new_text("partitions", current.partitions.to_string(), "It can grow, never shrink."),
@@ -132,7 +132,7 @@ fn build_fields(
                 FormField::new_text("settings", "", SETTINGS_HELP),
             ]
         }
-        (TopicActionKind::NewTopic | TopicActionKind::AlterTopic, _) => vec![
+        (TopicFormKind::NewTopic | TopicFormKind::AlterTopic, _) => vec![
             FormField::new_text("name", topic, "Letters, digits, dot, dash, underscore."),
             FormField::new_text("partitions", "6", "The number of partitions. It can grow later, never shrink."),
             FormField::new_text(
@@ -168,14 +168,14 @@ impl TopicFormOriginalValues {
 
 impl TopicActionForm {
     /// A form for a topic (empty: none chosen yet).
-    pub fn new(kind: TopicActionKind, topic: &str, view: &ClusterView) -> TopicActionForm {
+    pub fn new(kind: TopicFormKind, topic: &str, view: &ClusterView) -> TopicActionForm {
         TopicActionForm::from_current_config(kind, topic, None, view)
     }
 
     /// The form that alters a topic; with a setting (`segment.bytes=…`) the cursor is there.
     pub fn for_alter(detail: &TopicDetail, setting: Option<&str>, view: &ClusterView) -> TopicActionForm {
         let mut form = TopicActionForm::from_current_config(
-            TopicActionKind::AlterTopic,
+            TopicFormKind::AlterTopic,
             "",
             Some(TopicFormOriginalValues::from_detail(detail)),
             view,
@@ -190,8 +190,8 @@ impl TopicActionForm {
 
     /// The form that sends a record again. The user may edit it.
     pub fn for_resend(topic: &str, record: &DisplayRecord, view: &ClusterView) -> TopicActionForm {
-        let mut form = TopicActionForm::from_current_config(TopicActionKind::Produce, topic, None, view);
-        let resend = ResendRecord::new(record);
+        let mut form = TopicActionForm::from_current_config(TopicFormKind::Produce, topic, None, view);
+        let resend = ResendFormRecord::new(record);
         // A negative partition means: by the key.
         let partition = if record.partition < 0 { String::new() } else { record.partition.to_string() };
         for (label, value) in [
@@ -210,7 +210,7 @@ impl TopicActionForm {
     }
 
     fn from_current_config(
-        kind: TopicActionKind,
+        kind: TopicFormKind,
         topic: &str,
         current: Option<TopicFormOriginalValues>,
         view: &ClusterView,
@@ -218,7 +218,7 @@ impl TopicActionForm {
         TopicActionForm {
             kind,
             fields: build_fields(kind, topic, view.brokers.len(), current.as_ref()),
-            focus: usize::from(kind == TopicActionKind::Produce && !topic.is_empty()),
+            focus: usize::from(kind == TopicFormKind::Produce && !topic.is_empty()),
             topics: Vec::new(),
             current,
             resend: None,
@@ -232,7 +232,7 @@ impl TopicActionForm {
 
     /// Whether its first field is an existing topic.
     fn has_topic_field(&self) -> bool {
-        matches!(self.kind, TopicActionKind::Produce | TopicActionKind::Consume)
+        matches!(self.kind, TopicFormKind::Produce | TopicFormKind::Consume)
     }
 
     /// The existing topics, for validation and completion.
@@ -252,10 +252,10 @@ impl TopicActionForm {
     pub fn placement_request(&self) -> Option<PlacementPreviewRequest> {
         let partitions: u32 = self.field_value("partitions").parse().ok()?;
         let (more, replicas) = match (self.kind, &self.current) {
-            (TopicActionKind::NewTopic, _) => {
+            (TopicFormKind::NewTopic, _) => {
                 (partitions, self.field_value("replicas").parse().ok().filter(|count| *count > 0)?)
             }
-            (TopicActionKind::AlterTopic, Some(current)) => {
+            (TopicFormKind::AlterTopic, Some(current)) => {
                 (partitions.checked_sub(current.partitions)?, current.replicas)
             }
             _ => return None,
@@ -342,13 +342,13 @@ impl TopicActionForm {
             return DialogResponse::stay();
         }
         match self.kind {
-            TopicActionKind::Produce => {
+            TopicFormKind::Produce => {
                 self.sent += 1;
                 let cmd = Cmd::Produce(self.build_draft());
                 // Sending one record again closes the form; otherwise the user can produce more.
                 if self.resend.is_some() { DialogResponse::close_with(cmd) } else { DialogResponse::stay_with(cmd) }
             }
-            TopicActionKind::Consume => {
+            TopicFormKind::Consume => {
                 let from = match self.field_value("from") {
                     choice if choice == FROM[1] => TailStart::Start,
                     choice if choice == FROM[2] => TailStart::End,
@@ -356,7 +356,7 @@ impl TopicActionForm {
                 };
                 DialogResponse::close_with(Cmd::OpenTail(self.value_at(0).to_string(), from))
             }
-            TopicActionKind::NewTopic | TopicActionKind::AlterTopic => {
+            TopicFormKind::NewTopic | TopicFormKind::AlterTopic => {
                 let cmds: Vec<Cmd> = self.command_lines().into_iter().map(Cmd::Run).collect();
                 DialogResponse { close: !cmds.is_empty(), cmds }
             }
@@ -365,14 +365,14 @@ impl TopicActionForm {
 
     fn build_draft(&self) -> ProduceFormInput {
         let resend = self.resend.clone().unwrap_or_default();
-        let part = |label: &str, before: &ResendField| match self.field_value(label) {
+        let part = |label: &str, before: &EditableResendKeyOrValue| match self.field_value(label) {
             typed if before.is_unchanged(typed) => before.bytes.clone(),
             typed => (!typed.is_empty()).then(|| typed.into()),
         };
         let headers = resend.parse_headers(self.field_value("headers")).unwrap_or_default();
         ProduceFormInput {
             topic: self.field_value("topic").to_string(),
-            record: RecordBytes { key: part("key", &resend.key), value: part("value", &resend.value), headers },
+            record: RawRecordFields { key: part("key", &resend.key), value: part("value", &resend.value), headers },
             partition: self.field_value("partition").parse().ok(),
             count: self.field_value("times").parse().unwrap_or(1),
             acks: match self.field_value("acks") {
@@ -457,15 +457,15 @@ impl TopicActionForm {
         let server = &self.bootstrap;
         let topic = if self.value_at(0).is_empty() { "NAME" } else { self.value_at(0) };
         match (self.kind, &self.current) {
-            (TopicActionKind::Produce, _) => vec![format!(
+            (TopicFormKind::Produce, _) => vec![format!(
                 "kafka-console-producer.sh --bootstrap-server {server} --topic {topic} --producer-property acks={}",
                 self.field_value("acks")
             )],
-            (TopicActionKind::Consume, _) => vec![format!(
+            (TopicFormKind::Consume, _) => vec![format!(
                 "kafka-console-consumer.sh --bootstrap-server {server} --topic {topic}{}",
                 if self.field_value("from") == FROM[1] { " --from-beginning" } else { "" }
             )],
-            (TopicActionKind::AlterTopic, Some(current)) => {
+            (TopicFormKind::AlterTopic, Some(current)) => {
                 let topics = self.new_partition_count().map(|count| {
                     format!(
                         "kafka-topics.sh --bootstrap-server {server} --alter --topic {} --partitions {count}",
@@ -483,7 +483,7 @@ impl TopicActionForm {
                 });
                 topics.into_iter().chain(configs).collect()
             }
-            (TopicActionKind::NewTopic | TopicActionKind::AlterTopic, _) => {
+            (TopicFormKind::NewTopic | TopicFormKind::AlterTopic, _) => {
                 let mut line = format!(
                     "kafka-topics.sh --bootstrap-server {server} --create --topic {topic} \
                      --partitions {} --replication-factor {}",
@@ -511,7 +511,7 @@ mod tests {
 
     #[test]
     fn an_invalid_form_is_not_sent_and_the_focus_goes_to_the_field() {
-        let mut form = TopicActionForm::new(TopicActionKind::NewTopic, "", &ClusterView::default());
+        let mut form = TopicActionForm::new(TopicFormKind::NewTopic, "", &ClusterView::default());
         form.focus = 2;
         assert_eq!(press(&mut form, KeyCode::Enter), DialogResponse::stay());
         assert_eq!(form.focus, 0);
@@ -524,7 +524,7 @@ mod tests {
 
     #[test]
     fn a_new_topic_is_a_line_of_the_command_language() {
-        let mut form = TopicActionForm::new(TopicActionKind::NewTopic, "orders", &ClusterView::default());
+        let mut form = TopicActionForm::new(TopicFormKind::NewTopic, "orders", &ClusterView::default());
         form.brokers = 3;
         form.fields[2] = FormField::new_text("replicas", "3", "");
         form.fields[3] = FormField::new_text(MIN_ISR, "2", "");
@@ -552,7 +552,7 @@ mod tests {
     #[test]
     fn a_form_that_alters_names_what_it_changes_and_nothing_else() {
         let mut form = TopicActionForm::from_current_config(
-            TopicActionKind::AlterTopic,
+            TopicFormKind::AlterTopic,
             "",
             Some(TopicFormOriginalValues {
                 name: "orders".into(),
@@ -579,7 +579,7 @@ mod tests {
 
     #[test]
     fn an_unknown_topic_is_invalid_only_if_the_topic_list_is_complete() {
-        let mut form = TopicActionForm::new(TopicActionKind::Consume, "zebra", &ClusterView::default());
+        let mut form = TopicActionForm::new(TopicFormKind::Consume, "zebra", &ClusterView::default());
         let summaries = |count: usize| -> Vec<TopicSummary> {
             let name = |number| format!("topic-{number}").into();
             let topic = |number| TopicSummary { name: name(number), partitions: 1, replicas: 1, internal: false };
@@ -621,7 +621,7 @@ mod tests {
 
     #[test]
     fn an_empty_value_with_a_key_is_a_tombstone() {
-        let mut form = TopicActionForm::new(TopicActionKind::Produce, "orders", &ClusterView::default());
+        let mut form = TopicActionForm::new(TopicFormKind::Produce, "orders", &ClusterView::default());
         assert!(matches!(form.validate_field(2), FormFieldValidation::Invalid(_)));
         form.fields[1] = FormField::new_text("key", "k", "");
         assert!(matches!(form.validate_field(2), FormFieldValidation::Warning(_)));

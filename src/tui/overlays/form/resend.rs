@@ -3,24 +3,24 @@
 //! Invariant: a key, value or header that the user does not edit is sent with its bytes, also if text cannot show them.
 
 use crate::pen::{escape_unprintable, to_single_line};
-use kafkarium_command::{DisplayRecord, RecordBytes};
+use kafkarium_command::{DisplayRecord, RawRecordFields};
 
 /// A header with its name and its value, which may be null.
 type RecordHeader = (String, Option<Vec<u8>>);
 
 /// The key or the value of the record.
 #[derive(Debug, Clone, Default)]
-pub(super) struct ResendField {
+pub(super) struct EditableResendKeyOrValue {
     /// The first text of its field.
     pub(super) text: String,
     pub(super) bytes: Option<Vec<u8>>,
 }
 
-impl ResendField {
-    fn new(text: Option<&str>, bytes: Option<Vec<u8>>) -> ResendField {
+impl EditableResendKeyOrValue {
+    fn new(text: Option<&str>, bytes: Option<Vec<u8>>) -> EditableResendKeyOrValue {
         let text = text.unwrap_or_default();
         let has_only_whitespace_controls = text.split(['\t', '\r']).all(|part| escape_unprintable(part) == part);
-        ResendField {
+        EditableResendKeyOrValue {
             text: if has_only_whitespace_controls { text.to_owned() } else { escape_unprintable(text) },
             bytes,
         }
@@ -38,23 +38,23 @@ impl ResendField {
 
 /// The record, with the text of each part.
 #[derive(Debug, Clone, Default)]
-pub(super) struct ResendRecord {
-    pub(super) key: ResendField,
-    pub(super) value: ResendField,
+pub(super) struct ResendFormRecord {
+    pub(super) key: EditableResendKeyOrValue,
+    pub(super) value: EditableResendKeyOrValue,
     /// Each as `name=value`; a null one is its name alone.
     headers: Vec<(String, RecordHeader)>,
 }
 
-impl ResendRecord {
-    pub(super) fn new(record: &DisplayRecord) -> ResendRecord {
-        let RecordBytes { key, value, headers } = record.to_bytes();
+impl ResendFormRecord {
+    pub(super) fn new(record: &DisplayRecord) -> ResendFormRecord {
+        let RawRecordFields { key, value, headers } = record.to_bytes();
         let with_text = |((name, text), header): (&(String, String), RecordHeader)| {
             let word = if header.1.is_some() { format!("{name}={text}") } else { name.clone() };
             (to_single_line(word.trim()), header)
         };
-        ResendRecord {
-            key: ResendField::new(record.key.as_deref(), key),
-            value: ResendField::new(record.value.as_deref(), value),
+        ResendFormRecord {
+            key: EditableResendKeyOrValue::new(record.key.as_deref(), key),
+            value: EditableResendKeyOrValue::new(record.value.as_deref(), value),
             headers: record.headers.iter().zip(headers).map(with_text).collect(),
         }
     }
@@ -104,9 +104,9 @@ mod tests {
         ];
         let texts =
             [("trace id", "\\xff \0"), ("none", ""), ("try", "1")].map(|(name, text)| (name.into(), text.into()));
-        let original = Some(Box::new(RecordBytes { headers: headers.clone(), ..RecordBytes::default() }));
+        let original = Some(Box::new(RawRecordFields { headers: headers.clone(), ..RawRecordFields::default() }));
         let resend =
-            ResendRecord::new(&DisplayRecord { headers: texts.to_vec(), original, ..DisplayRecord::default() });
+            ResendFormRecord::new(&DisplayRecord { headers: texts.to_vec(), original, ..DisplayRecord::default() });
         assert_eq!(resend.headers_text(), r"trace id=\xff \x00 none try=1");
         let edited = [&headers[..2], &[("try".into(), Some("2".into()))]].concat();
         assert_eq!(resend.parse_headers(r"trace id=\xff \x00 none try=2"), Ok(edited));

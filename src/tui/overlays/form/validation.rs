@@ -5,8 +5,8 @@
 //!
 //! Not here: errors that only the cluster can know, such as quotas.
 
-use super::resend::{ResendField, ResendRecord};
-use super::{FOREVER, MIN_ISR, RETENTION, TopicActionForm, TopicActionKind};
+use super::resend::{EditableResendKeyOrValue, ResendFormRecord};
+use super::{FOREVER, MIN_ISR, RETENTION, TopicActionForm, TopicFormKind};
 use crate::msg::TOPICS_MAX;
 use crate::numbers::format_long_duration;
 use crate::overlays::fields::FormFieldValidation;
@@ -41,7 +41,7 @@ impl TopicActionForm {
     pub fn validate_field(&self, index: usize) -> FormFieldValidation {
         let value = self.value_at(index);
         match (self.kind, self.fields[index].label) {
-            (TopicActionKind::NewTopic, "name") => self.validate_name(value),
+            (TopicFormKind::NewTopic, "name") => self.validate_name(value),
             (_, "topic") => self.validate_topic(value),
             (_, "partitions") => self.validate_partitions(value),
             (_, "replicas") => self.validate_replicas(value),
@@ -83,7 +83,7 @@ impl TopicActionForm {
     }
 
     /// The key or the value of the record that is sent again, if it is no text.
-    fn binary_field(&self, label: &str) -> Option<&ResendField> {
+    fn binary_field(&self, label: &str) -> Option<&EditableResendKeyOrValue> {
         let field = self.resend.as_ref().map(|resend| if label == "key" { &resend.key } else { &resend.value });
         field.filter(|field| field.is_binary())
     }
@@ -100,7 +100,7 @@ impl TopicActionForm {
     }
 
     fn validate_value(&self, value: &str) -> FormFieldValidation {
-        let is_unchanged = |resend: &ResendRecord| resend.value.bytes.as_deref() == Some(value.as_bytes());
+        let is_unchanged = |resend: &ResendFormRecord| resend.value.bytes.as_deref() == Some(value.as_bytes());
         if value.is_empty() && self.resend.as_ref().is_some_and(is_unchanged) {
             FormFieldValidation::Info("empty, as it was".into())
         } else if value.is_empty() && self.draft_has_no_key() {

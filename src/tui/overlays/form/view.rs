@@ -4,7 +4,7 @@
 //!
 //! Not here: the validation (`validation`), and the placement, which the cluster plans.
 
-use super::{TopicActionForm, TopicActionKind};
+use super::{TopicActionForm, TopicFormKind};
 use crate::glyphs;
 use crate::overlays::draw_dialog_frame;
 use crate::pen::{Pen, styled, width, wrap};
@@ -33,10 +33,10 @@ impl TopicActionForm {
 
     pub fn draw(&self, pen: &mut Pen<'_>, view: &ClusterView, area: Rect) {
         let (title, verb) = match (self.kind, &self.current) {
-            (TopicActionKind::Produce, _) => ("Produce".to_owned(), "send"),
-            (TopicActionKind::Consume, _) => ("Consume".to_owned(), "read"),
-            (TopicActionKind::AlterTopic, Some(subject)) => (format!("Alter {}", subject.name), "change"),
-            (TopicActionKind::NewTopic | TopicActionKind::AlterTopic, _) => ("New topic".to_owned(), "create"),
+            (TopicFormKind::Produce, _) => ("Produce".to_owned(), "send"),
+            (TopicFormKind::Consume, _) => ("Consume".to_owned(), "read"),
+            (TopicFormKind::AlterTopic, Some(subject)) => (format!("Alter {}", subject.name), "change"),
+            (TopicFormKind::NewTopic | TopicFormKind::AlterTopic, _) => ("New topic".to_owned(), "create"),
         };
         let button = match self.first_invalid_field() {
             Some(index) => format!("{verb} (fix {})", self.fields[index].label),

@@ -23,7 +23,7 @@ use crate::list::{ListState, visible_range};
 use crate::msg::{Cmd, CommandEffectPreview, DialogResponse};
 use crate::pen::{Pen, StyledText, styled, truncate_words, wrap};
 use crate::text_input::{edit_input, insert_text};
-use crate::theme::{ColorRole, ThemeBackground};
+use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::{commands, glyphs, numbers};
 use kafkarium_command::{CommandDoc, CommandParseError, LineCompletion, parse_line};
 use kafkarium_observer::view::CommandEffectSeverity;
@@ -275,7 +275,7 @@ impl CommandPalette {
             return;
         }
         let theme = pen.theme;
-        pen.set_background(Rect { height: 1, ..inside }, ThemeBackground::Selection);
+        pen.set_background(Rect { height: 1, ..inside }, ThemeBackgroundRole::Selection);
         let x = pen.draw_text(inside.x, inside.y, 1, ":", theme.bold(ColorRole::Focus));
         let masked_line = Input::new(self.masked_line.clone()).with_cursor(self.input.cursor());
         let at = draw_input(pen, x, inside.y, inside.width.saturating_sub(1), &masked_line, true);
@@ -332,7 +332,7 @@ impl CommandPalette {
             (area.y + 1..).zip(self.matches.iter().enumerate().skip(shown.first).take(shown.count))
         {
             if index == self.list.index {
-                pen.draw_selection(area, area.x, y, ThemeBackground::Selection);
+                pen.draw_selection(area, area.x, y, ThemeBackgroundRole::Selection);
             }
             let mut x = area.x + 1;
             for (letter, character) in (0_u32..).zip(found.text.chars()) {

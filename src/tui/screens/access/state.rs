@@ -3,7 +3,9 @@
 use crate::list::ListState;
 use crate::numbers::{format_bytes, format_count};
 use crate::search::matches_search;
-use kafkarium_command::access::{AclChangeArgs, AclJson, CredentialJson, QuotaJson, QuotaTarget, resource_type_name};
+use kafkarium_command::access::{
+    AclChangeArgs, AclJson, QuotaJson, QuotaTarget, ScramCredentialJson, resource_type_name,
+};
 use kafkarium_command::{AclCommand, Command, QuotaCommand, Reply, ScramUserCommand, UserAccountCommand};
 use kafkarium_engine::access::acl::ResourceType;
 use serde::de::DeserializeOwned;
@@ -49,7 +51,7 @@ pub struct AccessTableRow {
 
 /// The data of one list.
 #[derive(Debug, Clone, Default)]
-pub struct AccessScreenTable {
+pub struct AccessScreenTableState {
     /// The rows, or why there are none; `None`: the cluster has not responded yet.
     pub response: Option<Result<Vec<AccessTableRow>, String>>,
     /// The selection.
@@ -64,14 +66,14 @@ pub struct AccessScreen {
     /// The filter for the rows of all lists.
     pub filter: ListState<()>,
     /// The lists, in the order of [`AccessPane::ALL`].
-    pub tables: [AccessScreenTable; 3],
+    pub tables: [AccessScreenTableState; 3],
     /// The request without a response, and its start, in real time.
     pub(super) pending: Option<(AccessPane, u64)>,
     /// When the lists are requested next, in real time; 0: at once.
     pub(super) due_ms: u64,
 }
 
-impl AccessScreenTable {
+impl AccessScreenTableState {
     /// The rows that match the filter.
     pub fn filtered_rows(&self, filter: &str) -> Vec<&AccessTableRow> {
         let rows = self.response.iter().flatten().flatten();
@@ -83,7 +85,7 @@ impl AccessScreenTable {
 
 impl AccessScreen {
     /// The list of a pane.
-    pub fn table(&self, pane: AccessPane) -> &AccessScreenTable {
+    pub fn table(&self, pane: AccessPane) -> &AccessScreenTableState {
         &self.tables[pane as usize]
     }
 
@@ -135,7 +137,7 @@ fn build_acl_row(acl: AclJson) -> AccessTableRow {
     }
 }
 
-fn build_user_row(one: CredentialJson) -> AccessTableRow {
+fn build_user_row(one: ScramCredentialJson) -> AccessTableRow {
     let remove_command =
         Command::User(UserAccountCommand::Scram(ScramUserCommand::Remove { name: one.user.clone() })).to_string();
     let times = u64::try_from(one.iterations).unwrap_or(0);

@@ -10,14 +10,14 @@
 //! Not here: keys (`update`) and forms (`overlays::fault_form`).
 
 use super::AccessPane;
-use super::state::{AccessScreenTable, AccessTableRow};
+use super::state::{AccessScreenTableState, AccessTableRow};
 use crate::layout::ScreenLayout;
 use crate::list::{VisibleListRange, index_at_row, visible_range};
 use crate::model::Model;
 use crate::numbers::format_count;
 use crate::pen::{Pen, styled, truncate_middle, width, wrap};
 use crate::screens::FilterPrompt;
-use crate::theme::{ColorRole, ThemeBackground};
+use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::panel::{border_height, draw_panel, has_borders};
 use kafkarium_observer::view::ClusterView;
 use ratatui::layout::Rect;
@@ -54,7 +54,7 @@ pub(super) fn visible_row_count(model: &Model, frame: ScreenLayout, pane: Access
 
 /// The visible rows of a list, with the selected one among them.
 fn visible_range_and_selection(
-    table: &AccessScreenTable,
+    table: &AccessScreenTableState,
     rows: &[&AccessTableRow],
     available: usize,
 ) -> (VisibleListRange, usize) {
@@ -99,7 +99,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
 
 /// The text of a list without rows.
 fn empty_list_text(
-    table: &AccessScreenTable,
+    table: &AccessScreenTableState,
     rows: &[&AccessTableRow],
     view: &ClusterView,
     pane: AccessPane,
@@ -148,7 +148,7 @@ fn column_widths(headings: &[&str], rows: &[&AccessTableRow], available: u16) ->
 
 fn draw_list(
     pen: &mut Pen<'_>,
-    table: &AccessScreenTable,
+    table: &AccessScreenTableState,
     rows: &[&AccessTableRow],
     headings: &[&str],
     is_focused: bool,
@@ -171,7 +171,7 @@ fn draw_list(
     for ((index, row), y) in visible.iter().enumerate().zip(area.y + 1..) {
         let is_selected = is_focused && shown.first + index == selected;
         if is_selected {
-            pen.draw_selection(area, area.x.saturating_sub(1), y, ThemeBackground::Selection);
+            pen.draw_selection(area, area.x.saturating_sub(1), y, ThemeBackgroundRole::Selection);
         }
         let role = if row.denies { ColorRole::Dead } else { ColorRole::Text };
         let style = if is_selected { theme.bold(role) } else { theme.fg(role) };

@@ -23,7 +23,7 @@ use crate::numbers::{UNKNOWN, format_bytes, format_bytes_narrow, format_count, f
 use crate::pen::{Pen, StyledText, styled, truncate_partition_name, width};
 use crate::screens::FilterPrompt;
 use crate::screens::confirm_hint::draw_confirm_hint;
-use crate::theme::{ColorRole, ThemeBackground};
+use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::{broker_card, logbar, mark};
 use kafkarium_observer::view::{
     BrokerId, ClusterView, PartitionName, PartitionRow, PartitionRowOrder, PartitionSeverity,
@@ -289,7 +289,7 @@ fn draw_partition_row(
     let area = layout.table;
     let selected = model.cluster.list.selected.as_ref() == Some(&row.name);
     if selected {
-        pen.draw_selection(area, area.x, y, ThemeBackground::Selection);
+        pen.draw_selection(area, area.x, y, ThemeBackgroundRole::Selection);
     }
     if row.folded.partitions > 0 {
         return draw_folded_topic(pen, area, row, selected, y);

@@ -142,7 +142,7 @@ fn draw_fault_sliders(pen: &mut Pen<'_>, view: &ClusterView, link: &NetworkLinkV
     let mut pieces = traffic_state_badges(pen, link.faults, link.held);
     if link.faults.is_blocked() {
         let back = view.faults.iter().any(|fault| {
-            let kinds = [kafkarium_observer::view::FaultKind::Cut, kafkarium_observer::view::FaultKind::Loss];
+            let kinds = [kafkarium_observer::view::FaultGlyphKind::Cut, kafkarium_observer::view::FaultGlyphKind::Loss];
             fault.links.contains(&(link.ends.1, link.ends.0)) && kinds.contains(&fault.kind)
         });
         let note = if back { "   both directions" } else { "   this way only; the way back works" };
@@ -181,7 +181,7 @@ fn draw_fault_sliders(pen: &mut Pen<'_>, view: &ClusterView, link: &NetworkLinkV
 fn draw_directions(pen: &mut Pen<'_>, view: &ClusterView, link: &NetworkLinkView, area: Rect) {
     let (from, to) = link.ends;
     let back = view.faults.iter().find(|fault| fault.links.contains(&(to, from)));
-    let is_back_cut = back.is_some_and(|fault| fault.kind == kafkarium_observer::view::FaultKind::Cut);
+    let is_back_cut = back.is_some_and(|fault| fault.kind == kafkarium_observer::view::FaultGlyphKind::Cut);
     let forward = match () {
         () if from == CLIENTS => "requests",
         () if to == CLIENTS => "answers",

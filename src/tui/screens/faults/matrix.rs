@@ -6,9 +6,9 @@ use crate::glyphs;
 use crate::model::Model;
 use crate::numbers::format_duration;
 use crate::pen::{Pen, truncate_middle, width};
-use crate::theme::{ColorRole, ThemeBackground};
+use crate::theme::{ColorRole, ThemeBackgroundRole};
 use kafkarium_command::link_faults::CLIENTS;
-use kafkarium_observer::view::{ActiveFault, BrokerId, BrokerState, ClusterView, FaultKind};
+use kafkarium_observer::view::{ActiveFault, BrokerId, BrokerState, ClusterView, FaultGlyphKind};
 use ratatui::layout::Rect;
 
 /// The narrowest and the widest column of the matrix.
@@ -104,7 +104,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, area: R
         for (column, to) in grid.to.iter().enumerate() {
             let cell = grid.cell_area(row, column);
             if chosen == Some((*from, *to)) {
-                pen.set_background(Rect { x: cell.x - 1, width: cell.width + 1, ..cell }, ThemeBackground::Raised);
+                pen.set_background(Rect { x: cell.x - 1, width: cell.width + 1, ..cell }, ThemeBackgroundRole::Raised);
                 for y in cell.y..cell.bottom() {
                     pen.draw_text(cell.x - 1, y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
                 }
@@ -172,12 +172,14 @@ pub(super) fn endpoint_name(end: BrokerId, is_long: bool) -> String {
 }
 
 /// The symbol and role of a kind of fault.
-pub(super) fn fault_glyph(kind: FaultKind) -> (&'static str, ColorRole) {
+pub(super) fn fault_glyph(kind: FaultGlyphKind) -> (&'static str, ColorRole) {
     match kind {
-        FaultKind::Down | FaultKind::Cut | FaultKind::Disk | FaultKind::Access => (glyphs::DEAD, ColorRole::Dead),
-        FaultKind::Suspended => (glyphs::HALTED, ColorRole::Lag),
-        FaultKind::Slow | FaultKind::Clock => (glyphs::SLOW, ColorRole::Lag),
-        FaultKind::Loss => (glyphs::LOSSY, ColorRole::Lag),
+        FaultGlyphKind::Down | FaultGlyphKind::Cut | FaultGlyphKind::Disk | FaultGlyphKind::Access => {
+            (glyphs::DEAD, ColorRole::Dead)
+        }
+        FaultGlyphKind::Suspended => (glyphs::HALTED, ColorRole::Lag),
+        FaultGlyphKind::Slow | FaultGlyphKind::Clock => (glyphs::SLOW, ColorRole::Lag),
+        FaultGlyphKind::Loss => (glyphs::LOSSY, ColorRole::Lag),
     }
 }
 

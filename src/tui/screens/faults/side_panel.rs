@@ -12,10 +12,10 @@ use crate::model::Model;
 use crate::numbers::{format_count, format_duration, pluralize};
 use crate::overlays::palette;
 use crate::pen::{Pen, styled, truncate_middle, width, wrap};
-use crate::theme::{ColorRole, ThemeBackground};
+use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::update::changes;
 use kafkarium_observer::view::{
-    ActiveFault, BrokerState, ClusterView, CommandEffectSeverity, CommandForecastItem, ForecastItemKind,
+    ActiveFault, BrokerState, ClusterView, CommandEffectSeverity, CommandForecastItem, PredictedFaultEffectKind,
 };
 use ratatui::layout::Rect;
 
@@ -159,31 +159,35 @@ fn wrap_impact_item(point: &CommandForecastItem, cells: u16) -> Vec<String> {
 }
 
 /// The severity of a point, of 100.
-fn impact_priority(kind: ForecastItemKind) -> u8 {
+fn impact_priority(kind: PredictedFaultEffectKind) -> u8 {
     match kind {
-        ForecastItemKind::Offline | ForecastItemKind::NoQuorum => 100,
-        ForecastItemKind::Other(CommandEffectSeverity::Refused | CommandEffectSeverity::Severe) => 95,
-        ForecastItemKind::BelowMin => 90,
-        ForecastItemKind::AtRisk => 80,
-        ForecastItemKind::Unknown => 70,
-        ForecastItemKind::NewLeader => 60,
-        ForecastItemKind::Other(CommandEffectSeverity::Notice) => 50,
-        ForecastItemKind::Quorum => 40,
-        ForecastItemKind::FewerReplicas => 30,
-        ForecastItemKind::Other(CommandEffectSeverity::Harmless) => 10,
+        PredictedFaultEffectKind::Offline | PredictedFaultEffectKind::NoQuorum => 100,
+        PredictedFaultEffectKind::Other(CommandEffectSeverity::Refused | CommandEffectSeverity::Severe) => 95,
+        PredictedFaultEffectKind::BelowMin => 90,
+        PredictedFaultEffectKind::AtRisk => 80,
+        PredictedFaultEffectKind::Unknown => 70,
+        PredictedFaultEffectKind::NewLeader => 60,
+        PredictedFaultEffectKind::Other(CommandEffectSeverity::Notice) => 50,
+        PredictedFaultEffectKind::Quorum => 40,
+        PredictedFaultEffectKind::FewerReplicas => 30,
+        PredictedFaultEffectKind::Other(CommandEffectSeverity::Harmless) => 10,
     }
 }
 
 fn draw_impact_item(pen: &mut Pen<'_>, point: &CommandForecastItem, area: Rect) -> u16 {
     let theme = *pen.theme;
     let (glyph, role, text) = match point.kind {
-        ForecastItemKind::NewLeader => (glyphs::LEADER, ColorRole::Lead, ColorRole::Text),
-        ForecastItemKind::Offline | ForecastItemKind::NoQuorum => (glyphs::DEAD, ColorRole::Dead, ColorRole::Dead),
-        ForecastItemKind::BelowMin | ForecastItemKind::AtRisk => (glyphs::ATTENTION, ColorRole::Lag, ColorRole::Text),
-        ForecastItemKind::FewerReplicas => (glyphs::OUT_OF_SYNC, ColorRole::Lag, ColorRole::Text),
-        ForecastItemKind::Quorum => (glyphs::CONTROLLER, ColorRole::Lead, ColorRole::Text),
-        ForecastItemKind::Unknown => (glyphs::ATTENTION, ColorRole::Lag, ColorRole::Lag),
-        ForecastItemKind::Other(severity) => {
+        PredictedFaultEffectKind::NewLeader => (glyphs::LEADER, ColorRole::Lead, ColorRole::Text),
+        PredictedFaultEffectKind::Offline | PredictedFaultEffectKind::NoQuorum => {
+            (glyphs::DEAD, ColorRole::Dead, ColorRole::Dead)
+        }
+        PredictedFaultEffectKind::BelowMin | PredictedFaultEffectKind::AtRisk => {
+            (glyphs::ATTENTION, ColorRole::Lag, ColorRole::Text)
+        }
+        PredictedFaultEffectKind::FewerReplicas => (glyphs::OUT_OF_SYNC, ColorRole::Lag, ColorRole::Text),
+        PredictedFaultEffectKind::Quorum => (glyphs::CONTROLLER, ColorRole::Lead, ColorRole::Text),
+        PredictedFaultEffectKind::Unknown => (glyphs::ATTENTION, ColorRole::Lag, ColorRole::Lag),
+        PredictedFaultEffectKind::Other(severity) => {
             let (role, glyph) = palette::severity_color_and_glyph(severity);
             (glyph, role, role)
         }
@@ -235,7 +239,10 @@ pub(super) fn draw_active_faults(pen: &mut Pen<'_>, model: &Model, view: &Cluste
     for fault in view.faults.iter().skip(skip).take(shown) {
         if chosen == Some(&fault.text) {
             let left = area.x.saturating_sub(1);
-            pen.set_background(Rect { x: left, y, width: area.right() - left, height: 1 }, ThemeBackground::Selection);
+            pen.set_background(
+                Rect { x: left, y, width: area.right() - left, height: 1 },
+                ThemeBackgroundRole::Selection,
+            );
             pen.draw_text(left, y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
         }
         let (glyph, role) = fault_glyph(fault.kind);

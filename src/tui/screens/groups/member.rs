@@ -9,7 +9,7 @@ use crate::glyphs;
 use crate::model::Model;
 use crate::numbers::{UNKNOWN, format_count, format_duration, format_offset, pluralize};
 use crate::pen::{Pen, truncate_middle, truncate_partition_name, width};
-use crate::theme::{ColorRole, ThemeBackground};
+use crate::theme::{ColorRole, ThemeBackgroundRole};
 use kafkarium_observer::view::{
     ClusterView, GroupDetail, GroupMember, GroupPartitionView, GroupState, format_client_metrics,
 };
@@ -165,7 +165,7 @@ pub(super) fn draw_rows(
             break;
         }
         if at == selected && model.groups.pane == GroupsPane::Members {
-            pen.draw_selection(area, area.x.saturating_sub(1), y, ThemeBackground::Raised);
+            pen.draw_selection(area, area.x.saturating_sub(1), y, ThemeBackgroundRole::Raised);
         }
         let label = member.label();
         pen.draw_text(

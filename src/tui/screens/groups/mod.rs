@@ -18,7 +18,7 @@ pub use state::{GroupsPane, GroupsScreen};
 use super::ScreenSpec;
 use crate::key_binding::{ScreenKeymap, key_binding};
 use crate::screen::Screen;
-use kafkarium_observer::view::GroupsViewRequest;
+use kafkarium_observer::view::GroupsViewParameters;
 
 /// The name, keys and handlers of the Groups screen.
 pub const SPEC: ScreenSpec = ScreenSpec {
@@ -28,7 +28,7 @@ pub const SPEC: ScreenSpec = ScreenSpec {
     help: help::PARAGRAPHS,
     request: |model, want| {
         let GroupsScreen { list, by_lag, .. } = &model.groups;
-        want.groups = Some(GroupsViewRequest {
+        want.groups = Some(GroupsViewParameters {
             filter: list.active_filter().to_owned(),
             by_lag: *by_lag,
             first_row: list.first,

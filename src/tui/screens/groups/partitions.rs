@@ -14,7 +14,7 @@ use crate::glyphs;
 use crate::model::Model;
 use crate::numbers::{UNKNOWN, format_count, format_duration, format_offset, pluralize};
 use crate::pen::{Pen, truncate_middle, truncate_partition_name, width};
-use crate::theme::{ColorRole, ThemeBackground};
+use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::sparkline;
 use kafkarium_observer::view::{BEHIND_MAX_MS, GroupDetail, GroupMember, GroupPartitionView};
 use ratatui::layout::Rect;
@@ -78,7 +78,7 @@ impl<'a> GroupPartitionTable<'a> {
         for (at, one) in rows.iter().enumerate().skip(first).take(available) {
             let y = area.y + 1 + (at - first) as u16;
             if at == selected && model.groups.pane == GroupsPane::Partitions {
-                pen.draw_selection(area, area.x.saturating_sub(1), y, ThemeBackground::Raised);
+                pen.draw_selection(area, area.x.saturating_sub(1), y, ThemeBackgroundRole::Raised);
             }
             if available > 1 && at + 1 - first == available && at + 1 < rows.len() {
                 pen.draw_text(area.x, y, area.width, &rest((rows.len() - at) as u64), theme.fg(ColorRole::Dim));

@@ -23,7 +23,7 @@ use crate::model::Model;
 use crate::numbers::{LOADING, UNKNOWN, format_count, format_duration, format_lag, pluralize};
 use crate::pen::{Pen, StyledText, styled, truncate_middle, truncate_words, width};
 use crate::screens::FilterPrompt;
-use crate::theme::{ColorRole, ThemeBackground};
+use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::hints::KeyHintRow;
 use crate::widgets::sparkline;
 use kafkarium_observer::view::{
@@ -207,7 +207,7 @@ fn draw_list_row(pen: &mut Pen<'_>, row: &GroupRow, is_selected: bool, area: Rec
     let theme = pen.theme;
     let y = area.y;
     if is_selected {
-        pen.draw_selection(area, area.x, y, ThemeBackground::Raised);
+        pen.draw_selection(area, area.x, y, ThemeBackgroundRole::Raised);
     }
     let (glyph, role, word) = if row.is_stuck { STUCK } else { state_glyph(row.state) };
     pen.draw_text(area.x + 1, y, 1, glyph, theme.bold(role));

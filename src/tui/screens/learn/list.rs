@@ -8,7 +8,7 @@ use crate::model::Model;
 use crate::numbers::pluralize;
 use crate::pen::{Pen, truncate_middle, wrap};
 use crate::screens::FilterPrompt;
-use crate::theme::{ColorRole, ThemeBackground};
+use crate::theme::{ColorRole, ThemeBackgroundRole};
 use kafkarium_lessons::lessons as all;
 use kafkarium_observer::lesson_model::Lesson;
 use ratatui::layout::Rect;
@@ -66,7 +66,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, screen: &LearnScreen, frame: ScreenLayout)
     for ((index, lesson), y) in lessons.iter().enumerate().skip(shown.first).take(shown.count).zip(list.y..) {
         let is_selected = selected == Some(&lesson.name);
         if is_selected {
-            pen.draw_selection(list, list.x, y, ThemeBackground::Selection);
+            pen.draw_selection(list, list.x, y, ThemeBackgroundRole::Selection);
         }
         let read = screen.scores.get(lesson.name.as_str());
         let glyph = if read.is_some() { glyphs::DONE } else { " " };

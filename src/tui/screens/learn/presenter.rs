@@ -10,7 +10,7 @@ use crate::glyphs;
 use crate::layout::ScreenLayout;
 use crate::model::Model;
 use crate::pen::{Pen, styled, styled_width, wrap};
-use crate::theme::{ColorRole, Theme, ThemeBackground};
+use crate::theme::{ColorRole, Theme, ThemeBackgroundRole};
 use crate::widgets::large_text::{LARGE_LETTER_CELLS, draw_large_text};
 use crate::widgets::styled_text::StyledLine;
 use kafkarium_observer::lesson_model::{QuizQuestion, ShownLessonPart};
@@ -39,14 +39,14 @@ pub fn leading_clauses(sentence: &str, letters: usize) -> &str {
 }
 
 /// A text that is wrapped into lines, in large or small letters.
-struct PresenterText {
+struct PresenterWrappedText {
     lines: Vec<String>,
     is_large: bool,
 }
 
-impl PresenterText {
-    fn new(text: &str, cells: u16, is_large: bool) -> PresenterText {
-        PresenterText { lines: wrap(text, if is_large { cells / LARGE_LETTER_CELLS } else { cells }), is_large }
+impl PresenterWrappedText {
+    fn new(text: &str, cells: u16, is_large: bool) -> PresenterWrappedText {
+        PresenterWrappedText { lines: wrap(text, if is_large { cells / LARGE_LETTER_CELLS } else { cells }), is_large }
     }
 
     fn height(&self) -> u16 {
@@ -106,7 +106,7 @@ impl PresenterFooter<'_> {
                 layout_choices(question, page, cells, is_large).iter().map(PresenterQuizChoice::height).sum()
             }
             PresenterFooter::Line(line) if line.is_empty() => 0,
-            PresenterFooter::Line(line) => PresenterText::new(line, cells, is_large).height(),
+            PresenterFooter::Line(line) => PresenterWrappedText::new(line, cells, is_large).height(),
             PresenterFooter::Failure(rows) => u16::try_from(rows.len()).unwrap_or(u16::MAX),
         }
     }
@@ -115,7 +115,7 @@ impl PresenterFooter<'_> {
 /// Draws the lesson over everything.
 pub(crate) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, lesson: &LessonView, area: Rect) {
     let theme = pen.theme;
-    pen.clear(area, ThemeBackground::Canvas);
+    pen.clear(area, ThemeBackgroundRole::Canvas);
     let inside = Rect { x: area.x + 2, width: area.width.saturating_sub(4), height: area.height - 1, ..area };
     let footer = PresenterFooter::new(lesson, theme, inside.width);
     let title = lesson.lesson.scenes.get(lesson.scene).map_or("", |scene| scene.title.as_str());
@@ -126,7 +126,7 @@ pub(crate) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, lesson:
     // Letters shrink until the described part has its rows.
     let sizes: &[(bool, bool)] =
         if model.learn.small_letters { &[(false, false)] } else { &[(true, true), (true, false), (false, false)] };
-    let head = |is_large| PresenterText::new(caption, inside.width, is_large);
+    let head = |is_large| PresenterWrappedText::new(caption, inside.width, is_large);
     let rest = |&&(head_is_large, is_large): &&(bool, bool)| {
         let taken = head(head_is_large).height() + footer.height(inside.width, is_large) + 2;
         inside.height.saturating_sub(taken) >= CLUSTER_ROWS_MIN
@@ -142,7 +142,7 @@ pub(crate) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, lesson:
             draw_choices(pen, &model.learn.votes, lesson, (question, page), foot, is_large);
         }
         PresenterFooter::Line(line) => {
-            PresenterText::new(line, foot.width, is_large).draw(pen, foot, theme.fg(ColorRole::Text))
+            PresenterWrappedText::new(line, foot.width, is_large).draw(pen, foot, theme.fg(ColorRole::Text))
         }
         PresenterFooter::Failure(lines) => {
             for (row, y) in lines.iter().zip(foot.y..foot.bottom()) {
@@ -159,7 +159,7 @@ pub(crate) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, lesson:
 
 /// A choice in letters of one size. The complete text is below in small ones, if large letters shorten it.
 struct PresenterQuizChoice {
-    block: PresenterText,
+    block: PresenterWrappedText,
     full_text: String,
 }
 
@@ -182,8 +182,10 @@ fn choice_indent(page: &LessonPage, is_large: bool) -> (u16, u16) {
 
 fn layout_choices(question: &QuizQuestion, page: &LessonPage, cells: u16, is_large: bool) -> Vec<PresenterQuizChoice> {
     let cells = cells.saturating_sub(choice_indent(page, is_large).1);
-    let unshortened =
-        |text: &str| PresenterQuizChoice { block: PresenterText::new(text, cells, is_large), full_text: String::new() };
+    let unshortened = |text: &str| PresenterQuizChoice {
+        block: PresenterWrappedText::new(text, cells, is_large),
+        full_text: String::new(),
+    };
     let texts = question.choices.iter().map(|choice| choice.text.as_str());
     if !is_large {
         return texts.map(unshortened).collect();
@@ -195,7 +197,7 @@ fn layout_choices(question: &QuizQuestion, page: &LessonPage, cells: u16, is_lar
     let of = |(text, gist): (&str, &str)| {
         let is_complete = gist.len() >= text.trim().trim_end_matches('.').len();
         let full_text = if is_complete { String::new() } else { text.to_owned() };
-        PresenterQuizChoice { block: PresenterText::new(gist, cells, true), full_text }
+        PresenterQuizChoice { block: PresenterWrappedText::new(gist, cells, true), full_text }
     };
     if are_distinct { texts.zip(gists).map(of).collect() } else { texts.map(unshortened).collect() }
 }
@@ -225,7 +227,7 @@ fn draw_choices(
         };
         let row = Rect { y, height: block.height().min(area.bottom().saturating_sub(y)), ..area };
         if is_chosen && !page.is_revealed {
-            pen.set_background(row, ThemeBackground::Selection);
+            pen.set_background(row, ThemeBackgroundRole::Selection);
         }
         let key = choice_letter(index).to_ascii_uppercase().to_string();
         let key_role = if page.is_revealed { role } else { ColorRole::Focus };
@@ -233,7 +235,7 @@ fn draw_choices(
             draw_answer_mark(pen, row, choice.is_right, is_large, theme.bold(role));
         }
         let beside = Rect { x: row.x + mark, width: row.width.saturating_sub(mark), ..row };
-        PresenterText { lines: vec![key], is_large }.draw(pen, beside, theme.bold(key_role));
+        PresenterWrappedText { lines: vec![key], is_large }.draw(pen, beside, theme.bold(key_role));
         let text = Rect { x: row.x + indent, width: row.width.saturating_sub(indent), ..row };
         block.draw(pen, text, theme.bold(role));
         y += block.height() + 1;

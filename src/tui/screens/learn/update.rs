@@ -18,7 +18,7 @@ use crate::screens::{MouseClick, partition};
 use crate::update::actions::{dismiss_notices, open_help};
 use kafkarium_lessons::lessons;
 use kafkarium_observer::lesson_model::{Lesson, LessonFocus};
-use kafkarium_observer::view::{LessonAction, LessonState, LessonView};
+use kafkarium_observer::view::{LessonReaderAction, LessonState, LessonView};
 use std::sync::Arc;
 
 /// A key of this screen alone: the letter of an answer, or the size of the presenter's letters.
@@ -39,7 +39,7 @@ pub(super) fn on_key(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
         }
         KeyCode::Char(letter @ 'a'..='z') if !is_control && awaits_answer(lesson) => {
             let choice = usize::from(letter as u8 - b'a');
-            (choice < model.learn.choice_count(lesson)).then(|| vec![Cmd::Lesson(LessonAction::Choose(choice))])
+            (choice < model.learn.choice_count(lesson)).then(|| vec![Cmd::Lesson(LessonReaderAction::Choose(choice))])
         }
         _ => None,
     }
@@ -65,8 +65,8 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
     };
     match to {
         SelectionMove::Right => return open_or_advance(model),
-        SelectionMove::Left => return vec![Cmd::Lesson(LessonAction::Back)],
-        SelectionMove::First => return vec![Cmd::Lesson(LessonAction::Restart)],
+        SelectionMove::Left => return vec![Cmd::Lesson(LessonReaderAction::Back)],
+        SelectionMove::First => return vec![Cmd::Lesson(LessonReaderAction::Restart)],
         SelectionMove::Up | SelectionMove::Down if awaits_answer(lesson) => {
             let (choices, last) =
                 (model.learn.choice_count(lesson), model.learn.choice_count(lesson).saturating_sub(1));
@@ -75,7 +75,7 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
                 None if to == SelectionMove::Up => last,
                 None => 0,
             };
-            return vec![Cmd::Lesson(LessonAction::Choose(choice))];
+            return vec![Cmd::Lesson(LessonReaderAction::Choose(choice))];
         }
         SelectionMove::Up | SelectionMove::Down => scroll(model, lesson, to == SelectionMove::Down, 1),
         SelectionMove::PageUp => scroll(model, lesson, false, 8),
@@ -108,23 +108,23 @@ pub(super) fn open_or_advance(model: &mut Model) -> Vec<Cmd> {
     }
     if lesson.state == LessonState::Finished && !lesson.is_away {
         let next = lessons().iter().skip_while(|demo| demo.name != lesson.lesson.name).nth(1);
-        return next.map_or_else(|| vec![Cmd::Lesson(LessonAction::Leave)], |next| open_lesson(model, next));
+        return next.map_or_else(|| vec![Cmd::Lesson(LessonReaderAction::Leave)], |next| open_lesson(model, next));
     }
     if !lesson.is_away && !matches!(lesson.state, LessonState::Running(_)) {
         // The answer to a question is on the page of the question.
         model.learn.first_unread_page = lesson.pages.len() - usize::from(awaits_answer(lesson));
     }
-    vec![Cmd::Lesson(LessonAction::Next)]
+    vec![Cmd::Lesson(LessonReaderAction::Next)]
 }
 
 /// Shows this step again.
 pub(super) fn replay_step(model: &mut Model) -> Vec<Cmd> {
-    run_if_lesson_open(model, |_| vec![Cmd::Lesson(LessonAction::Replay)])
+    run_if_lesson_open(model, |_| vec![Cmd::Lesson(LessonReaderAction::Replay)])
 }
 
 /// Gives the lesson's cluster to the reader, or takes it back.
 pub(super) fn toggle_free_play(model: &mut Model) -> Vec<Cmd> {
-    run_if_lesson_open(model, |_| vec![Cmd::Lesson(LessonAction::TryOut)])
+    run_if_lesson_open(model, |_| vec![Cmd::Lesson(LessonReaderAction::TryOut)])
 }
 
 /// Leaves the lesson, after a confirmation, or closes the list.
@@ -159,7 +159,7 @@ pub(super) fn run_if_free_play(model: &mut Model, action: KeyAction) -> Vec<Cmd>
 pub(crate) fn open_lesson(model: &mut Model, lesson: &Lesson) -> Vec<Cmd> {
     model.screen = Screen::Learn;
     model.learn.select_lesson(&lesson.name);
-    vec![Cmd::Lesson(LessonAction::Open(lesson.name.as_str().into()))]
+    vec![Cmd::Lesson(LessonReaderAction::Open(lesson.name.as_str().into()))]
 }
 
 fn chosen_answer(lesson: &LessonView) -> Option<usize> {
@@ -168,7 +168,7 @@ fn chosen_answer(lesson: &LessonView) -> Option<usize> {
 
 /// In the middle of a lesson, the user has to confirm.
 fn leave_lesson(model: &mut Model, lesson: &LessonView) -> Vec<Cmd> {
-    let cmd = Cmd::Lesson(LessonAction::Leave);
+    let cmd = Cmd::Lesson(LessonReaderAction::Leave);
     if lesson.state == LessonState::Finished || !lesson.can_go_back {
         return vec![cmd];
     }
@@ -282,5 +282,5 @@ pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick
     let (text, _) = render_lesson(model, lesson)?;
     let row = model.learn.scroll + usize::from(click.at.1 - area.y);
     let choice = text.choices.iter().position(|(from, to)| (*from..*to).contains(&row));
-    Some(choice.map(|choice| Cmd::Lesson(LessonAction::Choose(choice))).into_iter().collect())
+    Some(choice.map(|choice| Cmd::Lesson(LessonReaderAction::Choose(choice))).into_iter().collect())
 }

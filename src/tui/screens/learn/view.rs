@@ -24,7 +24,7 @@ use crate::numbers::{format_cluster_time, pluralize};
 use crate::pen::{Pen, StyledText, styled, styled_width};
 use crate::screen::Screen;
 use crate::screens::confirm_hint::draw_confirm_hint;
-use crate::theme::{ColorRole, ThemeBackground};
+use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::hints::KeyHintRow;
 use kafkarium_observer::lesson_model::{LessonFocus, ShownLessonPart};
 use kafkarium_observer::view::{ClusterView, LessonState, LessonView};
@@ -141,14 +141,14 @@ fn draw_text(pen: &mut Pen<'_>, lesson: &LessonView, scroll: usize, area: Rect) 
     let below = text.rows.len().saturating_sub(scroll + usize::from(area.height));
     for ((at, row), y) in text.rows.iter().enumerate().skip(scroll).zip(area.y..area.bottom()) {
         if text.chosen.is_some_and(|chosen| (text.choices[chosen].0..text.choices[chosen].1).contains(&at)) {
-            pen.draw_selection(area, area.x.saturating_sub(1), y, ThemeBackground::Selection);
+            pen.draw_selection(area, area.x.saturating_sub(1), y, ThemeBackgroundRole::Selection);
         }
         pen.draw_styled(area.x, y, area.width, row);
     }
     if below > 0 {
         let more = pen.theme.key_hint(glyphs::ENTER, " more ");
         let y = area.bottom().saturating_sub(1);
-        pen.clear(Rect { y, height: 1, ..area }, ThemeBackground::Canvas);
+        pen.clear(Rect { y, height: 1, ..area }, ThemeBackgroundRole::Canvas);
         pen.draw_styled(area.x, y, area.width, &more);
     }
 }

@@ -7,7 +7,7 @@ use crate::input::KeyCode;
 use crate::msg::Cmd;
 use crate::pen::{Pen, width};
 use crate::theme::ColorRole;
-use kafkarium_observer::view::{LessonAction, LessonView};
+use kafkarium_observer::view::{LessonReaderAction, LessonView};
 use ratatui::layout::Rect;
 use std::collections::BTreeMap;
 
@@ -19,7 +19,7 @@ type QuizQuestionId = (usize, usize);
 
 /// The choice whose hands are being counted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct QuizTallyInput {
+struct QuizVoteCountInput {
     question: QuizQuestionId,
     choice: usize,
     /// Nothing was typed yet: the first digit replaces an earlier count.
@@ -30,7 +30,7 @@ struct QuizTallyInput {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct QuizVotes {
     counts: BTreeMap<QuizQuestionId, Vec<u32>>,
-    counting: Option<QuizTallyInput>,
+    counting: Option<QuizVoteCountInput>,
 }
 
 fn question_id(lesson: &LessonView) -> QuizQuestionId {
@@ -72,7 +72,7 @@ impl QuizVotes {
             }
             (Some(_), _) => return None,
         };
-        self.counting = to.map(|choice| QuizTallyInput { question, choice, is_fresh: true });
+        self.counting = to.map(|choice| QuizVoteCountInput { question, choice, is_fresh: true });
         Some(if to.is_none() { self.choose_winner(question) } else { Vec::new() })
     }
 
@@ -105,7 +105,7 @@ impl QuizVotes {
         }
         let mut first = votes.iter().enumerate().filter(|(_, count)| **count == most).map(|(choice, _)| choice);
         match (first.next(), first.next()) {
-            (Some(choice), None) => vec![Cmd::Lesson(LessonAction::Choose(choice))],
+            (Some(choice), None) => vec![Cmd::Lesson(LessonReaderAction::Choose(choice))],
             _ => Vec::new(),
         }
     }

@@ -7,7 +7,7 @@ use crate::layout::{ScreenLayout, WidthBreakpoint};
 use crate::numbers::{UNKNOWN, format_offset, pluralize};
 use crate::pen::{Pen, styled, truncate_middle, width};
 use crate::theme::ColorRole;
-use kafkarium_observer::view::{BrokerId, PartitionDetailView, ProducerDetailView, ReplicaStatus};
+use kafkarium_observer::view::{BrokerId, PartitionDetailView, ProducerDetailView, ReplicaSyncStatus};
 use ratatui::layout::Rect;
 
 /// The number of tables, for steps through them if not all fit.
@@ -179,8 +179,8 @@ fn draw_replica_sets(pen: &mut Pen<'_>, detail: &PartitionDetailView, area: Rect
     }
 }
 
-fn is_down(role: ReplicaStatus) -> bool {
-    matches!(role, ReplicaStatus::Dead | ReplicaStatus::LastComplete | ReplicaStatus::Suspended)
+fn is_down(role: ReplicaSyncStatus) -> bool {
+    matches!(role, ReplicaSyncStatus::Dead | ReplicaSyncStatus::LastComplete | ReplicaSyncStatus::Suspended)
 }
 
 /// The producers and their transactions.

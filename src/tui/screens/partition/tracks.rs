@@ -15,7 +15,7 @@ use crate::widgets::large_text::{LARGE_LETTER_CELLS, draw_large_text};
 use crate::widgets::mark;
 use crate::widgets::offset_axis::OffsetAxis;
 use kafkarium_observer::view::{
-    BrokerState, ClusterView, PartitionDetailView, ReplicaLogView, ReplicaStatus, TruncationStage,
+    BrokerState, ClusterView, PartitionDetailView, ReplicaLogView, ReplicaSyncStatus, TruncationStage,
 };
 use ratatui::layout::Rect;
 use ratatui::style::Modifier;
@@ -161,14 +161,14 @@ fn draw_replica_name(
     let theme = pen.theme;
     let mark = mark::for_replica(replica.role);
     let card = view.brokers.iter().find(|card| card.id == replica.broker);
-    let has_cut = replica.role != ReplicaStatus::InSync && truncated_range(detail, replica).is_some();
+    let has_cut = replica.role != ReplicaSyncStatus::InSync && truncated_range(detail, replica).is_some();
     let is_cutting = replica.diverges_at.is_some() || has_cut;
-    let is_stale_leader = replica.role != ReplicaStatus::Leader
+    let is_stale_leader = replica.role != ReplicaSyncStatus::Leader
         && replica.diverges_at.is_some()
         && card.is_some_and(|card| card.state.is_responsive());
     let word = match (replica.role, card.map(|card| &card.state)) {
         _ if is_stale_leader && is_truncation_before(detail, TruncationStage::FindingDivergence) => "cut off",
-        (ReplicaStatus::Dead | ReplicaStatus::LastComplete, _) => mark.label,
+        (ReplicaSyncStatus::Dead | ReplicaSyncStatus::LastComplete, _) => mark.label,
         (_, Some(BrokerState::Starting)) => "starting",
         _ if is_cutting => "truncating",
         _ => mark.label,
@@ -233,7 +233,7 @@ fn draw_log(pen: &mut Pen<'_>, replica: &ReplicaLogView, track: &ReplicaRowLayou
             pen.draw_text(column, y, 1, " ", theme.badge(ColorRole::Faint));
         }
     }
-    if replica.epochs.is_empty() && matches!(replica.role, ReplicaStatus::Dead | ReplicaStatus::LastComplete) {
+    if replica.epochs.is_empty() && matches!(replica.role, ReplicaSyncStatus::Dead | ReplicaSyncStatus::LastComplete) {
         let columns = axis.columns_of(replica.log_start, end);
         let available = columns.end.saturating_sub(columns.start + 1);
         pen.draw_text(columns.start + 1, track.y + track.height / 2, available, dead, theme.badge(ColorRole::Faint));
@@ -343,7 +343,7 @@ fn draw_annotations(
 
 /// The first offset of the records that only a dead broker has.
 fn first_unreplicated_offset(detail: &PartitionDetailView, replica: &ReplicaLogView) -> Option<i64> {
-    let is_dead = matches!(replica.role, ReplicaStatus::Dead | ReplicaStatus::LastComplete);
+    let is_dead = matches!(replica.role, ReplicaSyncStatus::Dead | ReplicaSyncStatus::LastComplete);
     let others = detail.replicas.iter().filter(|other| other.broker != replica.broker);
     let ends: Option<Vec<i64>> = others.map(|other| other.log_end).collect();
     ends?.into_iter().max().filter(|from| is_dead && replica.log_end > Some(*from))
@@ -388,7 +388,7 @@ fn draw_divergent_tail(
     }
     let top = if has_regrown { track.y + track.height - 1 } else { track.y };
     for y in top..track.y + track.height {
-        pen.clear(Rect { x: columns.start, y, width: cells, height: 1 }, crate::theme::ThemeBackground::Canvas);
+        pen.clear(Rect { x: columns.start, y, width: cells, height: 1 }, crate::theme::ThemeBackgroundRole::Canvas);
         pen.repeat_glyph(columns.start, y, cells, glyphs::CUT, theme.fg(ColorRole::Dead));
         if word != ONLY_HERE_LABEL {
             pen.draw_text(columns.start, y, 1, CUT_POINT, theme.bold(ColorRole::Dead));
@@ -498,18 +498,18 @@ fn draw_log_end(
         return;
     }
     let (role, text) = match replica.role {
-        ReplicaStatus::Leader if detail.isr.len() < detail.min_isr as usize => {
+        ReplicaSyncStatus::Leader if detail.isr.len() < detail.min_isr as usize => {
             (ColorRole::Dead, "refuses acks=all".to_owned())
         }
-        ReplicaStatus::Leader if detail.min_isr == 0 => (ColorRole::Lead, "leader".to_owned()),
-        ReplicaStatus::Leader => (ColorRole::Lead, "accepts writes".to_owned()),
+        ReplicaSyncStatus::Leader if detail.min_isr == 0 => (ColorRole::Lead, "leader".to_owned()),
+        ReplicaSyncStatus::Leader => (ColorRole::Lead, "accepts writes".to_owned()),
         _ if replica.log_end.is_none() => (ColorRole::Dim, "unknown".to_owned()),
-        ReplicaStatus::Dead | ReplicaStatus::LastComplete => {
+        ReplicaSyncStatus::Dead | ReplicaSyncStatus::LastComplete => {
             (ColorRole::Dim, format!("lag {}, down", format_lag(replica.behind)))
         }
         _ if replica.diverges_at.is_some() => (ColorRole::Lag, format!("lag {} after cut", format_lag(replica.behind))),
-        ReplicaStatus::InSync if replica.behind == 0 => (ColorRole::Sync, "lag 0".to_owned()),
-        ReplicaStatus::InSync => (ColorRole::Sync, format!("lag {}", format_lag(replica.behind))),
+        ReplicaSyncStatus::InSync if replica.behind == 0 => (ColorRole::Sync, "lag 0".to_owned()),
+        ReplicaSyncStatus::InSync => (ColorRole::Sync, format!("lag {}", format_lag(replica.behind))),
         _ => (ColorRole::Lag, format!("lag {}", format_lag(replica.behind))),
     };
     pen.draw_text(x, track.y + 1, cells, &text, theme.fg(role));

@@ -5,7 +5,7 @@
 //!
 //! Not here: the content of boxes (`view`).
 
-use super::PipelineNode;
+use super::SelectablePipelineNode;
 use super::layout::{GraphEdgeSegment, PipelineGraphLayout, PipelineGraphPosition};
 use crate::numbers::{format_count, format_lag};
 use crate::pen::{Pen, width};
@@ -43,7 +43,11 @@ pub(super) struct GraphNodeGrid {
 }
 
 impl GraphNodeGrid {
-    pub(super) fn new(plan: &PipelineGraphLayout, area: Rect, selected: Option<&PipelineNode>) -> GraphNodeGrid {
+    pub(super) fn new(
+        plan: &PipelineGraphLayout,
+        area: Rect,
+        selected: Option<&SelectablePipelineNode>,
+    ) -> GraphNodeGrid {
         let most = usize::from((area.width + GAP.0) / (BOX.0 + GAP.0)).max(1);
         let columns = plan.columns.clamp(1, most);
         let each = area.width / u16::try_from(columns).unwrap_or(1);
@@ -79,7 +83,7 @@ impl GraphNodeGrid {
     }
 
     /// The item at a cell.
-    pub(super) fn node_at(&self, plan: &PipelineGraphLayout, (x, y): (u16, u16)) -> Option<PipelineNode> {
+    pub(super) fn node_at(&self, plan: &PipelineGraphLayout, (x, y): (u16, u16)) -> Option<SelectablePipelineNode> {
         let is_there =
             |slot: &&PipelineGraphPosition| self.box_area(slot).is_some_and(|cells| cells.contains(Position { x, y }));
         plan.slots.iter().filter(|slot| slot.node.is_some()).find(is_there)?.node.clone()

@@ -1,6 +1,6 @@
 //! The details of an application or topic.
 
-use super::PipelineNode;
+use super::SelectablePipelineNode;
 use crate::glyphs;
 use crate::numbers::{UNKNOWN, format_bytes, format_count, format_duration, format_lag, pluralize};
 use crate::pen::{Pen, truncate_middle, wrap};
@@ -19,10 +19,10 @@ fn find_topic<'a>(pipelines: &'a PipelineGraph, name: &str) -> Option<&'a Pipeli
 }
 
 /// The symbol and colour of an item.
-pub(super) fn node_glyph(pipelines: &PipelineGraph, node: &PipelineNode) -> (&'static str, ColorRole) {
+pub(super) fn node_glyph(pipelines: &PipelineGraph, node: &SelectablePipelineNode) -> (&'static str, ColorRole) {
     match node {
-        PipelineNode::Topic(_) => (glyphs::TOPIC, ColorRole::Sync),
-        PipelineNode::Application(name) => {
+        SelectablePipelineNode::Topic(_) => (glyphs::TOPIC, ColorRole::Sync),
+        SelectablePipelineNode::Application(name) => {
             let one = pipelines.application(name);
             match one.map(|one| (one.reads.iter().any(|edge| !edge.own), one.writes.iter().any(|edge| !edge.own))) {
                 Some((false, _)) => (glyphs::SOURCE, ColorRole::Client),
@@ -34,8 +34,8 @@ pub(super) fn node_glyph(pipelines: &PipelineGraph, node: &PipelineNode) -> (&'s
 }
 
 /// The kind of an item.
-pub(super) fn node_kind(pipelines: &PipelineGraph, node: &PipelineNode) -> &'static str {
-    let PipelineNode::Application(name) = node else { return "topic" };
+pub(super) fn node_kind(pipelines: &PipelineGraph, node: &SelectablePipelineNode) -> &'static str {
+    let SelectablePipelineNode::Application(name) = node else { return "topic" };
     let kind = pipelines.application(name).map_or("", |one| one.kind.label());
     match node_glyph(pipelines, node).0 {
         _ if !kind.is_empty() => kind,
@@ -46,9 +46,9 @@ pub(super) fn node_kind(pipelines: &PipelineGraph, node: &PipelineNode) -> &'sta
 }
 
 /// The most important property of an item, in a few words.
-pub(super) fn node_summary(pipelines: &PipelineGraph, node: &PipelineNode) -> String {
+pub(super) fn node_summary(pipelines: &PipelineGraph, node: &SelectablePipelineNode) -> String {
     match node {
-        PipelineNode::Topic(name) => find_topic(pipelines, name).map_or_else(String::new, |topic| {
+        SelectablePipelineNode::Topic(name) => find_topic(pipelines, name).map_or_else(String::new, |topic| {
             let parts = pluralize(topic.partitions as u64, "part");
             match topic.severity {
                 PartitionSeverity::Healthy => parts,
@@ -57,7 +57,7 @@ pub(super) fn node_summary(pipelines: &PipelineGraph, node: &PipelineNode) -> St
                 PartitionSeverity::MissingCopy => format!("{parts}, under-replicated"),
             }
         }),
-        PipelineNode::Application(name) => {
+        SelectablePipelineNode::Application(name) => {
             let Some(one) = pipelines.application(name) else { return String::new() };
             let bottleneck = pipelines.bottleneck.as_ref().filter(|bottleneck| bottleneck.application == one.name);
             if one.throttle_ms > 0 {
@@ -74,10 +74,20 @@ pub(super) fn node_summary(pipelines: &PipelineGraph, node: &PipelineNode) -> St
     }
 }
 
-pub(super) fn draw(pen: &mut Pen<'_>, view: &ClusterView, pipelines: &PipelineGraph, node: &PipelineNode, area: Rect) {
+pub(super) fn draw(
+    pen: &mut Pen<'_>,
+    view: &ClusterView,
+    pipelines: &PipelineGraph,
+    node: &SelectablePipelineNode,
+    area: Rect,
+) {
     let lines = match node {
-        PipelineNode::Application(name) => pipelines.application(name).map(|one| application_lines(pipelines, one)),
-        PipelineNode::Topic(name) => find_topic(pipelines, name).map(|topic| topic_lines(view, pipelines, topic)),
+        SelectablePipelineNode::Application(name) => {
+            pipelines.application(name).map(|one| application_lines(pipelines, one))
+        }
+        SelectablePipelineNode::Topic(name) => {
+            find_topic(pipelines, name).map(|topic| topic_lines(view, pipelines, topic))
+        }
     };
     let theme = pen.theme;
     let mut y = area.y;
@@ -145,7 +155,7 @@ fn topic_lines(view: &ClusterView, pipelines: &PipelineGraph, topic: &PipelineTo
         }
     };
     vec![
-        ("partitions", node_summary(pipelines, &PipelineNode::Topic(topic.name.clone())), ColorRole::Text),
+        ("partitions", node_summary(pipelines, &SelectablePipelineNode::Topic(topic.name.clone())), ColorRole::Text),
         ("takes in", format!("{}/s", format_count(topic.records_per_s)), ColorRole::Text),
         ("written by", client_names(|one| &one.writes, "Kafka names no producers: 2 shows their ids"), ColorRole::Text),
         ("read by", client_names(|one| &one.reads, "no group is known"), ColorRole::Text),
@@ -156,7 +166,7 @@ fn topic_lines(view: &ClusterView, pipelines: &PipelineGraph, topic: &PipelineTo
 const COLUMNS: [(&str, u16); 4] = [("RECORDS/S", 11), ("BYTES/S", 10), ("WAIT", 8), ("AGE", 9)];
 
 /// Draws the traffic between an item and its neighbours.
-pub(super) fn draw_traffic(pen: &mut Pen<'_>, pipelines: &PipelineGraph, node: &PipelineNode, area: Rect) {
+pub(super) fn draw_traffic(pen: &mut Pen<'_>, pipelines: &PipelineGraph, node: &SelectablePipelineNode, area: Rect) {
     let theme = pen.theme;
     let numbers: u16 = COLUMNS.iter().map(|(_, cells)| cells).sum();
     let name_cells = area.width.saturating_sub(numbers + 8);
@@ -172,11 +182,11 @@ pub(super) fn draw_traffic(pen: &mut Pen<'_>, pipelines: &PipelineGraph, node: &
             all.filter(|(_, edge)| is_wanted(edge)).map(|(verb, edge)| (verb, edge.clone())).collect()
         };
     let rows: Vec<(&str, String, PipelineEdge)> = match node {
-        PipelineNode::Application(name) => {
+        SelectablePipelineNode::Application(name) => {
             let rows = pipelines.application(name).map(|one| of_one(one, &|edge| !edge.own)).unwrap_or_default();
             rows.into_iter().map(|(verb, edge)| (verb, edge.topic.to_string(), edge)).collect()
         }
-        PipelineNode::Topic(name) => {
+        SelectablePipelineNode::Topic(name) => {
             let all = pipelines.applications.iter();
             let rows =
                 all.flat_map(|one| of_one(one, &|edge| edge.topic == *name).into_iter().map(move |row| (one, row)));

@@ -9,7 +9,7 @@
 //!
 //! Not here: terminal cells (`canvas`).
 
-use super::PipelineNode;
+use super::SelectablePipelineNode;
 use kafkarium_observer::view::PipelineGraph;
 use std::collections::BTreeMap;
 
@@ -22,7 +22,7 @@ pub(super) const NODES_MAX: usize = 120;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct PipelineGraphPosition {
     /// The item; `None`: only a line.
-    pub node: Option<PipelineNode>,
+    pub node: Option<SelectablePipelineNode>,
     /// From the left.
     pub column: usize,
     /// From the top.
@@ -68,7 +68,7 @@ pub(super) struct PipelineGraphLayout {
 
 /// The graph by numbers.
 struct IndexedPipelineGraph {
-    nodes: Vec<PipelineNode>,
+    nodes: Vec<SelectablePipelineNode>,
     /// From, to, and the line.
     edges: Vec<(usize, usize, PipelineEdgeId)>,
 }
@@ -89,9 +89,9 @@ fn build_graph(pipelines: &PipelineGraph) -> (IndexedPipelineGraph, usize) {
         applications.truncate(NODES_MAX / 2);
         applications.sort();
     }
-    let mut numbers: BTreeMap<PipelineNode, usize> = BTreeMap::new();
+    let mut numbers: BTreeMap<SelectablePipelineNode, usize> = BTreeMap::new();
     let mut graph = IndexedPipelineGraph { nodes: Vec::new(), edges: Vec::new() };
-    let mut number_of = |node: PipelineNode, nodes: &mut Vec<PipelineNode>| {
+    let mut number_of = |node: SelectablePipelineNode, nodes: &mut Vec<SelectablePipelineNode>| {
         *numbers.entry(node.clone()).or_insert_with(|| {
             nodes.push(node);
             nodes.len() - 1
@@ -99,11 +99,11 @@ fn build_graph(pipelines: &PipelineGraph) -> (IndexedPipelineGraph, usize) {
     };
     for application in applications {
         let one = &pipelines.applications[application];
-        let own = number_of(PipelineNode::Application(one.name.clone()), &mut graph.nodes);
+        let own = number_of(SelectablePipelineNode::Application(one.name.clone()), &mut graph.nodes);
         let (reads, writes) = (one.reads.iter().enumerate(), one.writes.iter().enumerate());
         let edges = reads.map(|(edge, of)| (true, edge, of)).chain(writes.map(|(edge, of)| (false, edge, of)));
         for (reads, edge, of) in edges.filter(|(_, _, of)| !of.own) {
-            let topic = number_of(PipelineNode::Topic(of.topic.clone()), &mut graph.nodes);
+            let topic = number_of(SelectablePipelineNode::Topic(of.topic.clone()), &mut graph.nodes);
             let (from, to) = if reads { (topic, own) } else { (own, topic) };
             graph.edges.push((from, to, PipelineEdgeId { application, reads, edge }));
         }
@@ -198,7 +198,7 @@ impl PipelineGraphLayout {
         let (mut graph, omitted) = build_graph(pipelines);
         let back_edges = remove_back_edges(&mut graph);
         let layers = assign_layers(&graph);
-        let slot = |(node, column): (&PipelineNode, &usize)| PipelineGraphPosition {
+        let slot = |(node, column): (&SelectablePipelineNode, &usize)| PipelineGraphPosition {
             node: Some(node.clone()),
             column: *column,
             row: 0,
@@ -280,7 +280,7 @@ impl PipelineGraphLayout {
     }
 
     /// The place of an item.
-    pub(super) fn slot_of(&self, node: &PipelineNode) -> Option<&PipelineGraphPosition> {
+    pub(super) fn slot_of(&self, node: &SelectablePipelineNode) -> Option<&PipelineGraphPosition> {
         self.slots.iter().find(|slot| slot.node.as_ref() == Some(node))
     }
 }

@@ -10,13 +10,13 @@
 
 use super::layout::{PipelineGraphLayout, PipelineGraphPosition};
 use super::records::active_sampling;
-use super::{PipelineNode, details, records};
+use super::{SelectablePipelineNode, details, records};
 use crate::layout::ScreenLayout;
 use crate::list::{VisibleListRange, visible_range};
 use crate::model::Model;
 use crate::numbers::{LOADING, format_count, format_lag};
 use crate::pen::{Pen, truncate_middle};
-use crate::theme::{ColorRole, ThemeBackground};
+use crate::theme::{ColorRole, ThemeBackgroundRole};
 use kafkarium_observer::view::{ClusterView, PipelineEdge, PipelineGraph};
 use ratatui::layout::Rect;
 use std::collections::BTreeSet;
@@ -29,15 +29,19 @@ const LAG_CELLS: u16 = 13;
 /// A row of the list.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct PipelineTreeRow {
-    pub node: PipelineNode,
+    pub node: SelectablePipelineNode,
     /// The item from which it gets its records here.
-    pub from: Option<PipelineNode>,
+    pub from: Option<SelectablePipelineNode>,
     /// How many items are above it on the path.
     depth: u16,
 }
 
 /// The items after or before an item on its lines, by row.
-pub(super) fn neighbours(plan: &PipelineGraphLayout, node: &PipelineNode, forward: bool) -> Vec<PipelineNode> {
+pub(super) fn neighbours(
+    plan: &PipelineGraphLayout,
+    node: &SelectablePipelineNode,
+    forward: bool,
+) -> Vec<SelectablePipelineNode> {
     let is_it = |slot: &PipelineGraphPosition| slot.node.as_ref() == Some(node);
     let mut open: Vec<usize> = plan.slots.iter().position(is_it).into_iter().collect();
     let mut found: BTreeSet<usize> = BTreeSet::new();
@@ -77,7 +81,7 @@ pub(super) fn build_rows(plan: &PipelineGraphLayout) -> Vec<PipelineTreeRow> {
 }
 
 /// The visible part of the list: the details of the selected item need some rows.
-fn visible_rows(rows: &[PipelineTreeRow], selected: &PipelineNode, frame: ScreenLayout) -> VisibleListRange {
+fn visible_rows(rows: &[PipelineTreeRow], selected: &SelectablePipelineNode, frame: ScreenLayout) -> VisibleListRange {
     let capacity = usize::from((frame.body.height * 3 / 5).max(frame.body.height.saturating_sub(9)));
     let at = rows.iter().position(|row| row.node == *selected).unwrap_or(0);
     visible_range(0, at, capacity.max(1), rows.len())
@@ -86,10 +90,10 @@ fn visible_rows(rows: &[PipelineTreeRow], selected: &PipelineNode, frame: Screen
 /// The item at a cell.
 pub(super) fn node_at(
     plan: &PipelineGraphLayout,
-    selected: &PipelineNode,
+    selected: &SelectablePipelineNode,
     frame: ScreenLayout,
     (_, y): (u16, u16),
-) -> Option<PipelineNode> {
+) -> Option<SelectablePipelineNode> {
     let rows = build_rows(plan);
     let shown = visible_rows(&rows, selected, frame);
     let at = usize::from(y.checked_sub(frame.body.y)?);
@@ -97,10 +101,14 @@ pub(super) fn node_at(
 }
 
 /// The traffic from one item to the next.
-fn edge_between<'a>(pipelines: &'a PipelineGraph, from: &PipelineNode, to: &PipelineNode) -> Option<&'a PipelineEdge> {
+fn edge_between<'a>(
+    pipelines: &'a PipelineGraph,
+    from: &SelectablePipelineNode,
+    to: &SelectablePipelineNode,
+) -> Option<&'a PipelineEdge> {
     let (application, topic, reads) = match (from, to) {
-        (PipelineNode::Topic(topic), PipelineNode::Application(name)) => (name, topic, true),
-        (PipelineNode::Application(name), PipelineNode::Topic(topic)) => (name, topic, false),
+        (SelectablePipelineNode::Topic(topic), SelectablePipelineNode::Application(name)) => (name, topic, true),
+        (SelectablePipelineNode::Application(name), SelectablePipelineNode::Topic(topic)) => (name, topic, false),
         _ => return None,
     };
     let one = pipelines.application(application)?;
@@ -113,7 +121,7 @@ fn row_summary<'a>(pipelines: &'a PipelineGraph, row: &PipelineTreeRow) -> (Opti
     if let Some(from) = &row.from {
         return (edge_between(pipelines, from, &row.node), short);
     }
-    let PipelineNode::Application(name) = &row.node else { return (None, short) };
+    let SelectablePipelineNode::Application(name) = &row.node else { return (None, short) };
     let writes: Vec<&PipelineEdge> =
         pipelines.application(name).into_iter().flat_map(|one| &one.writes).filter(|edge| !edge.own).collect();
     let topics: Vec<&str> = writes.iter().map(|edge| &*edge.topic).collect();
@@ -122,7 +130,13 @@ fn row_summary<'a>(pipelines: &'a PipelineGraph, row: &PipelineTreeRow) -> (Opti
 }
 
 /// Draws the list, and the details of the selected item.
-pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, selected: &PipelineNode, frame: ScreenLayout) {
+pub(super) fn draw(
+    pen: &mut Pen<'_>,
+    model: &Model,
+    view: &ClusterView,
+    selected: &SelectablePipelineNode,
+    frame: ScreenLayout,
+) {
     let theme = pen.theme;
     let Some(pipelines) = view.pipelines.as_deref() else { return };
     let rows = build_rows(&PipelineGraphLayout::new(pipelines));
@@ -132,7 +146,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, selecte
     for row in rows.iter().skip(shown.first).take(shown.count) {
         let is_selected = row.node == *selected;
         if is_selected {
-            pen.draw_selection(area, area.x, y, ThemeBackground::Selection);
+            pen.draw_selection(area, area.x, y, ThemeBackgroundRole::Selection);
         }
         let (glyph, role) = details::node_glyph(pipelines, &row.node);
         let x = area.x + 1 + 2 * row.depth.min(6);

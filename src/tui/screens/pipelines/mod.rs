@@ -12,7 +12,7 @@ mod state;
 mod update;
 mod view;
 
-pub use state::{PipelineNode, PipelineSamplePaneState, PipelineSampleRequest, PipelinesScreen};
+pub use state::{PipelineSamplePaneState, PipelineSampleRequest, PipelinesScreen, SelectablePipelineNode};
 
 pub(crate) use update::{on_sample_reply, request_sample};
 

@@ -4,7 +4,7 @@
 //!
 //! Not here: which records are shown (the command `pipelines APPLICATION --records`).
 
-use super::PipelineNode;
+use super::SelectablePipelineNode;
 use super::state::PipelineSamplePaneState;
 use crate::model::Model;
 use crate::pen::{Pen, to_single_line, truncate_middle, truncate_words, width};
@@ -152,9 +152,9 @@ fn format_value(value: Option<&str>) -> String {
 /// The application whose records are shown, if any. The past has none.
 pub(super) fn active_sampling<'a>(
     model: &'a Model,
-    selected: &'a PipelineNode,
+    selected: &'a SelectablePipelineNode,
 ) -> Option<(&'a PipelineSamplePaneState, &'a str)> {
-    let PipelineNode::Application(name) = selected else { return None };
+    let SelectablePipelineNode::Application(name) = selected else { return None };
     model.pipelines.sampling.as_ref().filter(|_| model.past.is_none()).map(|sampling| (sampling, &**name))
 }
 

@@ -8,16 +8,16 @@ use std::sync::Arc;
 
 /// A selectable item.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum PipelineNode {
+pub enum SelectablePipelineNode {
     /// An application, by its name.
     Application(Arc<str>),
     Topic(Arc<str>),
 }
 
-impl PipelineNode {
+impl SelectablePipelineNode {
     pub fn name(&self) -> &Arc<str> {
         match self {
-            PipelineNode::Application(name) | PipelineNode::Topic(name) => name,
+            SelectablePipelineNode::Application(name) | SelectablePipelineNode::Topic(name) => name,
         }
     }
 }
@@ -26,7 +26,7 @@ impl PipelineNode {
 #[derive(Debug, Clone, Default)]
 pub struct PipelinesScreen {
     /// The user's selection; the present one is [`PipelinesScreen::selected_node`].
-    pub chosen: Option<PipelineNode>,
+    pub chosen: Option<SelectablePipelineNode>,
     /// Another screen has selected a topic, and no view has shown yet whether the graph has it.
     pub is_choice_unchecked: bool,
     /// The search, while the user types it.
@@ -77,15 +77,19 @@ impl PipelineSamplePaneState {
 
 impl PipelinesScreen {
     /// The selected item: that of the user if it exists, else the bottleneck, else the first application.
-    pub fn selected_node(&self, pipelines: &PipelineGraph) -> Option<PipelineNode> {
-        let is_there = |node: &&PipelineNode| match node {
-            PipelineNode::Application(name) => pipelines.application(name).is_some(),
-            PipelineNode::Topic(name) => pipelines.topics.iter().any(|topic| topic.name == *name),
+    pub fn selected_node(&self, pipelines: &PipelineGraph) -> Option<SelectablePipelineNode> {
+        let is_there = |node: &&SelectablePipelineNode| match node {
+            SelectablePipelineNode::Application(name) => pipelines.application(name).is_some(),
+            SelectablePipelineNode::Topic(name) => pipelines.topics.iter().any(|topic| topic.name == *name),
         };
         let slow = pipelines.bottleneck.as_ref().map(|slow| &slow.application);
         // An application with only topics of its own has no place in the graph.
         let is_tied = |one: &&PipelineApplication| one.reads.iter().chain(&one.writes).any(|edge| !edge.own);
         let first = || slow.or_else(|| pipelines.applications.iter().find(is_tied).map(|one| &one.name));
-        self.chosen.as_ref().filter(is_there).cloned().or_else(|| first().cloned().map(PipelineNode::Application))
+        self.chosen
+            .as_ref()
+            .filter(is_there)
+            .cloned()
+            .or_else(|| first().cloned().map(SelectablePipelineNode::Application))
     }
 }

@@ -4,7 +4,7 @@
 
 use super::canvas::GraphNodeGrid;
 use super::layout::{PipelineGraphLayout, PipelineGraphPosition};
-use super::{PipelineNode, PipelineSamplePaneState, PipelineSampleRequest, list, view};
+use super::{PipelineSamplePaneState, PipelineSampleRequest, SelectablePipelineNode, list, view};
 use crate::headline::sentence::HeadlineSeverity;
 use crate::input::KeyEvent;
 use crate::layout::ScreenLayout;
@@ -36,9 +36,9 @@ pub(super) fn on_move(model: &mut Model, to: SelectionMove) -> Vec<Cmd> {
 /// The target of a movement in the list, where data flows from top to bottom.
 fn list_node_after_move(
     plan: &PipelineGraphLayout,
-    selected: &PipelineNode,
+    selected: &SelectablePipelineNode,
     to: SelectionMove,
-) -> Option<PipelineNode> {
+) -> Option<SelectablePipelineNode> {
     let rows = list::build_rows(plan);
     let at = rows.iter().position(|row| row.node == *selected)?;
     match to {
@@ -49,7 +49,11 @@ fn list_node_after_move(
 }
 
 /// The target of a movement.
-fn node_after_move(plan: &PipelineGraphLayout, selected: &PipelineNode, to: SelectionMove) -> Option<PipelineNode> {
+fn node_after_move(
+    plan: &PipelineGraphLayout,
+    selected: &SelectablePipelineNode,
+    to: SelectionMove,
+) -> Option<SelectablePipelineNode> {
     let here = plan.slot_of(selected)?;
     let nodes = || plan.slots.iter().filter(|slot| slot.node.is_some());
     let found = match to {
@@ -68,7 +72,7 @@ fn node_after_move(plan: &PipelineGraphLayout, selected: &PipelineNode, to: Sele
     found?.node.clone()
 }
 
-fn selected_node(model: &Model) -> Option<PipelineNode> {
+fn selected_node(model: &Model) -> Option<SelectablePipelineNode> {
     model.pipelines.selected_node(model.view.pipelines.as_deref()?)
 }
 
@@ -80,25 +84,25 @@ fn application_group(model: &Model, name: &str) -> Option<Arc<str>> {
 /// What `↵` opens, in a word.
 pub(super) fn enter_key_hint(model: &Model) -> &'static str {
     match selected_node(model) {
-        Some(PipelineNode::Topic(_)) => "topic",
-        Some(PipelineNode::Application(name)) if application_group(model, &name).is_some() => "group",
+        Some(SelectablePipelineNode::Topic(_)) => "topic",
+        Some(SelectablePipelineNode::Application(name)) if application_group(model, &name).is_some() => "group",
         _ => "",
     }
 }
 
 /// What `b` does, in a word.
 pub(super) fn browse_key_hint(model: &Model) -> &'static str {
-    if matches!(selected_node(model), Some(PipelineNode::Topic(_))) { "records" } else { "" }
+    if matches!(selected_node(model), Some(SelectablePipelineNode::Topic(_))) { "records" } else { "" }
 }
 
 /// Opens a topic on the Topics screen, or the application's group on the Groups screen.
 pub(super) fn open_selected(model: &mut Model) -> Vec<Cmd> {
     match selected_node(model) {
-        Some(PipelineNode::Topic(name)) => {
+        Some(SelectablePipelineNode::Topic(name)) => {
             model.topics.list.select_item(name);
             model.screen = Screen::Topics;
         }
-        Some(PipelineNode::Application(name)) => {
+        Some(SelectablePipelineNode::Application(name)) => {
             if let Some(group) = application_group(model, &name) {
                 model.groups.list.select_item(group);
                 model.screen = Screen::Groups;
@@ -126,7 +130,7 @@ pub(super) fn on_view(model: &mut Model) -> Vec<Cmd> {
 
 /// Reads the records of the selected topic.
 pub(super) fn browse_topic(model: &mut Model) -> Vec<Cmd> {
-    let Some(PipelineNode::Topic(name)) = selected_node(model) else { return Vec::new() };
+    let Some(SelectablePipelineNode::Topic(name)) = selected_node(model) else { return Vec::new() };
     model.screen = Screen::Topics;
     records::open(model, &name)
 }
@@ -134,8 +138,8 @@ pub(super) fn browse_topic(model: &mut Model) -> Vec<Cmd> {
 /// What `t` does, in a word.
 pub(super) fn sampling_hint(model: &Model) -> &'static str {
     match selected_node(model) {
-        Some(PipelineNode::Application(_)) if model.pipelines.sampling.is_some() => "rates",
-        Some(PipelineNode::Application(_)) => "records",
+        Some(SelectablePipelineNode::Application(_)) if model.pipelines.sampling.is_some() => "rates",
+        Some(SelectablePipelineNode::Application(_)) => "records",
         _ => "",
     }
 }
@@ -164,7 +168,7 @@ pub(crate) fn request_sample(model: &mut Model) -> Vec<Cmd> {
     if model.screen != Screen::Pipelines || model.past.is_some() || model.pipelines.sampling.is_none() {
         return Vec::new();
     }
-    let Some(PipelineNode::Application(name)) = selected_node(model) else { return Vec::new() };
+    let Some(SelectablePipelineNode::Application(name)) = selected_node(model) else { return Vec::new() };
     let (now_ms, cluster_ms) = (model.now_ms, model.view.at_ms);
     let interval_ms = if model.view.host.world.is_some() { SIM_POLL_INTERVAL_MS } else { POLL_INTERVAL_MS };
     let Some(sampling) = &mut model.pipelines.sampling else { return Vec::new() };
@@ -216,7 +220,7 @@ pub(super) fn on_key(model: &mut Model, key: &KeyEvent) -> Option<Vec<Cmd>> {
 }
 
 /// The items whose name contains the typed text; none without a text.
-fn matching_nodes(model: &Model) -> Vec<PipelineNode> {
+fn matching_nodes(model: &Model) -> Vec<SelectablePipelineNode> {
     let filter = model.pipelines.search.active_filter().trim();
     let Some(pipelines) = model.view.pipelines.as_deref().filter(|_| !filter.is_empty()) else { return Vec::new() };
     let nodes = list::build_rows(&PipelineGraphLayout::new(pipelines)).into_iter().map(|row| row.node);

@@ -11,14 +11,14 @@
 use super::canvas::{self, GraphNodeGrid};
 use super::layout::PipelineGraphLayout;
 use super::records::active_sampling;
-use super::{PipelineNode, details, list, records};
+use super::{SelectablePipelineNode, details, list, records};
 use crate::glyphs;
 use crate::layout::{HeightBreakpoint, ScreenLayout, WidthBreakpoint};
 use crate::model::Model;
 use crate::pen::{Pen, StyledText, styled, truncate_middle, width};
 use crate::theme::ColorRole;
 use crate::widgets::{mark, sparkline};
-use kafkarium_observer::view::ClusterDataKind;
+use kafkarium_observer::view::AttachedClusterDataKind;
 use kafkarium_observer::view::{ClusterView, PipelineGraph};
 use ratatui::layout::Rect;
 
@@ -104,14 +104,16 @@ fn draw_node(
     pen: &mut Pen<'_>,
     pipelines: &PipelineGraph,
     plan: &PipelineGraphLayout,
-    node: &PipelineNode,
+    node: &SelectablePipelineNode,
     cells: Rect,
     is_selected: bool,
 ) {
     let theme = pen.theme;
     let (glyph, role) = details::node_glyph(pipelines, node);
-    let is_slow =
-        pipelines.bottleneck.as_ref().is_some_and(|slow| *node == PipelineNode::Application(slow.application.clone()));
+    let is_slow = pipelines
+        .bottleneck
+        .as_ref()
+        .is_some_and(|slow| *node == SelectablePipelineNode::Application(slow.application.clone()));
     let border = theme.fg(if is_selected { ColorRole::Focus } else { ColorRole::Line });
     let title = [
         styled(format!("{glyph} "), theme.fg(role)),
@@ -119,8 +121,8 @@ fn draw_node(
     ];
     let inside = pen.draw_border(cells, border, false, &title, &[]);
     let topic = match node {
-        PipelineNode::Topic(name) => pipelines.topics.iter().find(|topic| topic.name == *name),
-        PipelineNode::Application(_) => None,
+        SelectablePipelineNode::Topic(name) => pipelines.topics.iter().find(|topic| topic.name == *name),
+        SelectablePipelineNode::Application(_) => None,
     };
     let health = topic.map(|topic| mark::for_severity(topic.severity)).map(|mark| (mark.glyph, mark.role));
     if let Some((_, role)) = health.filter(|_| !is_selected) {
@@ -149,8 +151,8 @@ fn draw_node(
         return;
     }
     let application = match node {
-        PipelineNode::Application(name) => pipelines.application(name).map(|one| &one.history),
-        PipelineNode::Topic(_) => None,
+        SelectablePipelineNode::Application(name) => pipelines.application(name).map(|one| &one.history),
+        SelectablePipelineNode::Topic(_) => None,
     };
     let history = topic.map(|topic| &topic.history).or(application);
     let returns = plan.back_edges.iter().find(|line| is_application_node(pipelines, line.application, node));
@@ -167,14 +169,17 @@ fn draw_node(
     }
 }
 
-fn is_application_node(pipelines: &PipelineGraph, application: usize, node: &PipelineNode) -> bool {
-    pipelines.applications.get(application).is_some_and(|one| *node == PipelineNode::Application(one.name.clone()))
+fn is_application_node(pipelines: &PipelineGraph, application: usize, node: &SelectablePipelineNode) -> bool {
+    pipelines
+        .applications
+        .get(application)
+        .is_some_and(|one| *node == SelectablePipelineNode::Application(one.name.clone()))
 }
 
 fn draw_empty_state(pen: &mut Pen<'_>, view: &ClusterView, body: Rect) {
     let theme = pen.theme;
     let mut missing = view.host.attached.iter().flat_map(|attached| &attached.missing);
-    let is_refused = missing.any(|missing| missing.kind == ClusterDataKind::Groups);
+    let is_refused = missing.any(|missing| missing.kind == AttachedClusterDataKind::Groups);
     let lines = match (view.host.attached.is_some(), view.host.can.demo) {
         (true, _) if view.host.attached.as_ref().is_some_and(|attached| attached.is_loading) => {
             ["Requesting the groups…", ""]

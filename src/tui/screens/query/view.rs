@@ -19,7 +19,7 @@ use crate::list::{scroll_offset_for, visible_range};
 use crate::model::Model;
 use crate::numbers::format_count;
 use crate::pen::{Pen, StyledText, styled, truncate_middle, width};
-use crate::theme::{ColorRole, ThemeBackground};
+use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::chart::{ChartPoint, parse_x_value, render_chart};
 use crate::widgets::hints::KeyHintRow;
 use crate::{glyphs, overlays};
@@ -201,7 +201,7 @@ fn draw_table(pen: &mut Pen<'_>, query: &SqlScreen, result: &SqlResult, area: Re
     pen.draw_more_line(area.x, area.bottom().saturating_sub(1), area.width, visible.below);
     for (y, (index, _)) in (area.y + 1..).zip(shown.clone()) {
         if index == chosen {
-            pen.draw_selection(area, area.x.saturating_sub(1), y, ThemeBackground::Selection);
+            pen.draw_selection(area, area.x.saturating_sub(1), y, ThemeBackgroundRole::Selection);
         }
     }
     let mut x = area.x;

@@ -22,7 +22,7 @@ use crate::model::Model;
 use crate::numbers::{UNKNOWN, format_duration, format_offset};
 use crate::pen::{Pen, StyledText, styled, styled_width, truncate_middle, width};
 use crate::screens::confirm_hint::draw_confirm_hint;
-use crate::theme::{ColorRole, ThemeBackground};
+use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::hints::KeyHintRow;
 use kafkarium_observer::view::{
     BrokerId, CandidateVotes, ClusterView, QuorumMemberView, QuorumReachability, QuorumState, QuorumView, ViewTimeMode,
@@ -211,7 +211,7 @@ fn draw_small_card(
     let theme = pen.theme;
     let (glyph, role, word) = replica_glyph(replica);
     if is_selected {
-        pen.set_background(Rect { height: 1, ..card }, ThemeBackground::Raised);
+        pen.set_background(Rect { height: 1, ..card }, ThemeBackgroundRole::Raised);
         pen.draw_text(card.x, card.y, 1, glyphs::SELECTED, theme.fg(ColorRole::Focus));
     }
     let inside = Rect { x: card.x + 1, width: card.width.saturating_sub(1), ..card };

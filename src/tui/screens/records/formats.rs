@@ -10,7 +10,7 @@ const INLINE_BYTES_MAX: usize = 100;
 
 /// How the bytes of a record are shown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum RecordFormat {
+pub enum RecordDisplayFormat {
     /// As text, and a JSON value with indentation.
     #[default]
     Json,
@@ -21,45 +21,45 @@ pub enum RecordFormat {
 }
 
 /// Key, value and header values of a record, each on one line. `None`: null.
-pub(super) struct InlineRecord {
+pub(super) struct SingleLineRecordText {
     pub(super) key: Option<String>,
     pub(super) value: Option<String>,
     pub(super) headers: Vec<Option<String>>,
 }
 
-impl RecordFormat {
+impl RecordDisplayFormat {
     pub(super) fn name(self) -> &'static str {
         match self {
-            RecordFormat::Json => "json",
-            RecordFormat::Text => "text",
-            RecordFormat::Hex => "hex",
-            RecordFormat::Numbers => "numbers",
+            RecordDisplayFormat::Json => "json",
+            RecordDisplayFormat::Text => "text",
+            RecordDisplayFormat::Hex => "hex",
+            RecordDisplayFormat::Numbers => "numbers",
         }
     }
 
     /// The format that `v` selects.
-    pub(super) fn next(self) -> RecordFormat {
+    pub(super) fn next(self) -> RecordDisplayFormat {
         match self {
-            RecordFormat::Json => RecordFormat::Text,
-            RecordFormat::Text => RecordFormat::Hex,
-            RecordFormat::Hex => RecordFormat::Numbers,
-            RecordFormat::Numbers => RecordFormat::Json,
+            RecordDisplayFormat::Json => RecordDisplayFormat::Text,
+            RecordDisplayFormat::Text => RecordDisplayFormat::Hex,
+            RecordDisplayFormat::Hex => RecordDisplayFormat::Numbers,
+            RecordDisplayFormat::Numbers => RecordDisplayFormat::Json,
         }
     }
 
-    pub(super) fn inline(self, record: &DisplayRecord) -> InlineRecord {
+    pub(super) fn inline(self, record: &DisplayRecord) -> SingleLineRecordText {
         let original = record.original.as_deref();
         let part = |text: Option<&String>, bytes: Option<&Option<Vec<u8>>>| {
             let bytes = bytes.map_or(text.map(String::as_bytes), Option::as_deref)?;
             let start = &bytes[..bytes.len().min(INLINE_BYTES_MAX)];
             Some(match self {
-                RecordFormat::Json | RecordFormat::Text => to_single_line(text?),
-                RecordFormat::Hex => format_hex(start),
-                RecordFormat::Numbers => format_numbers(start),
+                RecordDisplayFormat::Json | RecordDisplayFormat::Text => to_single_line(text?),
+                RecordDisplayFormat::Hex => format_hex(start),
+                RecordDisplayFormat::Numbers => format_numbers(start),
             })
         };
         let headers = record.headers.iter().enumerate();
-        InlineRecord {
+        SingleLineRecordText {
             key: part(record.key.as_ref(), original.map(|bytes| &bytes.key)),
             value: part(record.value.as_ref(), original.map(|bytes| &bytes.value)),
             headers: headers
@@ -79,10 +79,10 @@ impl RecordFormat {
         let bytes = record.original.as_ref().and_then(|bytes| bytes.value.as_deref()).unwrap_or(text.as_bytes());
         let wrapped = |text: &str| wrap(text, cells).into_iter().map(|line| vec![(ColorRole::Text, line)]).collect();
         match self {
-            RecordFormat::Json => json::pretty_lines(text).unwrap_or_else(|| wrapped(&escape_unprintable(text))),
-            RecordFormat::Text => wrapped(&escape_unprintable(text)),
-            RecordFormat::Hex => hex_dump(bytes, if cells >= 73 { 16 } else { 8 }),
-            RecordFormat::Numbers => wrapped(&format_numbers(bytes)),
+            RecordDisplayFormat::Json => json::pretty_lines(text).unwrap_or_else(|| wrapped(&escape_unprintable(text))),
+            RecordDisplayFormat::Text => wrapped(&escape_unprintable(text)),
+            RecordDisplayFormat::Hex => hex_dump(bytes, if cells >= 73 { 16 } else { 8 }),
+            RecordDisplayFormat::Numbers => wrapped(&format_numbers(bytes)),
         }
     }
 }
@@ -120,12 +120,13 @@ fn format_numbers(bytes: &[u8]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kafkarium_command::RecordBytes;
+    use kafkarium_command::RawRecordFields;
 
     #[test]
     fn a_long_key_and_a_null_header_are_visible_in_every_format() {
         let headers = vec![("none".to_owned(), None)];
-        let original = RecordBytes { key: Some(42_i64.to_be_bytes().to_vec()), value: Some(vec![0xff, b'a']), headers };
+        let original =
+            RawRecordFields { key: Some(42_i64.to_be_bytes().to_vec()), value: Some(vec![0xff, b'a']), headers };
         let record = DisplayRecord {
             key: Some("\0\0\0\0\0\0\0*".to_owned()),
             value: Some(r"\xffa".to_owned()),
@@ -134,9 +135,9 @@ mod tests {
             ..DisplayRecord::default()
         };
         for (format, key, value) in [
-            (RecordFormat::Text, r"\x00\x00\x00\x00\x00\x00\x00*", r"\xffa"),
-            (RecordFormat::Hex, "00 00 00 00 00 00 00 2a", "ff 61"),
-            (RecordFormat::Numbers, "42 (long)  2.08e-322 (double)", "-159 (short)"),
+            (RecordDisplayFormat::Text, r"\x00\x00\x00\x00\x00\x00\x00*", r"\xffa"),
+            (RecordDisplayFormat::Hex, "00 00 00 00 00 00 00 2a", "ff 61"),
+            (RecordDisplayFormat::Numbers, "42 (long)  2.08e-322 (double)", "-159 (short)"),
         ] {
             let shown = format.inline(&record);
             assert_eq!(

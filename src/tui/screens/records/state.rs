@@ -5,7 +5,7 @@
 //!
 //! Not here: keys (`update`), drawing (`view`), and reading, which the cluster does.
 
-use super::formats::RecordFormat;
+use super::formats::RecordDisplayFormat;
 use crate::list::ListState;
 use crate::numbers::{format_count, format_duration, format_offset, format_time_of_day};
 use crate::widgets::json::StyledJsonLine;
@@ -42,7 +42,7 @@ pub enum RecordsQueryBarField {
 
 /// A field that the user edits.
 #[derive(Debug, Clone)]
-pub struct RecordFilterPrompt {
+pub struct RecordsQueryFieldEdit {
     pub field: RecordsQueryBarField,
     pub input: Input,
 }
@@ -51,7 +51,7 @@ pub struct RecordFilterPrompt {
 #[derive(Debug, Clone, Default)]
 pub struct ValueLinesCache {
     /// The record, the width, and the format.
-    pub cache_key: Option<(RecordSortKey, u16, RecordFormat)>,
+    pub cache_key: Option<(RecordSortKey, u16, RecordDisplayFormat)>,
     /// The lines, each in parts with what they are.
     pub lines: Vec<StyledJsonLine>,
 }
@@ -66,7 +66,7 @@ pub struct RecordsScreen {
     /// The start position, in words.
     pub start_label: String,
     /// The field that the user edits.
-    pub prompt: Option<RecordFilterPrompt>,
+    pub prompt: Option<RecordsQueryFieldEdit>,
     /// The records so far.
     pub records: BTreeMap<RecordSortKey, DisplayRecord>,
     /// The list of the records; without a selection the newest is shown in follow mode, else the first.
@@ -83,7 +83,7 @@ pub struct RecordsScreen {
     pub is_stopped: bool,
     /// Why there are no records.
     pub error: String,
-    pub format: RecordFormat,
+    pub format: RecordDisplayFormat,
     /// The highest offset that was read in each partition.
     newest_offsets: BTreeMap<i32, i64>,
     /// The oldest record at the last request for older ones.
@@ -122,7 +122,7 @@ impl RecordsScreen {
             remaining: 0,
             is_stopped: false,
             error: String::new(),
-            format: RecordFormat::default(),
+            format: RecordDisplayFormat::default(),
             newest_offsets: BTreeMap::new(),
             paged_from: None,
             is_detail_focused: false,
@@ -265,7 +265,7 @@ impl RecordsScreen {
     /// A few words.
     pub fn parse_prompt(
         &self,
-        prompt: &RecordFilterPrompt,
+        prompt: &RecordsQueryFieldEdit,
         view: &ClusterView,
     ) -> Result<(TopicTailRequest, String), String> {
         let text = prompt.input.value().trim();
@@ -429,7 +429,8 @@ mod tests {
     fn a_search_reads_all_records_reports_progress_and_can_be_stopped() {
         let mut screen = RecordsScreen::new("orders");
         let submit = |screen: &mut RecordsScreen, text: &str| {
-            let prompt = RecordFilterPrompt { field: RecordsQueryBarField::Where, input: Input::new(text.to_owned()) };
+            let prompt =
+                RecordsQueryFieldEdit { field: RecordsQueryBarField::Where, input: Input::new(text.to_owned()) };
             let read = screen.parse_prompt(&prompt, &ClusterView::default()).expect("a condition");
             (screen.request, screen.start_label) = read;
             screen.clear_records();
@@ -458,7 +459,7 @@ mod tests {
         let screen = RecordsScreen::new("orders");
         let view = ClusterView { wall_ms: 43_471_520, ..ClusterView::default() };
         let read = |field, text: &str| {
-            let prompt = RecordFilterPrompt { field, input: Input::new(text.to_owned()) };
+            let prompt = RecordsQueryFieldEdit { field, input: Input::new(text.to_owned()) };
             screen.parse_prompt(&prompt, &view).map(|(request, _)| (request.from, request.partitions))
         };
         assert_eq!(read(RecordsQueryBarField::Offset, "12,840"), Ok((TailStart::Offset(12_840), vec![])));

@@ -3,7 +3,7 @@
 //! Invariants: a new filter or start position reads the records again, with a [`Cmd::Read`]. Input takes effect with
 //! `↵`, and `Esc` discards it.
 
-use super::state::{RecordFilterPrompt, RecordsQueryBarField, RecordsScreen};
+use super::state::{RecordsQueryBarField, RecordsQueryFieldEdit, RecordsScreen};
 use super::view::{self, max_scroll, row_at, visible_row_count};
 use crate::headline::sentence::HeadlineSeverity;
 use crate::input::{KeyCode, KeyEvent};
@@ -87,7 +87,7 @@ fn open_prompt(model: &mut Model, field: RecordsQueryBarField, text: String) -> 
     if !time::reject_read_in_past(model)
         && let Some(screen) = &mut model.records
     {
-        screen.prompt = Some(RecordFilterPrompt { field, input: Input::new(text) });
+        screen.prompt = Some(RecordsQueryFieldEdit { field, input: Input::new(text) });
     }
     Vec::new()
 }

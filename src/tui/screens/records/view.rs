@@ -19,12 +19,12 @@ use crate::list::{index_at_row, visible_range};
 use crate::model::Model;
 use crate::numbers::{format_cluster_time, format_count, format_duration, format_offset, format_time_of_day};
 use crate::pen::{Pen, StyledText, styled, to_single_line, truncate_middle, width, wrap};
-use crate::theme::{ColorRole, ThemeBackground};
+use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::hints::KeyHintRow;
 use crate::widgets::panel::{draw_panel, has_borders};
 use crate::{glyphs, overlays};
 use kafkarium_command::DisplayRecord;
-use kafkarium_observer::view::{ClusterView, PartitionCommitsView, ReplicaStatus};
+use kafkarium_observer::view::{ClusterView, PartitionCommittedOffsetsView, ReplicaSyncStatus};
 use ratatui::layout::Rect;
 
 /// A record whose value is null.
@@ -100,7 +100,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, frame: 
 /// The verdict on the typed text, if it does not fit beside it: below the bar, over the list.
 fn draw_input_feedback(pen: &mut Pen<'_>, text: &str, role: ColorRole, area: Rect) {
     for (line, y) in wrap(text, area.width.saturating_sub(2)).iter().zip(area.y..area.bottom()) {
-        pen.clear(Rect { y, height: 1, ..area }, ThemeBackground::Raised);
+        pen.clear(Rect { y, height: 1, ..area }, ThemeBackgroundRole::Raised);
         pen.draw_text(area.x + 1, y, area.width.saturating_sub(2), line, pen.theme.fg(role));
     }
 }
@@ -134,7 +134,7 @@ fn draw_query_bar(
     area: Rect,
 ) -> Option<(String, ColorRole)> {
     let theme = pen.theme;
-    pen.set_background(area, ThemeBackground::Raised);
+    pen.set_background(area, ThemeBackgroundRole::Raised);
     let (mut x, y, end) = (area.x + 1, area.y, area.right().saturating_sub(1));
     if let Some(prompt) = &screen.prompt {
         let (label, help) = match prompt.field {
@@ -244,7 +244,7 @@ fn draw_list(pen: &mut Pen<'_>, screen: &RecordsScreen, view: &ClusterView, area
     pen.draw_more_line(area.x + 2, area.bottom() - 1, area.width, shown.below);
     for (y, (index, (_, record))) in (area.y + 1..).zip(listed) {
         if index == chosen {
-            pen.draw_selection(area, area.x.saturating_sub(1), y, ThemeBackground::Selection);
+            pen.draw_selection(area, area.x.saturating_sub(1), y, ThemeBackgroundRole::Selection);
         }
         let (glyph, role) = match record.value {
             Some(_) => (glyphs::ALIVE, ColorRole::SyncLow),
@@ -293,7 +293,7 @@ fn detail_line_count(screen: &RecordsScreen, record: &DisplayRecord, view: &Clus
 fn selected_partition_view<'view>(
     screen: &RecordsScreen,
     view: &'view ClusterView,
-) -> Option<&'view PartitionCommitsView> {
+) -> Option<&'view PartitionCommittedOffsetsView> {
     view.partition.as_ref().filter(|partition| screen.selected_partition().as_ref() == Some(&partition.row.name))
 }
 
@@ -366,19 +366,19 @@ pub(super) fn rewrap_value(screen: &mut RecordsScreen, frame: ScreenLayout) {
 }
 
 /// The brokers that have the record.
-fn replicas_text(pen: &Pen<'_>, partition: &PartitionCommitsView, record: i64) -> Vec<StyledText<'static>> {
+fn replicas_text(pen: &Pen<'_>, partition: &PartitionCommittedOffsetsView, record: i64) -> Vec<StyledText<'static>> {
     let theme = pen.theme;
     let mut pieces = vec![styled("replicas ", theme.fg(ColorRole::Dim))];
     for replica in &partition.row.replicas {
         // It was read, so it is committed: every in-sync replica has it, even if its last known log end is older.
-        let is_down = matches!(replica.role, ReplicaStatus::Dead | ReplicaStatus::LastComplete);
+        let is_down = matches!(replica.role, ReplicaSyncStatus::Dead | ReplicaSyncStatus::LastComplete);
         let is_in_log = replica.log_end.is_some_and(|end| end > record) && replica.log_start <= record;
         let has = is_in_log || (replica.in_isr && !is_down && replica.log_start <= record);
         let (glyph, role) = match replica.role {
             _ if !has => (glyphs::DEAD, ColorRole::Dead),
-            ReplicaStatus::Leader => (glyphs::LEADER, ColorRole::Lead),
+            ReplicaSyncStatus::Leader => (glyphs::LEADER, ColorRole::Lead),
             _ if is_down => (glyphs::LAST_COPY, ColorRole::Dead),
-            ReplicaStatus::Suspended => (glyphs::HALTED, ColorRole::Lag),
+            ReplicaSyncStatus::Suspended => (glyphs::HALTED, ColorRole::Lag),
             _ if replica.in_isr => (glyphs::ALIVE, ColorRole::Sync),
             _ => (glyphs::OUT_OF_SYNC, ColorRole::Lag),
         };
@@ -393,7 +393,11 @@ fn replicas_text(pen: &Pen<'_>, partition: &PartitionCommitsView, record: i64) -
 }
 
 /// The groups that have read the record.
-fn reading_groups_text(pen: &Pen<'_>, partition: &PartitionCommitsView, record: i64) -> Vec<StyledText<'static>> {
+fn reading_groups_text(
+    pen: &Pen<'_>,
+    partition: &PartitionCommittedOffsetsView,
+    record: i64,
+) -> Vec<StyledText<'static>> {
     let theme = pen.theme;
     let mut pieces = vec![styled("read by  ", theme.fg(ColorRole::Dim))];
     if partition.groups.is_empty() {

@@ -10,7 +10,7 @@ use crate::model::Model;
 use crate::msg::Cmd;
 use crate::overlays::{Dialog, form};
 use crate::screen::Screen;
-use crate::screens::pipelines::PipelineNode;
+use crate::screens::pipelines::SelectablePipelineNode;
 use crate::screens::{MouseClick, cluster, query, records};
 use crate::update::actions::{dismiss_notices, open_new_topic_form, reject_if_read_only};
 use crate::update::changes;
@@ -94,7 +94,7 @@ pub(super) fn browse_records(model: &mut Model) -> Vec<Cmd> {
 /// Opens the Pipelines screen on the selected topic.
 pub(super) fn open_pipeline(model: &mut Model) -> Vec<Cmd> {
     let Some(topic) = selected_topic(model) else { return Vec::new() };
-    model.pipelines.chosen = Some(PipelineNode::Topic(topic.into()));
+    model.pipelines.chosen = Some(SelectablePipelineNode::Topic(topic.into()));
     model.pipelines.is_choice_unchecked = true;
     vec![Cmd::Open(Screen::Pipelines)]
 }

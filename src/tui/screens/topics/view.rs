@@ -19,11 +19,11 @@ use crate::model::Model;
 use crate::numbers::{UNKNOWN, format_bytes, format_count, format_lag, format_long_duration, format_offset, pluralize};
 use crate::pen::{Pen, StyledText, styled, truncate_middle, truncate_words, wrap};
 use crate::screens::FilterPrompt;
-use crate::theme::{ColorRole, ThemeBackground};
+use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::panel::{draw_panel, has_borders};
 use crate::widgets::sparkline;
 use kafkarium_observer::view::{
-    ClusterView, PartitionSeverity, TopicConfigSourceView, TopicDetail, TopicRow, TopicSetting, TopicSort, TopicsView,
+    ClusterView, PartitionSeverity, TopicConfigRow, TopicConfigSourceView, TopicDetail, TopicRow, TopicSort, TopicsView,
 };
 use ratatui::layout::Rect;
 
@@ -228,7 +228,7 @@ fn draw_topic_row(
     let theme = pen.theme;
     let y = area.y;
     if is_selected {
-        pen.draw_selection(area, area.x.saturating_sub(1), y, ThemeBackground::Selection);
+        pen.draw_selection(area, area.x.saturating_sub(1), y, ThemeBackgroundRole::Selection);
     }
     let (glyph, role, health_text) = topic_health(row);
     pen.draw_text(area.x, y, 1, glyph, theme.bold(role));
@@ -281,7 +281,7 @@ fn draw_topic_row(
 }
 
 /// The origin of a value, in a word.
-fn config_source_label(setting: &TopicSetting) -> &'static str {
+fn config_source_label(setting: &TopicConfigRow) -> &'static str {
     match setting.set_by {
         TopicConfigSourceView::Topic => "topic",
         TopicConfigSourceView::Brokers => "brokers",
@@ -322,7 +322,7 @@ fn draw_settings(pen: &mut Pen<'_>, model: &Model, detail: &TopicDetail, area: R
         pen.draw_text(meaning_at, area.y, 12, "MEANING", theme.fg(ColorRole::Faint));
     }
     let chosen = model.topics.selected_setting_index(detail);
-    let meant = |setting: &TopicSetting| wrap(setting.doc, area.width).len();
+    let meant = |setting: &TopicConfigRow| wrap(setting.doc, area.width).len();
     let longest = detail.settings.iter().map(meant).max().unwrap_or(0);
     // The same number of rows for every selection, so that the list does not move.
     let below = if area.height < 6 { 0 } else { longest.min(usize::from(area.height / 3)) as u16 + 1 };
@@ -333,7 +333,7 @@ fn draw_settings(pen: &mut Pen<'_>, model: &Model, detail: &TopicDetail, area: R
     for (y, (index, setting)) in (area.y + 1..).zip(listed) {
         let is_changed = setting.set_by != TopicConfigSourceView::Default;
         if model.topics.is_settings_focused && index == chosen {
-            pen.draw_selection(area, area.x.saturating_sub(1), y, ThemeBackground::Selection);
+            pen.draw_selection(area, area.x.saturating_sub(1), y, ThemeBackgroundRole::Selection);
         }
         let (name_style, value_style) = match setting.set_by {
             TopicConfigSourceView::Topic => (theme.bold(ColorRole::Text), theme.bold(ColorRole::Focus)),

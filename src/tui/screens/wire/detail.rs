@@ -8,7 +8,7 @@ use super::state::selected_message;
 use crate::model::Model;
 use crate::numbers::format_count;
 use crate::pen::{Pen, truncate_middle, width, wrap};
-use crate::theme::{ColorRole, ThemeBackground};
+use crate::theme::{ColorRole, ThemeBackgroundRole};
 use kafkarium_observer::view::{
     NetworkMessageDetail, NetworkMessageField, NetworkMessageRow, NetworkMessageState, NetworkMessagesView,
 };
@@ -131,7 +131,7 @@ fn draw_fields(pen: &mut Pen<'_>, model: &Model, detail: &NetworkMessageDetail, 
     let step = if area.width < 44 { 1 } else { 2 };
     for (y, (index, field)) in (area.y..area.bottom()).zip(detail.fields.iter().enumerate().skip(first)) {
         if index == at && model.wire.is_detail_focused {
-            pen.set_background(Rect { y, height: 1, ..area }, ThemeBackground::Selection);
+            pen.set_background(Rect { y, height: 1, ..area }, ThemeBackgroundRole::Selection);
         }
         let indent = u16::try_from(field.depth * step).unwrap_or(0).min(names.saturating_sub(9));
         let name_cells = if field.value.is_empty() { area.width - indent } else { names - indent - 1 };

@@ -11,7 +11,7 @@ use crate::glyphs;
 use crate::model::Model;
 use crate::numbers::format_duration;
 use crate::pen::{Pen, truncate_middle, width};
-use crate::theme::{ColorRole, ThemeBackground};
+use crate::theme::{ColorRole, ThemeBackgroundRole};
 use crate::widgets::mark;
 use kafkarium_observer::messages::CAPACITY;
 use kafkarium_observer::view::{
@@ -167,7 +167,7 @@ pub(super) fn draw(pen: &mut Pen<'_>, model: &Model, view: &ClusterView, wire: &
         match row {
             SequenceDiagramRow::Message(message) => {
                 if Some(message.id) == chosen {
-                    pen.draw_selection(cells, area.x.saturating_sub(1), y, ThemeBackground::Selection);
+                    pen.draw_selection(cells, area.x.saturating_sub(1), y, ThemeBackgroundRole::Selection);
                 }
                 draw_arrow(pen, wire, lifelines, message, cells, None);
             }

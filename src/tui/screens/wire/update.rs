@@ -4,7 +4,7 @@
 //! command language, shown before it runs.
 
 use super::state::selected_message;
-use super::view::{WireClickTarget, hit_test, visible_row_count};
+use super::view::{WireScreenClickTarget, hit_test, visible_row_count};
 use crate::layout::ScreenLayout;
 use crate::list::{ListState, SelectionMove};
 use crate::model::Model;
@@ -115,18 +115,18 @@ fn run_on_selected(model: &Model, line: impl Fn(&NetworkMessagesView, &NetworkMe
 pub(super) fn on_click(model: &mut Model, frame: ScreenLayout, click: MouseClick) -> Option<Vec<Cmd>> {
     let view = Arc::clone(&model.view);
     match hit_test(model, &view, frame, click.at) {
-        WireClickTarget::Message(id) => {
+        WireScreenClickTarget::Message(id) => {
             if model.wire.list.selected != Some(id) {
                 select_message(model, Some(id));
             }
             model.wire.is_detail_focused = click.is_double;
         }
-        WireClickTarget::Field(index) => {
+        WireScreenClickTarget::Field(index) => {
             model.wire.is_detail_focused = true;
             model.wire.fields.select(index, Some(()));
         }
-        WireClickTarget::Detail => model.wire.is_detail_focused = true,
-        WireClickTarget::Nothing => return None,
+        WireScreenClickTarget::Detail => model.wire.is_detail_focused = true,
+        WireScreenClickTarget::Nothing => return None,
     }
     Some(Vec::new())
 }

@@ -71,7 +71,7 @@ pub(super) fn visible_row_count(frame: ScreenLayout) -> usize {
 
 /// The target of a click.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum WireClickTarget {
+pub(super) enum WireScreenClickTarget {
     /// A message, by its id.
     Message(u64),
     /// A field of the message, by index.
@@ -83,25 +83,29 @@ pub(super) enum WireClickTarget {
 }
 
 /// The target at a cell.
-pub(super) fn hit_test(model: &Model, view: &ClusterView, frame: ScreenLayout, (x, y): (u16, u16)) -> WireClickTarget {
-    let Some(wire) = &view.wire else { return WireClickTarget::Nothing };
+pub(super) fn hit_test(
+    model: &Model,
+    view: &ClusterView,
+    frame: ScreenLayout,
+    (x, y): (u16, u16),
+) -> WireScreenClickTarget {
+    let Some(wire) = &view.wire else { return WireScreenClickTarget::Nothing };
     let panes = WireScreenLayout::new(model, view, wire, frame);
     let is_in = |pane: Option<(Rect, Rect)>| pane.filter(|(outside, _)| outside.contains((x, y).into()));
     if let Some((_, inside)) = is_in(panes.diagram) {
         return sequence_diagram::message_at(model, view, wire, inside, y)
-            .map_or(WireClickTarget::Nothing, WireClickTarget::Message);
+            .map_or(WireScreenClickTarget::Nothing, WireScreenClickTarget::Message);
     }
     if let Some((_, inside)) = is_in(panes.in_flight) {
         let first = inside.y;
         let index = y.checked_sub(first).map(usize::from);
         let message = index.and_then(|index| in_flight_messages(wire).into_iter().nth(index));
-        return message.map_or(WireClickTarget::Nothing, |message| WireClickTarget::Message(message.id));
+        return message.map_or(WireScreenClickTarget::Nothing, |message| WireScreenClickTarget::Message(message.id));
     }
     match is_in(panes.detail) {
-        Some((_, inside)) => {
-            detail::field_at(model, wire, inside, x, y).map_or(WireClickTarget::Detail, WireClickTarget::Field)
-        }
-        None => WireClickTarget::Nothing,
+        Some((_, inside)) => detail::field_at(model, wire, inside, x, y)
+            .map_or(WireScreenClickTarget::Detail, WireScreenClickTarget::Field),
+        None => WireScreenClickTarget::Nothing,
     }
 }
 

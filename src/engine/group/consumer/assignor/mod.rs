@@ -35,7 +35,7 @@ impl ServerSideAssignor {
     /// Computes each member's target. `counts` has the number of partitions of every subscribed topic.
     pub fn assign(
         self,
-        members: &[AssignorMember],
+        members: &[ConsumerGroupAssignorMember],
         counts: &BTreeMap<TopicId, i32>,
     ) -> BTreeMap<Arc<str>, PartitionSet> {
         match self {
@@ -50,7 +50,7 @@ impl ServerSideAssignor {
 
 /// A member that can get partitions.
 #[derive(Debug, Clone)]
-pub struct AssignorMember {
+pub struct ConsumerGroupAssignorMember {
     pub member: Arc<str>,
     /// Its `group.instance.id`, if it is a static member.
     pub instance: Option<Arc<str>>,
@@ -69,7 +69,7 @@ fn all_partitions(counts: &BTreeMap<TopicId, i32>) -> impl Iterator<Item = Topic
 
 /// The partitions of a member's previous target that it can keep, in order, without those that other members keep.
 fn retained_partitions(
-    member: &AssignorMember,
+    member: &ConsumerGroupAssignorMember,
     counts: &BTreeMap<TopicId, i32>,
     free: &BTreeSet<TopicIdPartition>,
 ) -> Vec<TopicIdPartition> {
@@ -93,14 +93,14 @@ fn group_by_topic(assigned: BTreeMap<Arc<str>, BTreeSet<TopicIdPartition>>) -> B
 
 /// For equal subscriptions: members get equally many partitions, or one more if they had most before.
 fn assign_uniform_homogeneous(
-    members: &[AssignorMember],
+    members: &[ConsumerGroupAssignorMember],
     counts: &BTreeMap<TopicId, i32>,
 ) -> BTreeMap<Arc<str>, PartitionSet> {
     let Some(first) = members.first() else { return BTreeMap::new() };
     let mut free: BTreeSet<TopicIdPartition> =
         all_partitions(counts).filter(|(topic, _)| first.topics.contains(topic)).collect();
     let (min_quota, extra) = (free.len() / members.len(), free.len() % members.len());
-    let mut holdings: Vec<(&AssignorMember, Vec<TopicIdPartition>)> = Vec::new();
+    let mut holdings: Vec<(&ConsumerGroupAssignorMember, Vec<TopicIdPartition>)> = Vec::new();
     for candidate in members {
         let has = retained_partitions(candidate, counts, &free);
         for partition in &has {
@@ -126,7 +126,7 @@ fn assign_uniform_homogeneous(
 /// For different subscriptions: each partition goes to the subscriber with the fewest, and moves while that improves
 /// the balance.
 fn assign_uniform_heterogeneous(
-    members: &[AssignorMember],
+    members: &[ConsumerGroupAssignorMember],
     counts: &BTreeMap<TopicId, i32>,
 ) -> BTreeMap<Arc<str>, PartitionSet> {
     let mut subscribers: BTreeMap<TopicId, Vec<&Arc<str>>> = BTreeMap::new();
@@ -178,14 +178,17 @@ fn assign_uniform_heterogeneous(
 
 /// Gives each subscriber of a topic a range of adjacent partitions, in the order of instance or member ids. The first
 /// ones get one more. So subscribers of the same topics get the same partition numbers in each.
-fn assign_range(members: &[AssignorMember], counts: &BTreeMap<TopicId, i32>) -> BTreeMap<Arc<str>, PartitionSet> {
-    let mut sorted: Vec<&AssignorMember> = members.iter().collect();
+fn assign_range(
+    members: &[ConsumerGroupAssignorMember],
+    counts: &BTreeMap<TopicId, i32>,
+) -> BTreeMap<Arc<str>, PartitionSet> {
+    let mut sorted: Vec<&ConsumerGroupAssignorMember> = members.iter().collect();
     // Static members come first, so that a new member id does not move partitions.
     sorted.sort_by_key(|candidate| (candidate.instance.is_none(), &candidate.instance, &candidate.member));
     let mut assigned: BTreeMap<Arc<str>, BTreeSet<TopicIdPartition>> =
         members.iter().map(|candidate| (Arc::clone(&candidate.member), BTreeSet::new())).collect();
     for (topic, count) in counts {
-        let subscribers: Vec<&&AssignorMember> =
+        let subscribers: Vec<&&ConsumerGroupAssignorMember> =
             sorted.iter().filter(|candidate| candidate.topics.contains(topic)).collect();
         let Ok(size) = i32::try_from(subscribers.len()) else { continue };
         if size == 0 {

@@ -9,8 +9,8 @@ fn topic(number: u8) -> TopicId {
     TopicId(Uuid::from_u128(u128::from(number)))
 }
 
-fn candidate(member: &str, topics: &[u8], target: &[(u8, &[i32])]) -> AssignorMember {
-    AssignorMember {
+fn candidate(member: &str, topics: &[u8], target: &[(u8, &[i32])]) -> ConsumerGroupAssignorMember {
+    ConsumerGroupAssignorMember {
         member: Arc::from(member),
         instance: None,
         topics: topics.iter().map(|number| topic(*number)).collect(),
@@ -75,7 +75,7 @@ fn no_members_or_no_topics_give_an_empty_assignment() {
 
 /// Each partition has one owner, which subscribes to it; with `even`, members differ by one at most.
 fn assert_valid(
-    members: &[AssignorMember],
+    members: &[ConsumerGroupAssignorMember],
     counts: &BTreeMap<TopicId, i32>,
     found: &BTreeMap<Arc<str>, PartitionSet>,
     even: bool,
@@ -93,7 +93,8 @@ fn assert_valid(
     let is_subscribed = |topic: &TopicId| members.iter().any(|candidate| candidate.topics.contains(topic));
     let expected = all_partitions(counts).filter(|(topic, _)| is_subscribed(topic)).count();
     assert_eq!(owners.len(), expected, "all of them");
-    let load = |candidate: &AssignorMember| found[&candidate.member].values().map(BTreeSet::len).sum::<usize>();
+    let load =
+        |candidate: &ConsumerGroupAssignorMember| found[&candidate.member].values().map(BTreeSet::len).sum::<usize>();
     for a in members.iter().filter(|_| even) {
         for b in members.iter().filter(|b| b.topics == a.topics) {
             assert!(load(a) <= load(b) + 1);
@@ -108,7 +109,7 @@ fn random_groups_get_complete_balanced_and_stable_assignments() {
         let counts: BTreeMap<TopicId, i32> =
             (1..=3).map(|number| (topic(number), i32::try_from(rng.next_below(9)).expect("small"))).collect();
         let is_mixed = rng.next_below(2) == 0;
-        let mut members: Vec<AssignorMember> = (0..=rng.next_below(6))
+        let mut members: Vec<ConsumerGroupAssignorMember> = (0..=rng.next_below(6))
             .map(|number| {
                 let topics: Vec<u8> = (1..=3).filter(|_| !is_mixed || rng.next_below(2) == 0).collect();
                 candidate(&format!("m{number}"), &topics, &[(1, &[0, 1, 2]), (2, &[8])])

@@ -2,7 +2,7 @@
 //!
 //! Invariant: every lag in time and every commit rate on any screen comes from these histories.
 
-use super::{GroupObservationSource, OFFSETS_STALE_MS, ObservedGroup, ObservedGroups, SAMPLES, TopicAndPartition};
+use super::{OFFSETS_STALE_MS, ObservedGroup, ObservedGroupLookups, ObservedGroups, SAMPLES, TopicAndPartition};
 use crate::meter::TimeSeriesRing;
 use crate::view::{BEHIND_MAX_MS, GroupState, PartitionName, STUCK_AFTER_MS};
 use kafkarium_engine::group::offsets::lag;
@@ -102,7 +102,7 @@ impl ObservedGroup {
         self.snapshot.protocol_type.as_deref() == Some(SHARE_GROUP_TYPE)
     }
 
-    pub(super) fn sample_lag(&mut self, at_ms: u64, context: &dyn GroupObservationSource) {
+    pub(super) fn sample_lag(&mut self, at_ms: u64, context: &dyn ObservedGroupLookups) {
         let offsets = self.snapshot.offsets.iter().flat_map(|(topic, all)| all.iter().map(move |one| (topic, one)));
         let committed = offsets.filter_map(|(topic, (partition, committed))| {
             let end = context.high_watermark(topic, *partition)?;

@@ -13,8 +13,8 @@ use super::shares::SharePartitionLag;
 use crate::meter::TimeSeriesRing;
 use crate::pipelines::PipelineGroupInput;
 use crate::view::{
-    GroupDetail, GroupMember, GroupPartitionView, GroupRebalance, GroupRow, GroupState, GroupsView, GroupsViewRequest,
-    NON_CONSUMER_GROUP_TYPES, PartitionName, RebalanceOutcome, StuckGroup,
+    GroupDetail, GroupMember, GroupPartitionView, GroupRebalance, GroupRow, GroupState, GroupsView,
+    GroupsViewParameters, NON_CONSUMER_GROUP_TYPES, PartitionName, RebalanceOutcome, StuckGroup,
 };
 use kafkarium_command::PartitionArg;
 use kafkarium_command::predicate::{GroupPredicateValues, PredicateGroupState};
@@ -95,7 +95,7 @@ pub(crate) struct ObservedGroupStatus {
 }
 
 /// The data that groups need from partitions and coordinators.
-pub(crate) trait GroupObservationSource {
+pub(crate) trait ObservedGroupLookups {
     fn high_watermark(&self, topic: &str, partition: i32) -> Option<i64>;
     /// The coordinator of the groups in a partition of `__consumer_offsets`; `None` if there is none now.
     fn coordinator(&self, partition: i32) -> Option<BrokerId>;
@@ -193,7 +193,7 @@ impl ObservedGroups {
         at_ms: u64,
         snapshot: &[GroupSnapshot],
         requested: Option<&[Arc<str>]>,
-        context: &dyn GroupObservationSource,
+        context: &dyn ObservedGroupLookups,
     ) {
         let names: BTreeSet<&str> = snapshot.iter().map(|group| &*group.group).collect();
         // The broker is still the coordinator and does not report the group: it was deleted, or never persisted.
@@ -232,7 +232,7 @@ impl ObservedGroups {
     }
 
     /// The window of rows, and one group in detail. Other groups cost only a comparison.
-    pub(crate) fn view(&self, request: &GroupsViewRequest, context: &dyn GroupObservationSource) -> GroupsView {
+    pub(crate) fn view(&self, request: &GroupsViewParameters, context: &dyn ObservedGroupLookups) -> GroupsView {
         let (is_inverted, pattern) = match request.filter.strip_prefix('!') {
             Some(pattern) => (true, pattern),
             None => (false, &request.filter[..]),
@@ -261,12 +261,12 @@ impl ObservedGroups {
     }
 
     /// The group that has made no progress for longest.
-    pub(crate) fn longest_stuck(&self, now_ms: u64, context: &dyn GroupObservationSource) -> Option<StuckGroup> {
+    pub(crate) fn longest_stuck(&self, now_ms: u64, context: &dyn ObservedGroupLookups) -> Option<StuckGroup> {
         let stuck = self.known.values().filter(|known| known.is_stuck).take(STUCK_MAX);
         stuck.filter_map(|known| known.detail(1, context).stuck_summary(now_ms)).max_by_key(|stuck| stuck.stalled_ms)
     }
 
-    pub(crate) fn detail(&self, name: &str, context: &dyn GroupObservationSource) -> Option<GroupDetail> {
+    pub(crate) fn detail(&self, name: &str, context: &dyn ObservedGroupLookups) -> Option<GroupDetail> {
         Some(self.known.get(name)?.detail(1, context))
     }
 
@@ -283,7 +283,7 @@ impl ObservedGroups {
     pub(crate) fn groups_reading_topic(
         &self,
         topic: &str,
-        context: &dyn GroupObservationSource,
+        context: &dyn ObservedGroupLookups,
     ) -> Vec<(Arc<str>, usize, u64)> {
         let user = |(name, known): (&Arc<str>, &Arc<ObservedGroup>)| {
             let reads = known.snapshot.members.iter().any(|member| member.owns.iter().any(|(owned, _)| owned == topic));
@@ -311,7 +311,7 @@ impl ObservedGroups {
     pub(crate) fn pipeline_group_inputs(
         &self,
         now_ms: u64,
-        context: &dyn GroupObservationSource,
+        context: &dyn ObservedGroupLookups,
     ) -> Vec<PipelineGroupInput> {
         let high_watermark = |topic: &str, partition| context.high_watermark(topic, partition);
         let input = |known: &Arc<ObservedGroup>| {
@@ -366,7 +366,7 @@ impl ObservedGroups {
 
     /// The state of a group, its present or last coordinator, the time of its last change of state, and the event of its last
     /// rebalance.
-    pub(crate) fn state_info(&self, group: &str, context: &dyn GroupObservationSource) -> Option<ObservedGroupStatus> {
+    pub(crate) fn state_info(&self, group: &str, context: &dyn ObservedGroupLookups) -> Option<ObservedGroupStatus> {
         let known = self.known.get(group)?;
         Some(ObservedGroupStatus {
             state: known.current_state(context),
@@ -380,7 +380,7 @@ impl ObservedGroups {
     pub(crate) fn stats(
         &self,
         name: &str,
-        context: &dyn GroupObservationSource,
+        context: &dyn ObservedGroupLookups,
         high_watermark: impl Fn(&str, i32) -> Option<i64>,
     ) -> Option<GroupPredicateValues> {
         let known = self.known.get(name)?;
@@ -420,7 +420,7 @@ impl ObservedGroup {
         snapshot: &GroupSnapshot,
         broker: BrokerId,
         at_ms: u64,
-        context: &dyn GroupObservationSource,
+        context: &dyn ObservedGroupLookups,
     ) -> bool {
         let is_same = || self.coordinator == broker && *self.snapshot == *snapshot;
         let lags = || snapshot.offsets.iter().flat_map(|(topic, all)| all.iter().map(move |one| (topic, one)));
@@ -463,7 +463,7 @@ impl ObservedGroup {
         broker: BrokerId,
         previous_ms: u64,
         at_ms: u64,
-        context: &dyn GroupObservationSource,
+        context: &dyn ObservedGroupLookups,
     ) {
         if self.coordinator != broker {
             let cause = format!("coordinator moved {} → {broker}", self.coordinator);
@@ -543,11 +543,11 @@ impl ObservedGroup {
         }
     }
 
-    fn current_state(&self, context: &dyn GroupObservationSource) -> GroupState {
+    fn current_state(&self, context: &dyn ObservedGroupLookups) -> GroupState {
         if context.coordinator(self.snapshot.partition).is_none() { GroupState::NoCoordinator } else { self.state }
     }
 
-    fn row(&self, name: &Arc<str>, samples: usize, context: &dyn GroupObservationSource) -> GroupRow {
+    fn row(&self, name: &Arc<str>, samples: usize, context: &dyn ObservedGroupLookups) -> GroupRow {
         let most = |samples: &[u64]| samples.iter().copied().max().unwrap_or(0);
         let window_ms = SAMPLE_MS * SAMPLES as u64;
         GroupRow {
@@ -561,7 +561,7 @@ impl ObservedGroup {
         }
     }
 
-    fn detail(&self, samples: usize, context: &dyn GroupObservationSource) -> GroupDetail {
+    fn detail(&self, samples: usize, context: &dyn ObservedGroupLookups) -> GroupDetail {
         let mut members: Vec<GroupMember> = self.snapshot.members.iter().map(to_group_member).collect();
         members.sort_by(|left, right| (&left.client, &left.id).cmp(&(&right.client, &right.id)));
         let committed = self.snapshot.offsets.iter().flat_map(|(topic, partitions)| {

@@ -10,7 +10,7 @@ use std::cell::Cell;
 /// Every partition ends at 100, and one broker coordinates all groups.
 struct FixedOffsetSource(Cell<Option<i32>>);
 
-impl GroupObservationSource for FixedOffsetSource {
+impl ObservedGroupLookups for FixedOffsetSource {
     fn high_watermark(&self, _topic: &str, _partition: i32) -> Option<i64> {
         Some(100)
     }
@@ -22,7 +22,7 @@ impl GroupObservationSource for FixedOffsetSource {
 /// Every partition ends at this offset.
 struct GrowingOffsetSource(i64);
 
-impl GroupObservationSource for GrowingOffsetSource {
+impl ObservedGroupLookups for GrowingOffsetSource {
     fn high_watermark(&self, _topic: &str, _partition: i32) -> Option<i64> {
         Some(self.0)
     }
@@ -69,8 +69,8 @@ fn group(name: &str, state: Classic, members: &[(&str, i32)]) -> GroupSnapshot {
     }
 }
 
-fn request() -> GroupsViewRequest {
-    GroupsViewRequest { row_count: 10, spark_samples: 8, ..GroupsViewRequest::default() }
+fn request() -> GroupsViewParameters {
+    GroupsViewParameters { row_count: 10, spark_samples: 8, ..GroupsViewParameters::default() }
 }
 
 #[test]
@@ -121,7 +121,7 @@ fn a_filter_and_an_order_decide_the_window() {
     groups.apply_snapshots(BrokerId(1), 1_000, &snapshot[..1], None, &context);
     groups.apply_snapshots(BrokerId(1), 2_000, &snapshot, None, &GrowingOffsetSource(190));
     let names = |filter: &str, by_lag| {
-        let view = groups.view(&GroupsViewRequest { filter: filter.to_owned(), by_lag, ..request() }, &context);
+        let view = groups.view(&GroupsViewParameters { filter: filter.to_owned(), by_lag, ..request() }, &context);
         let names: Vec<String> = view.rows.iter().map(|row| row.name.to_string()).collect();
         (names.join(" "), view.total, view.known)
     };
@@ -201,7 +201,7 @@ struct PolledOffsetSource {
     reported_ms: u64,
 }
 
-impl GroupObservationSource for PolledOffsetSource {
+impl ObservedGroupLookups for PolledOffsetSource {
     fn high_watermark(&self, _topic: &str, _partition: i32) -> Option<i64> {
         Some(self.end)
     }

@@ -20,12 +20,12 @@ use kafkarium_engine::time::Instant;
 use kafkarium_observer::ledger::WorkloadId;
 use kafkarium_protocol::ids::BrokerId;
 use kafkarium_workload::any_consumer::AnyConsumer;
-use kafkarium_workload::commands::{ConsumerControlAction, WorkloadClients};
+use kafkarium_workload::commands::{ConsumerControlAction, WorkloadClientControl};
 use kafkarium_workload::consumers::{LedgerConsumer, RateLimitedConsumer};
 use kafkarium_workload::load::LoadProducer;
 use kafkarium_workload::{
     COMMAND_TIMEOUT, DEMO, DEMO_GROUP, DEMO_READERS, DEMO_SESSION_TIMEOUT_MS, LoadRecordSource, OneShotConsumer,
-    OneShotProducer, ProduceJob, create_demo_topics, demo_reader, demo_reader_name, demo_topics, records_reply,
+    OneShotProduceSpec, OneShotProducer, create_demo_topics, demo_reader, demo_reader_name, demo_topics, records_reply,
     to_display_record, to_start_offset,
 };
 use std::time::Duration;
@@ -38,7 +38,7 @@ const ONE_SHOT_TIMEOUT_MS: u64 = 24 * 60 * 60 * 1_000;
 /// The clients that commands start in a simulated cluster.
 pub(super) struct SimWorkloadControl<'a>(pub &'a mut SimTimeline);
 
-impl WorkloadClients for SimWorkloadControl<'_> {
+impl WorkloadClientControl for SimWorkloadControl<'_> {
     fn start_demo(&mut self) -> bool {
         if is_load_running(self.0.world(), DEMO) {
             return false;
@@ -98,7 +98,7 @@ impl WorkloadClients for SimWorkloadControl<'_> {
     }
 
     fn produce_once(&mut self, produce: &ProduceCommandArgs) -> Reply {
-        let writer = SimOneShotProducer::new(OneShotProducer::new(ProduceJob::from_command(produce)));
+        let writer = SimOneShotProducer::new(OneShotProducer::new(OneShotProduceSpec::from_command(produce)));
         let id = add_client(
             &mut self.0.run_mut().world,
             SimClientRole::Command(SimWorkloadClient::Writer(Box::new(writer))),

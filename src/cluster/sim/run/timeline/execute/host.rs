@@ -4,7 +4,9 @@ use super::clients::SimWorkloadControl;
 use super::query::{self, build_pipeline_graph, newest_image, serving_leader};
 use super::tail::SimTailReader;
 use super::{COMMAND_TIMEOUT_MS, SimTransport, advance_until, align_election_timers, resolve_brokers};
-use crate::execute::{BrokerListEntry, BrokerProcessState, BrokerStopMode, ClusterHost, DiskFault, NOT_SECURED_ERROR};
+use crate::execute::{
+    BrokerListEntry, BrokerStopMode, ClusterCommandHost, CommandTargetProcessState, DiskFault, NOT_SECURED_ERROR,
+};
 use crate::sim::run::SimPhase;
 use crate::sim::run::timeline::SimTimeline;
 use crate::sim::world::disk::DiskFailureMode;
@@ -25,7 +27,7 @@ use kafkarium_observer::observation::ClusterDiagnosisReport;
 use kafkarium_observer::view::{BrokerState, PipelineGraph, TailUpdate, TopicTailRequest};
 use kafkarium_protocol::ids::{BrokerId, DirectoryId, PartitionId};
 use kafkarium_protocol::peer::PeerMessage;
-use kafkarium_workload::commands::WorkloadClients;
+use kafkarium_workload::commands::WorkloadClientControl;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -48,7 +50,7 @@ fn broker_state(timeline: &SimTimeline, id: BrokerId) -> BrokerState {
     if state.is_dead() { timeline.exit_state(id).unwrap_or(state) } else { state }
 }
 
-impl ClusterHost for SimTimeline {
+impl ClusterCommandHost for SimTimeline {
     fn execute_host_command(&mut self, command: &Command) -> Option<Reply> {
         Some(match command {
             Command::Message(command) => {
@@ -107,11 +109,11 @@ impl ClusterHost for SimTimeline {
         newest_image(self.world()).cloned()
     }
 
-    fn process_state(&mut self, id: BrokerId) -> Option<BrokerProcessState> {
+    fn process_state(&mut self, id: BrokerId) -> Option<CommandTargetProcessState> {
         self.world().nodes.get(&id).map(|node| match node.power {
-            SimProcessState::On => BrokerProcessState::Running,
-            SimProcessState::Suspended => BrokerProcessState::Suspended,
-            SimProcessState::Off => BrokerProcessState::Ended,
+            SimProcessState::On => CommandTargetProcessState::Running,
+            SimProcessState::Suspended => CommandTargetProcessState::Suspended,
+            SimProcessState::Off => CommandTargetProcessState::Ended,
         })
     }
 
@@ -308,7 +310,7 @@ impl ClusterHost for SimTimeline {
         self.undo_stack().clear();
     }
 
-    fn workload_clients(&mut self) -> Box<dyn WorkloadClients + '_> {
+    fn workload_clients(&mut self) -> Box<dyn WorkloadClientControl + '_> {
         Box::new(SimWorkloadControl(self))
     }
 

@@ -12,7 +12,7 @@ pub mod tail;
 #[cfg(test)]
 mod tests;
 
-use kafkarium_client::RequestError;
+use kafkarium_client::ClientRequestError;
 pub use query::newest_image;
 use query::{coordinator_of, has_offsets_topic};
 
@@ -22,7 +22,7 @@ use kafkarium_admin::Transport;
 use kafkarium_client::RequestTarget;
 use kafkarium_command::predicate::PredicateValueSource;
 use kafkarium_command::{
-    BrokerSelector, Command, DiskCommand, ElectCommand, ProduceCommand, Reply, TopicCommand, resolve_selector,
+    BrokerSelector, Command, DiskFaultCommand, ElectCommand, ProduceCommand, Reply, TopicCommand, resolve_selector,
 };
 use kafkarium_engine::time::Instant;
 use kafkarium_protocol::codec::{Request, Response};
@@ -64,7 +64,7 @@ pub(in crate::sim) fn execute(timeline: &mut SimTimeline, command: &Command) -> 
 fn may_lose_records(command: &Command) -> bool {
     match command {
         Command::Powerloss { .. } | Command::Wipe { .. } | Command::Plant { .. } => true,
-        Command::Disk(disk) => matches!(disk, DiskCommand::Corrupt { .. }),
+        Command::Disk(disk) => matches!(disk, DiskFaultCommand::Corrupt { .. }),
         Command::Elect(elect) => matches!(elect, ElectCommand::Unclean { .. }),
         Command::Topic(_) | Command::Config(_) => command.to_string().contains("unclean.leader.election.enable=true"),
         _ => false,
@@ -183,7 +183,7 @@ impl SimTransport<'_> {
         to: RequestTarget,
         request: Request,
         timeout_ms: u64,
-    ) -> Result<Response, RequestError> {
+    ) -> Result<Response, ClientRequestError> {
         let world = self.timeline.world();
         let running: Vec<BrokerId> =
             world.nodes.iter().filter(|(_, node)| node.power == SimProcessState::On).map(|(id, _)| *id).collect();
@@ -192,9 +192,11 @@ impl SimTransport<'_> {
                 broker
             }
             RequestTarget::Broker(broker) | RequestTarget::Coordinator(broker) => {
-                return Err(RequestError::connection_failed(format!("there is no broker {broker}")));
+                return Err(ClientRequestError::connection_failed(format!("there is no broker {broker}")));
             }
-            RequestTarget::Any if running.is_empty() => return Err(RequestError::connection_failed("no broker runs")),
+            RequestTarget::Any if running.is_empty() => {
+                return Err(ClientRequestError::connection_failed("no broker runs"));
+            }
             RequestTarget::Any => running[self.next % running.len()],
         };
         let request_id = self.timeline.run_mut().world.send_admin_request(broker, request);
@@ -204,13 +206,15 @@ impl SimTransport<'_> {
                 Some(Some(response)) => return Ok(response),
                 Some(None) => {
                     self.next += 1;
-                    return Err(RequestError::connection_failed(format!("broker {broker} closed the connection")));
+                    return Err(ClientRequestError::connection_failed(format!(
+                        "broker {broker} closed the connection"
+                    )));
                 }
                 None => {}
             }
             if self.timeline.next_event_at().is_none_or(|at| at > end) || self.timeline.advance().is_none() {
                 self.next += 1;
-                return Err(RequestError::connection_failed(format!("broker {broker} does not answer")));
+                return Err(ClientRequestError::connection_failed(format!("broker {broker} does not answer")));
             }
         }
     }
@@ -221,11 +225,11 @@ impl Transport for SimTransport<'_> {
         Some(wall_time(self.timeline.now()).0)
     }
 
-    fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, RequestError> {
+    fn send(&mut self, to: RequestTarget, request: Request) -> Result<Response, ClientRequestError> {
         self.send_with_timeout(to, request, REQUEST_TIMEOUT_MS)
     }
 
-    fn send_best_effort(&mut self, to: RequestTarget, request: Request) -> Result<Response, RequestError> {
+    fn send_best_effort(&mut self, to: RequestTarget, request: Request) -> Result<Response, ClientRequestError> {
         self.send_with_timeout(to, request, SHORT_TIMEOUT_MS)
     }
 
