@@ -103,7 +103,7 @@ fn format_course(course: &Course) -> String {
                     format!("{name}: {}", lesson.title),
                     format!("Ask: {}", question.text),
                     format!(
-                        "People usually answer: {}. {}",
+                        "A tempting wrong answer: {}. {}",
                         question.choices[usual].text, question.choices[usual].explanation
                     ),
                     format!("Right is: {}. {}", right.text, right.explanation),

@@ -135,6 +135,7 @@ enum CliCommand {
     /// Play a lesson, which runs on a cluster of its own
     Play(play::PlayLessonArgs),
     /// List the lessons, Kafka's terms, or a course for a class
+    #[command(visible_alias = "lessons")]
     Demos(demos::DemosArgs),
     /// Open a simulated run in the console, paused
     Replay(replay::ReplayArgs),

@@ -157,7 +157,7 @@ impl PlayLessonArgs {
         }
         let host = if self.live { "on real sockets" } else { "in the simulator" };
         let took = started_at.elapsed().as_secs_f64();
-        output::print_text(&format!("demos {host}: {passed} hold, {failed} do not, {took:.1} s"))?;
+        output::print_text(&format!("lessons {host}: {passed} passed, {failed} failed, {took:.1} s"))?;
         if failed > 0 { Err(CliError::failed("")) } else { Ok(()) }
     }
 
@@ -195,7 +195,7 @@ impl PlayLessonArgs {
         }
         let took = started_at.elapsed().as_secs_f64();
         output::print_text(&format!(
-            "demos on that cluster: {passed} hold, {failed} do not, {skipped} cannot be played, {took:.1} s"
+            "lessons on that cluster: {passed} passed, {failed} failed, {skipped} skipped, {took:.1} s"
         ))?;
         if failed > 0 { Err(CliError::failed("")) } else { Ok(()) }
     }
@@ -287,7 +287,7 @@ fn check_lesson(lesson: Lesson, host: &mut dyn LessonHost) -> Result<bool, CliEr
         None => {
             let (_, steps) = player.progress();
             let (passed, took) = (host.elapsed().as_secs_f64(), started_at.elapsed().as_secs_f64());
-            format!("ok  {name:<28} {steps:>3} beats, {passed:>6.1} s of its time in {took:.2} s")
+            format!("ok  {name:<28} {steps:>3} steps, {passed:>6.1} s of cluster time in {took:.2} s")
         }
         Some(mismatch) => format!("NO  {name}\n{mismatch}"),
     };

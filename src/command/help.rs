@@ -166,13 +166,13 @@ const COMMAND_HELP: &[ExtendedCommandHelp] = &[
     ),
     define_help(
         "disk full",
-        "The broker takes its log directory offline, as in Kafka, and its partitions get new leaders.",
+        "The broker crashes, and its partitions get new leaders.",
         &["disk full 2"],
         &["disk heal"],
     ),
     define_help(
         "disk fail",
-        "The broker takes its log directory offline, as in Kafka, and its partitions get new leaders. It cannot start until the disk is healed.",
+        "The broker crashes, and its partitions get new leaders. It cannot start until the disk is healed.",
         &["disk fail 2"],
         &["disk heal"],
     ),

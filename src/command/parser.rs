@@ -127,6 +127,7 @@ const SYNONYMS: &[(&str, &[&str])] = &[
     ("drain", &["decommission", "demote", "evacuate"]),
     ("heal", &["fix", "repair"]),
     ("reassign start", &["move"]),
+    ("run", &["sleep"]),
     ("spread", &["balance", "rebalance", "redistribute"]),
     ("remove", &["decommission", "delete", "drop"]),
 ];

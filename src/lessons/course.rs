@@ -32,7 +32,7 @@ pub enum CourseItemKind {
         name: &'static str,
         /// The question to discuss, by its index in the lesson.
         question: usize,
-        /// The most common answer, by its index among the choices.
+        /// The tempting wrong answer, by its index among the choices.
         common_answer: usize,
     },
     /// Something else: a break, questions.
@@ -91,7 +91,7 @@ impl Course {
 }
 
 impl CourseItem {
-    /// The lesson, the question to discuss, and the index of the most common answer; `None` if there is no lesson.
+    /// The lesson, the question to discuss, and the index of the tempting wrong answer; `None` if there is no lesson.
     ///
     /// # Panics
     /// If there is no such lesson or question, which a test prevents.

@@ -110,9 +110,14 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
     }
 
     fn parse(&mut self) -> Result<(), ParseErrorAtOffset> {
-        match self.events.peek() {
-            Some((Event::Start(Tag::MetadataBlock(MetadataBlockKind::YamlStyle)), _)) => self.parse_header()?,
-            _ => return Err((0, "a demo begins with its facts: title, teaches, needs and seed between `---`".into())),
+        if let Some((Event::Start(Tag::MetadataBlock(MetadataBlockKind::YamlStyle)), _)) = self.events.peek() {
+            self.parse_header()?;
+        }
+        if self.lesson.title.is_empty() {
+            self.lesson.title.clone_from(&self.lesson.name);
+        }
+        if self.lesson.teaches.is_empty() {
+            "what these commands do".clone_into(&mut self.lesson.teaches);
         }
         self.lesson.scenes.push(LessonScene { title: self.lesson.title.clone(), parts: Vec::new() });
         let mut item_depth = 0_u32;
@@ -175,11 +180,10 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
     /// Parses the header between the `---` at the beginning.
     fn parse_header(&mut self) -> Result<(), ParseErrorAtOffset> {
         self.events.next();
-        let mut at = 0;
         for (event, range) in self.events.by_ref() {
             match event {
                 Event::Text(text) => {
-                    at = range.start;
+                    let mut at = range.start;
                     for line in text.split_inclusive('\n') {
                         parse_header_line(&mut self.lesson, line.trim()).map_err(|reason| (at, reason))?;
                         at += line.len();
@@ -189,11 +193,7 @@ impl<'a, I: Iterator<Item = (Event<'a>, Range<usize>)>> LessonParser<'a, I> {
                 _ => {}
             }
         }
-        let missing = [("title", self.lesson.title.is_empty()), ("teaches", self.lesson.teaches.is_empty())];
-        match missing.iter().find(|(_, is_missing)| *is_missing) {
-            Some((key, _)) => Err((at, format!("`{key}:` is missing"))),
-            None => Ok(()),
-        }
+        Ok(())
     }
 
     /// Parses the fault plan.
@@ -401,7 +401,9 @@ fn parse_header_line(lesson: &mut Lesson, line: &str) -> Result<(), String> {
     if line.is_empty() {
         return Ok(());
     }
-    let Some((key, value)) = line.split_once(':') else { return Err(format!("`{line}` is no fact: write `seed: 7`")) };
+    let Some((key, value)) = line.split_once(':') else {
+        return Err(format!("`{line}` is no line of a header: write `seed: 7`"));
+    };
     let value = value.trim();
     let number = |text: &str| text.parse::<u64>().map_err(|_| format!("`{text}` is no number"));
     match key.trim() {
@@ -425,7 +427,7 @@ fn parse_header_line(lesson: &mut Lesson, line: &str) -> Result<(), String> {
         }
         other => {
             return Err(format!(
-                "`{other}` is no fact of a demo: title, teaches, level, needs, set, seed, live, secure"
+                "`{other}` is no field of the header: title, teaches, level, needs, set, seed, live, secure"
             ));
         }
     }
@@ -564,12 +566,14 @@ mod tests {
 
     #[test]
     fn an_error_has_its_line_and_the_nearest_command() {
-        assert!(parse_error("Hello.\n").starts_with("a.md:1: a demo begins with its facts"));
+        assert!(parse_error("Hello.\n").contains("no block is tagged `kafkarium`"));
+        let bare = parse_lesson("a.md", "```kafkarium\nkill 1\n```\n").expect("the header is optional");
+        assert_eq!((bare.title.as_str(), bare.brokers), ("a", 3));
+        assert!(parse_error("```kafkarium\nsleep 1s\n```\n").ends_with("did you mean `run`?"));
         assert_eq!(
             parse_error("---\ntitle: a\nteaches: b\ncolour: red\n---\n"),
-            "a.md:4: `colour` is no fact of a demo: title, teaches, level, needs, set, seed, live, secure"
+            "a.md:4: `colour` is no field of the header: title, teaches, level, needs, set, seed, live, secure"
         );
-        assert_eq!(parse_error("---\ntitle: a\n---\n"), "a.md:3: `teaches:` is missing");
         let message = parse_error(&format!("{HEADER}```kafkarium\nrun 1s\nkil 2\n```\n"));
         assert_eq!(message, "a.md:10: no such command `kil`: did you mean `kill`?");
         assert!(parse_error(&format!("{HEADER}Text only.\n")).contains("nothing happens"));

@@ -133,7 +133,7 @@ impl RawSchema {
                 return Err(format!("it needs more than {REFERENCES_MAX} other schemas"));
             }
             let text = find(&reference)
-                .map_err(|reason| format!("the reference {} leads nowhere: {reason}", reference.name))?;
+                .map_err(|reason| format!("the reference {} cannot be resolved: {reason}", reference.name))?;
             left.push(Ok((reference.name, Arc::clone(&text))));
             left.extend(text.references.iter().rev().cloned().map(Err));
         }

@@ -129,7 +129,7 @@ impl TableCatalog {
     }
 
     /// The error for a missing column, with the JSON field that may be meant.
-    fn add_field_hint(&self, message: String) -> String {
+    fn with_json_field_hint(&self, message: String) -> String {
         let Some(name) = message.strip_prefix("no such column: ").filter(|_| !self.tables.is_empty()) else {
             return message;
         };
@@ -151,7 +151,7 @@ impl TableCatalog {
             .and_then(|topics| topics.keys().filter(is_bare).max_by_key(|name| name.len()));
         match longest {
             Some(name) => format!("{message}: put a name with dots or dashes in double quotes: \"{name}\""),
-            None => self.add_field_hint(message),
+            None => self.with_json_field_hint(message),
         }
     }
 }

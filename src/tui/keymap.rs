@@ -75,7 +75,7 @@ const SHARED: &[KeyBinding] = &[
     clock_binding("+", "faster", KeyBindingRequirement::Slow, |model| time::change_speed(model, true))
         .live_only()
         .in_help_section(HelpSection::Unlisted),
-    clock_binding("End", "return to the present", KeyBindingRequirement::Nothing, time::go_to_present_or_end),
+    clock_binding("End", "return to the present", KeyBindingRequirement::Nothing, time::go_to_present_or_list_end),
     clock_binding("'", "go to the message or mark", KeyBindingRequirement::Nothing, time::go_to_toast_target),
     clock_binding("m", "mark this time", KeyBindingRequirement::Past, time::add_bookmark),
     clock_binding("Z", "length of the timeline", KeyBindingRequirement::Nothing, time::cycle_timeline_span),

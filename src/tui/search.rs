@@ -2,6 +2,7 @@
 //!
 //! Not here: the search for commands, which also accepts missing letters (`overlays::palette`).
 
+use kafkarium_lessons::GLOSSARY;
 use kafkarium_observer::lesson_model::Lesson;
 
 /// Whether each typed word is in one of the texts. An empty search matches everything.
@@ -15,6 +16,13 @@ pub fn lesson_matches(lesson: &Lesson, query: &str) -> bool {
     let scenes = lesson.scenes.iter().map(|scene| scene.title.as_str());
     let texts: Vec<&str> = [lesson.name.as_str(), &lesson.title, &lesson.teaches].into_iter().chain(scenes).collect();
     matches_search(query, &texts)
+}
+
+/// Whether the text of a lesson has the typed phrase, or the lesson explains a term that has it.
+pub fn lesson_mentions(lesson: &Lesson, query: &str) -> bool {
+    let phrase = query.trim().to_lowercase();
+    let terms = GLOSSARY.iter().filter(|term| term.lesson == lesson.name).map(|term| term.name);
+    terms.chain([lesson.source.as_str()]).any(|text| text.to_lowercase().contains(&phrase))
 }
 
 #[cfg(test)]
@@ -32,5 +40,8 @@ mod tests {
         assert!(found("FAILOVER").contains(&"leader-failover"));
         assert!(found("follower slow").contains(&"slow-follower"));
         assert!(found("no such thing").is_empty());
+        for query in ["isr", "replication", "idempotent", "TLS", "dead letter"] {
+            assert!(lessons().iter().any(|lesson| lesson_mentions(lesson, query)), "{query}");
+        }
     }
 }

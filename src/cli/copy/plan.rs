@@ -106,15 +106,8 @@ impl CrossClusterCopyPlan {
                 lacks_partitions: exists.is_some_and(|found| found.leaders.len() < topic.leaders.len()),
             });
         }
-        let fewer = topics
-            .iter()
-            .filter(|topic| !topic.exists && topic.replication_factor < source.topics[&topic.from].replication_factor);
-        if let (Some(first), None) = (fewer.max_by_key(|topic| topic.replication_factor), copy.replication_factor) {
-            let (brokers, replicas) = (
-                format_counted_noun(target.broker_count, "broker"),
-                format_counted_noun(first.replication_factor, "replica"),
-            );
-            output::print_notice(&format!("The other cluster has {brokers}: copies get {replicas} at most."));
+        if copy.replication_factor.is_none() {
+            print_fewer_replicas(&topics, &source, &target);
         }
         let offset_ranges = fetch_offset_ranges(copy, &selected, from)?;
         let origin = source.id.map_or_else(|| from.connection_config().map(|config| config.bootstrap_servers()), Ok)?;
@@ -231,6 +224,20 @@ fn resolve_target_names(
         return Err(CliError::usage(format!("{to} would be a copy and copied: both are the same cluster")));
     }
     Ok(pairs)
+}
+
+/// Says if new topics get fewer replicas than their originals have.
+fn print_fewer_replicas(topics: &[TopicCopyPlan], source: &TopicCopyClusterInfo, target: &TopicCopyClusterInfo) {
+    let fewer = topics
+        .iter()
+        .filter(|topic| !topic.exists && topic.replication_factor < source.topics[&topic.from].replication_factor);
+    if let Some(first) = fewer.max_by_key(|topic| topic.replication_factor) {
+        let (brokers, replicas) = (
+            format_counted_noun(target.broker_count, "broker"),
+            format_counted_noun(first.replication_factor, "replica"),
+        );
+        output::print_notice(&format!("The other cluster has {brokers}: copies get {replicas} at most."));
+    }
 }
 
 /// The offset range to copy of each partition.

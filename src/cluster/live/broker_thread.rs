@@ -323,13 +323,8 @@ impl BrokerThread {
                 scale_client_waits(&mut request, self.host.clock.speed_permille());
                 let id = connection.id;
                 if let Some(broker) = &self.broker {
-                    self.client_counters.on_request(
-                        (id, token),
-                        &header,
-                        &request,
-                        broker.image(),
-                        self.host.clock.now(),
-                    );
+                    let now = self.host.clock.now();
+                    self.client_counters.on_request((id, token), &header, &request, broker.image(), now);
                 }
                 self.in_flight.insert(token, connection);
                 let pending = BrokerQueuedRequest { token, connection: id, header, request };

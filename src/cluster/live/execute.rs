@@ -86,7 +86,9 @@ impl LiveCluster {
     pub(super) fn encode_recording(&self) -> Result<Vec<u8>, String> {
         self.inner.refresh_groups(None);
         let recording = self.inner.host.lock_observer().recording();
-        recording.ok_or("nothing is recorded: a cluster is with a console, or with --http")?.to_bytes()
+        recording
+            .ok_or("nothing is recorded: a cluster records only while it has a console, or runs with --http")?
+            .to_bytes()
     }
 
     pub(super) fn recent_events(&self) -> Result<Vec<Value>, String> {

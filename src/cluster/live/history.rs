@@ -127,7 +127,8 @@ impl LiveClusterEventHistory {
         self.buffer.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Adds an event of a broker, unless it is progress. Returns whether it was added: then [`LiveClusterEventHistory::notify_waiters`] has to follow, once for many.
+    /// Adds an event of a broker, unless it is progress. Returns whether it was added: then
+    /// [`LiveClusterEventHistory::notify_waiters`] has to follow, once for many.
     #[must_use]
     pub fn add_event(&self, event: BrokerEvent) -> bool {
         let is_stored = event.kind.is_state_change();

@@ -59,7 +59,7 @@ impl fmt::Display for LessonMismatch {
                 write!(f, "\n  {what}: {text}")
             }
         };
-        write!(f, "{}:{}: the cluster says otherwise", self.file, self.line)?;
+        write!(f, "{}:{}: the cluster differs from the lesson", self.file, self.line)?;
         lines(f, "expected", &self.expected)?;
         lines(f, "seen", &self.actual)?;
         match self.seed {
@@ -394,7 +394,7 @@ mod tests {
         let shown = mismatch.expect("a claim that is not true").to_string();
         assert_eq!(
             shown,
-            "demos/a.md:13: the cluster says otherwise\n  expected: under-replicated = 1\n  seen: under-replicated is 0\n  seed: 7"
+            "demos/a.md:13: the cluster differs from the lesson\n  expected: under-replicated = 1\n  seen: under-replicated is 0\n  seed: 7"
         );
         let (_, mismatch, _) = play(&LESSON.replace("alive is 2.", "alive is 3."));
         let mismatch = mismatch.expect("another answer");

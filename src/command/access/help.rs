@@ -44,7 +44,7 @@ pub(crate) const COMMAND_HELP: &[ExtendedCommandHelp] = &[
     define_help("quota list", "Changes nothing.", &["quota list"], &["quota set"]),
     define_help(
         "quota set",
-        "Brokers delay the responses to clients above the limit.",
+        "A broker answers a client above the limit, and then reads nothing from it for a while.",
         &[
             "quota set producer_byte_rate=1000000 --user app",
             "quota set consumer_byte_rate=2000000 --user '*' --client reports",

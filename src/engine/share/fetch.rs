@@ -9,7 +9,7 @@ use crate::log::AbortedTransaction;
 use crate::mutant::Mutant;
 use crate::replica::{ReplicaManager, RequiredReplicaRole};
 use crate::share::SharePartitionKey;
-use crate::share::in_flight::{AcquiredRecords, AcquisitionLock, ShareAcquireParams, ShareFetchBatchRange};
+use crate::share::in_flight::{AcquiredRecords, AcquisitionLock, ShareAcquireParams, ShareLogBatchOffsets};
 use crate::share::leader::{ShareMemberKey, SharePartitionManager};
 use crate::share::partition::SharePartitionPhase;
 use crate::share::request::{ShareFetchLimits, ShareFetchResult};
@@ -27,7 +27,7 @@ enum ShareLogReadOutcome {
     /// No records yet.
     Empty,
     /// Batches with records that can be delivered.
-    Batches(Vec<Batch>, Vec<ShareFetchBatchRange>),
+    Batches(Vec<Batch>, Vec<ShareLogBatchOffsets>),
 }
 
 impl SharePartitionManager {
@@ -152,7 +152,7 @@ impl SharePartitionManager {
                 true => replica.log.aborted_transactions(from, end),
                 false => Vec::new(),
             };
-            let ranges: Vec<ShareFetchBatchRange> =
+            let ranges: Vec<ShareLogBatchOffsets> =
                 results.iter().map(|batch| to_batch_range(batch, &aborted)).collect();
             if ranges.iter().any(|batch| partition.in_flight.has_available_in(batch)) {
                 break ShareLogReadOutcome::Batches(results, ranges);
@@ -169,13 +169,13 @@ impl SharePartitionManager {
 }
 
 /// A batch as members see it: markers and records of aborted transactions are hidden.
-fn to_batch_range(batch: &Batch, aborted: &[AbortedTransaction]) -> ShareFetchBatchRange {
+fn to_batch_range(batch: &Batch, aborted: &[AbortedTransaction]) -> ShareLogBatchOffsets {
     let header = &batch.header;
     let is_aborted = |of: &AbortedTransaction| {
         of.producer_id == header.producer_id && (of.first_offset..=of.last_offset).contains(&header.base_offset)
     };
     let is_hidden = header.is_control() || (header.is_transactional() && aborted.iter().any(is_aborted));
-    ShareFetchBatchRange { first: header.base_offset, last: header.last_offset(), is_hidden }
+    ShareLogBatchOffsets { first: header.base_offset, last: header.last_offset(), is_hidden }
 }
 
 /// The batches with the records that a member has acquired, one after another.

@@ -67,7 +67,7 @@ pub struct ShareInFlightRange {
 
 /// A batch in the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ShareFetchBatchRange {
+pub struct ShareLogBatchOffsets {
     /// The first offset.
     pub first: i64,
     pub last: i64,
@@ -287,7 +287,7 @@ impl ShareInFlightRecords {
     }
 
     /// Whether a batch has records that can be delivered.
-    pub fn has_available_in(&self, batch: &ShareFetchBatchRange) -> bool {
+    pub fn has_available_in(&self, batch: &ShareLogBatchOffsets) -> bool {
         let is_new = batch.last >= self.end_offset;
         let mut known = self.ranges().skip_while(|(_, of)| of.last < batch.first);
         let is_available = |(_, of): (i64, &ShareInFlightRange)| of.state == InFlightState::Available;
@@ -296,7 +296,7 @@ impl ShareInFlightRecords {
 
     /// Acquires records for a member. The batches are all that the log has from [`ShareInFlightRecords::next_available`] up to the last of
     /// them.
-    pub fn acquire(&mut self, batches: &[ShareFetchBatchRange], request: &ShareAcquireParams) -> Vec<AcquiredRecords> {
+    pub fn acquire(&mut self, batches: &[ShareLogBatchOffsets], request: &ShareAcquireParams) -> Vec<AcquiredRecords> {
         let (mut at, mut left) = (self.next_available(), request.max_records);
         let mut acquired: Vec<AcquiredRecords> = Vec::new();
         for batch in batches {
@@ -551,8 +551,8 @@ mod tests {
         ShareAcquireParams { lock, max_records, is_strict: false, max_locks: 100, batch_size: 100 }
     }
 
-    fn batch(first: i64, last: i64) -> ShareFetchBatchRange {
-        ShareFetchBatchRange { first, last, is_hidden: false }
+    fn batch(first: i64, last: i64) -> ShareLogBatchOffsets {
+        ShareLogBatchOffsets { first, last, is_hidden: false }
     }
 
     fn acks(first: i64, last: i64, types: &[i8]) -> Vec<AcknowledgementBatch> {
@@ -624,7 +624,7 @@ mod tests {
     #[test]
     fn markers_and_gaps_are_skipped_and_records_in_flight_are_limited() {
         let mut records = ShareInFlightRecords::new(0);
-        let marker = ShareFetchBatchRange { is_hidden: true, ..batch(3, 3) };
+        let marker = ShareLogBatchOffsets { is_hidden: true, ..batch(3, 3) };
         let log = [batch(0, 2), marker, batch(6, 9), batch(10, 12)];
         let few = ShareAcquireParams { max_locks: 5, ..request("a", 100) };
         assert_eq!(records.acquire(&log, &few), [acquired(0, 2, 1), acquired(6, 9, 1)]);
@@ -656,7 +656,7 @@ mod tests {
         for seed in 0..200 {
             let mut rng = Prng::new(seed);
             let mut records = ShareInFlightRecords::new(0);
-            let log: Vec<ShareFetchBatchRange> = (0..10).map(|number| batch(number * 5, number * 5 + 4)).collect();
+            let log: Vec<ShareLogBatchOffsets> = (0..10).map(|number| batch(number * 5, number * 5 + 4)).collect();
             let mut accepted = BTreeSet::new();
             let (mut now, mut write) = (0, 0);
             while records.start_offset() < 50 {

@@ -44,7 +44,7 @@ pub fn resolve_references(settings: Vec<ClientPropertiesEntry>) -> Result<Vec<Cl
                 let (reference, after) = rest.split_once('}').unwrap_or((rest, ""));
                 let found = provider.look_up(reference);
                 let found = found.ok_or_else(|| {
-                    format!("line {}: {}: {begin}{reference}}} leads nowhere", setting.line, setting.key)
+                    format!("line {}: {}: {begin}{reference}}} cannot be resolved", setting.line, setting.key)
                 })?;
                 // A value is not resolved again: it may look like a reference.
                 setting.value = format!("{before}{}{after}", found.replace("${", "$\u{0}{"));
@@ -103,6 +103,6 @@ mod tests {
         assert!(resolved(text).expect_err("not known").contains("line 2"));
         let text =
             "config.providers=env\nconfig.providers.env.class=EnvVarConfigProvider\na=${env:KAFKARIUM_TEST_NOT_SET}";
-        assert_eq!(resolved(text).expect_err("not set"), "line 3: a: ${env:KAFKARIUM_TEST_NOT_SET} leads nowhere");
+        assert_eq!(resolved(text).expect_err("not set"), "line 3: a: ${env:KAFKARIUM_TEST_NOT_SET} cannot be resolved");
     }
 }

@@ -185,7 +185,7 @@ impl JsonCompatChecker<'_> {
         let (writer, reader) = (self.writer, self.reader);
         let (Some(before), Some(after)) = (writer.resolve_reference_chain(old), reader.resolve_reference_chain(new))
         else {
-            return self.add_incompatibility("TYPE_CHANGED", at, "a reference leads nowhere".to_owned());
+            return self.add_incompatibility("TYPE_CHANGED", at, "a reference cannot be resolved".to_owned());
         };
         let documents = (before.document, after.document);
         // Only targets of references keep their address in memory, and only references can be recursive.

@@ -64,7 +64,7 @@ impl JsonSchema {
         if let Some(reference) = json.get_str("$ref")
             && self.resolve_reference(reference, 0).is_none()
         {
-            return Err(format!("the reference {reference} leads nowhere"));
+            return Err(format!("the reference {reference} cannot be resolved"));
         }
         for (name, value) in json.fields() {
             match (name.as_str(), value) {

@@ -91,7 +91,7 @@ impl<'a> JsonSchemaValidator<'a> {
         if let Some(reference) = schema.get_str("$ref") {
             let found = self.schema.resolve_reference(reference, located.document);
             self.validate_value(
-                found.ok_or_else(|| SchemaMismatchError::new(format!("{reference} leads nowhere")))?,
+                found.ok_or_else(|| SchemaMismatchError::new(format!("{reference} cannot be resolved")))?,
                 value,
             )?;
         }

@@ -84,7 +84,7 @@ const BUILTIN_FILES: [(&str, &str, &str); 20] = [
 ];
 
 /// The source of a file.
-pub(super) fn builtin_source(name: &str) -> Option<String> {
+pub(super) fn builtin_proto_source(name: &str) -> Option<String> {
     let (_, imported, declared) = BUILTIN_FILES.iter().find(|(known, ..)| *known == name)?;
     let package = name.rsplit_once('/').map_or("", |(folder, _)| folder).replace('/', ".");
     let import = if imported.is_empty() { String::new() } else { format!("import \"{imported}\"; ") };

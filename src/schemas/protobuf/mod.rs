@@ -96,7 +96,9 @@ fn add_file(pool: &mut DescriptorPool, name: &str, text: &str) -> Result<(), Str
         None => parser::parse(name, text)?,
     };
     for imported in &file.dependency {
-        if let Some(source) = builtin::builtin_source(imported).filter(|_| pool.get_file_by_name(imported).is_none()) {
+        if let Some(source) =
+            builtin::builtin_proto_source(imported).filter(|_| pool.get_file_by_name(imported).is_none())
+        {
             add_file(pool, imported, &source)?;
         }
     }

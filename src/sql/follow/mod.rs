@@ -43,7 +43,8 @@ struct StreamQueryPlan {
 }
 
 impl SqlSession {
-    /// Runs a statement for every existing and new record, as a member of a group, until the session's [`SqlQueryProgressHandle`](crate::SqlQueryProgressHandle) ends it.
+    /// Runs a statement for every existing and new record, as a member of a group, until the session's
+    /// [`SqlQueryProgressHandle`](crate::SqlQueryProgressHandle) ends it.
     /// `on_progress` gets the progress, and errors that led to a restart.
     ///
     /// # Errors

@@ -130,7 +130,7 @@ pub(crate) fn go_to_adjacent_event(model: &mut Model, is_forward: bool) -> Vec<C
 }
 
 /// Returns to the present. If it is shown already, goes to the end of the list or text, as `End` does elsewhere.
-pub(crate) fn go_to_present_or_end(model: &mut Model) -> Vec<Cmd> {
+pub(crate) fn go_to_present_or_list_end(model: &mut Model) -> Vec<Cmd> {
     if model.past.is_some() {
         return_to_present(model);
         return Vec::new();

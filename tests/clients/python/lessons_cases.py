@@ -33,8 +33,8 @@ def play(nodes, report):
     process = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True, env=environment)
     name, said, is_whole = None, [], False
     for line in process.stdout:
-        is_whole |= line.startswith("demos on")
-        begins = line.startswith(("ok ", "NO ", "-- ", "demos on"))
+        is_whole |= line.startswith("lessons on")
+        begins = line.startswith(("ok ", "NO ", "-- ", "lessons on"))
         if begins and name:
             report.tell(name, AssertionError(" ".join(said)))
         if begins:

@@ -55,7 +55,7 @@ fn a_click_on_a_tab_opens_it() {
         for screen in Screen::ALL {
             let text = console.text();
             let header = text.lines().next().expect("a header");
-            let before = header.split(&format!(" {} ", screen.tab_key())).next().expect("the tab");
+            let before = header.split(&format!(" {}", screen.tab_key())).next().expect("the tab");
             let column = before.chars().count() as u16 + 1;
             let kind = MouseEventKind::Down(MouseButton::Left);
             console.send(Msg::Mouse(MouseEvent { kind, column, row: 0, modifiers: KeyModifiers::NONE }));

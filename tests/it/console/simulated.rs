@@ -228,7 +228,7 @@ fn a_cut_link_is_reported_as_the_cause() {
     sim.advance(2_500);
     sim.keys("w");
     let text = sim.screens();
-    let cut = format!("Link {} ⇄ {} cut.", controller.min(other), controller.max(other));
+    let cut = format!("Link {} ⇄ {} delivers nothing.", controller.min(other), controller.max(other));
     assert!(text.contains(&cut) && text.contains("is healed"), "{text}");
     assert!(!text.contains("✕ broker"), "both live: {text}");
 }

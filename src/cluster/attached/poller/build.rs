@@ -17,6 +17,7 @@ impl ClusterPoller {
         &self,
         poll_kind: AttachedClusterPollKind,
     ) -> Option<(RequestTarget, Request, Vec<Arc<str>>)> {
+        use AttachedClusterPollKind as Kind;
         let some = |partitions: PartitionsByTopic<'_>, replica, timestamp| {
             (!partitions.is_empty()).then(|| requests::build_list_offsets(partitions, replica, timestamp))
         };
@@ -27,76 +28,75 @@ impl ClusterPoller {
         let shows_groups = self.scope.groups.is_some();
         let alone = |to: RequestTarget, request: Request| Some((to, request, Vec::new()));
         match poll_kind {
-            AttachedClusterPollKind::Metadata => {
-                alone(self.any_broker(), ClientMetadataCache::build_request(None, false))
-            }
-            AttachedClusterPollKind::MetadataInView => {
+            Kind::Metadata => alone(self.any_broker(), ClientMetadataCache::build_request(None, false)),
+            Kind::MetadataInView => {
                 let is_large = self.partition_count() > FULL_POLL_PARTITIONS_MAX;
                 let topics = self.topics_in_view();
                 let is_due = is_large && !topics.is_empty();
                 is_due
                     .then(|| (self.any_broker(), ClientMetadataCache::build_request(Some(&topics), false), Vec::new()))
             }
-            AttachedClusterPollKind::Probe(broker) => {
+            Kind::Probe(broker) => {
                 alone(RequestTarget::Broker(broker), ClientMetadataCache::build_request(Some(&[]), false))
             }
-            AttachedClusterPollKind::HighWatermarks(broker) => {
+            Kind::HighWatermarks(broker) => {
                 alone(RequestTarget::Broker(broker), some(self.led_partitions(broker), CONSUMER_REPLICA_ID, LATEST)?)
             }
-            AttachedClusterPollKind::EndOffsets(broker) => alone(
+            Kind::EndOffsets(broker) => alone(
                 RequestTarget::Broker(broker),
                 some(self.hosted_partitions(broker), DEBUGGING_REPLICA_ID, LATEST)?,
             ),
-            AttachedClusterPollKind::StartOffsets(broker) => alone(
+            Kind::StartOffsets(broker) => alone(
                 RequestTarget::Broker(broker),
                 some(self.hosted_partitions(broker), DEBUGGING_REPLICA_ID, EARLIEST)?,
             ),
-            AttachedClusterPollKind::Quorum => {
+            Kind::Quorum => {
                 alone(self.failover_target(self.remote.quorum_failure_count()), requests::build_describe_quorum())
             }
-            AttachedClusterPollKind::Groups(broker) => {
+            Kind::Groups(broker) => {
                 let has_some = self.remote.groups.get(&broker).is_some_and(|groups| !groups.is_empty());
                 let is_due = shows_groups && (has_some || self.may_lead(broker, GROUPS_TOPIC));
                 is_due.then(|| (RequestTarget::Broker(broker), requests::build_list_groups(), Vec::new()))
             }
-            AttachedClusterPollKind::ClassicGroups(broker) => {
+            Kind::ClassicGroups(broker) => {
                 describe(broker, DescribedGroupType::Classic, requests::build_describe_groups)
             }
-            AttachedClusterPollKind::ConsumerGroups(broker) => {
+            Kind::ConsumerGroups(broker) => {
                 describe(broker, DescribedGroupType::Consumer, requests::build_consumer_group_describe)
             }
-            AttachedClusterPollKind::ShareGroups(broker) => {
+            Kind::ShareGroups(broker) => {
                 describe(broker, DescribedGroupType::Share, requests::build_share_group_describe)
             }
-            AttachedClusterPollKind::StreamsGroups(broker) => {
+            Kind::StreamsGroups(broker) => {
                 describe(broker, DescribedGroupType::Streams, requests::build_streams_group_describe)
             }
-            AttachedClusterPollKind::ShareStartOffsets(broker) => {
+            Kind::ShareStartOffsets(broker) => {
                 describe(broker, DescribedGroupType::Share, requests::build_describe_share_offsets)
             }
-            AttachedClusterPollKind::CommittedOffsets(broker) => self.build_offset_fetch(broker),
-            AttachedClusterPollKind::TopicConfigs => {
-                // One of them is `min.insync.replicas`, which decides whether a partition accepts writes.
-                let known = self.scope.topics.iter().filter(|name| self.remote.image.topic_ids.contains_key(*name));
-                let mut topics: Vec<String> = known.cloned().chain(self.topics_in_view()).collect();
-                let mut unique = BTreeSet::new();
-                topics.retain(|name| unique.insert(name.clone()));
-                topics.truncate(DETAILS_MAX);
-                (!topics.is_empty())
-                    .then(|| (self.any_broker(), requests::build_describe_topic_configs(&topics), Vec::new()))
-            }
-            AttachedClusterPollKind::BrokerConfigs => {
+            Kind::CommittedOffsets(broker) => self.build_offset_fetch(broker),
+            Kind::TopicConfigs => alone(self.any_broker(), self.build_topic_configs_request()?),
+            Kind::BrokerConfigs => {
                 let broker = *self.responding.keys().next()?;
                 alone(RequestTarget::Broker(broker), requests::build_describe_broker_configs(broker))
             }
-            AttachedClusterPollKind::LogDirs(broker) => {
+            Kind::LogDirs(broker) => {
                 let all = self.partition_count() <= FULL_POLL_PARTITIONS_MAX;
                 let partitions = (!all).then(|| self.hosted_partitions(broker));
                 alone(RequestTarget::Broker(broker), requests::build_describe_log_dirs(partitions))
             }
-            AttachedClusterPollKind::Reassignments => alone(self.any_broker(), requests::build_list_reassignments()),
+            Kind::Reassignments => alone(self.any_broker(), requests::build_list_reassignments()),
             poll_kind => self.build_detail_request(poll_kind),
         }
+    }
+
+    /// The request for the settings of the topics in view: `min.insync.replicas` decides whether a partition accepts writes.
+    fn build_topic_configs_request(&self) -> Option<Request> {
+        let known = self.scope.topics.iter().filter(|name| self.remote.image.topic_ids.contains_key(*name));
+        let mut topics: Vec<String> = known.cloned().chain(self.topics_in_view()).collect();
+        let mut unique = BTreeSet::new();
+        topics.retain(|name| unique.insert(name.clone()));
+        topics.truncate(DETAILS_MAX);
+        (!topics.is_empty()).then(|| requests::build_describe_topic_configs(&topics))
     }
 
     /// [`ClusterPoller::build_request`] for what only one screen shows.

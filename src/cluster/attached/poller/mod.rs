@@ -165,6 +165,7 @@ impl ClusterPoller {
 
     /// Sets the data in view. What was not in view before is requested at once.
     pub(super) fn set_scope(&mut self, scope: AttachedClusterPollScope) {
+        use AttachedClusterPollKind as Kind;
         if self.scope == scope {
             return;
         }
@@ -176,46 +177,34 @@ impl ClusterPoller {
             fresh.push(|kind| {
                 matches!(
                     kind,
-                    AttachedClusterPollKind::ClassicGroups(_)
-                        | AttachedClusterPollKind::ConsumerGroups(_)
-                        | AttachedClusterPollKind::ShareGroups(_)
-                        | AttachedClusterPollKind::StreamsGroups(_)
-                        | AttachedClusterPollKind::ShareStartOffsets(_)
-                        | AttachedClusterPollKind::CommittedOffsets(_)
+                    Kind::ClassicGroups(_)
+                        | Kind::ConsumerGroups(_)
+                        | Kind::ShareGroups(_)
+                        | Kind::StreamsGroups(_)
+                        | Kind::ShareStartOffsets(_)
+                        | Kind::CommittedOffsets(_)
                 )
             });
         }
         if now.groups.is_some() && before.groups.is_none() {
-            fresh.push(|kind| matches!(kind, AttachedClusterPollKind::Groups(_)));
+            fresh.push(|kind| matches!(kind, Kind::Groups(_)));
         }
         if now.transactions && !before.transactions {
-            fresh.push(|kind| {
-                matches!(
-                    kind,
-                    AttachedClusterPollKind::Transactions(_) | AttachedClusterPollKind::TransactionDetails(_)
-                )
-            });
+            fresh.push(|kind| matches!(kind, Kind::Transactions(_) | Kind::TransactionDetails(_)));
         }
         let is_new_topic =
             |id: &PartitionId| before.partitions.binary_search_by_key(&id.topic, |known| known.topic).is_err();
         if now.topics != before.topics || now.partitions.iter().any(is_new_topic) {
-            fresh.push(|kind| matches!(kind, AttachedClusterPollKind::TopicConfigs));
+            fresh.push(|kind| matches!(kind, Kind::TopicConfigs));
         }
         if now.detail != before.detail {
-            fresh.push(|kind| matches!(kind, AttachedClusterPollKind::Producers));
+            fresh.push(|kind| matches!(kind, Kind::Producers));
         }
         if now.quorum && !before.quorum {
-            fresh.push(|kind| matches!(kind, AttachedClusterPollKind::Quorum));
+            fresh.push(|kind| matches!(kind, Kind::Quorum));
         }
         if now.partitions.iter().any(|id| before.partitions.binary_search(id).is_err()) {
-            fresh.push(|kind| {
-                matches!(
-                    kind,
-                    AttachedClusterPollKind::HighWatermarks(_)
-                        | AttachedClusterPollKind::EndOffsets(_)
-                        | AttachedClusterPollKind::StartOffsets(_)
-                )
-            });
+            fresh.push(|kind| matches!(kind, Kind::HighWatermarks(_) | Kind::EndOffsets(_) | Kind::StartOffsets(_)));
         }
         // Leaders of partitions that a group reads, and whose end was not requested.
         let new = now.ends.iter().filter(|id| before.ends.binary_search(id).is_err());
@@ -225,7 +214,7 @@ impl ClusterPoller {
             now.predicates.iter().filter(|watched| Some(watched.id) > known).collect();
         let is_fresh = |kind: &AttachedClusterPollKind| {
             fresh.iter().any(|is_fresh| is_fresh(kind))
-                || matches!(kind, AttachedClusterPollKind::HighWatermarks(broker) if leaders.contains(broker))
+                || matches!(kind, Kind::HighWatermarks(broker) if leaders.contains(broker))
                 || predicates.iter().any(|watched| self.affects_predicate(*kind, &watched.predicate))
         };
         let fresh: Vec<AttachedClusterPollKind> =

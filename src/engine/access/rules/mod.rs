@@ -1,6 +1,7 @@
 //! The operations that each request needs, and the errors of a client without them (`KafkaApis`, `ControllerApis`).
 //!
-//! A request has up to three checks. [`AuthorizableRequest::authorize`] runs before the handler: it refuses the request, or removes the parts that the client has
+//! A request has up to three checks. [`AuthorizableRequest::authorize`] runs before the handler: it refuses the request, or
+//! removes the parts that the client has
 //! no right to. [`AuthorizableRequest::filter_response`] removes from the response what the client must not see. [`AuthorizableRequest::merge_denied`]
 //! adds the errors of the removed parts. A handler checks rights itself only for topics that the request does not name: those of a session, a regular
 //! expression or a group's topology.

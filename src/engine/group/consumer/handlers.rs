@@ -26,7 +26,7 @@ use kafkarium_protocol::messages::to_str_bytes;
 use std::borrow::Cow;
 use std::sync::Arc;
 
-fn rebalance_progress(image: &ConsumerGroupImage) -> GroupStabilityStatus {
+fn group_stability_status(image: &ConsumerGroupImage) -> GroupStabilityStatus {
     GroupStabilityStatus {
         epoch: image.epoch(),
         is_stable: image.state() == ConsumerGroupState::Stable,
@@ -107,7 +107,7 @@ impl GroupShard {
         if !self.consumers.contains_key(id) {
             self.upgrade_or_delete_classic(&mut update, id, heartbeat)?;
         }
-        let before = rebalance_progress(update.image());
+        let before = group_stability_status(update.image());
         let has_waited = self.consumers.get(id).is_some_and(|group| group.is_assignment_pending(&heartbeat.member));
         let result = heartbeat::handle_heartbeat(&mut update, heartbeat, has_new_topics, has_waited)?;
         let cause = match (is_new, has_new_topics) {
@@ -115,7 +115,7 @@ impl GroupShard {
             (false, false) => format!("{} subscribes to something else", heartbeat.member),
             (false, true) => "subscriptions or topics have changed".to_owned(),
         };
-        let after = rebalance_progress(update.image());
+        let after = group_stability_status(update.image());
         let response = heartbeat_response(context, id, heartbeat, &result);
         let mut outcome = GroupOperationResult::respond_after_commit(update.into_records(), token, response);
         outcome.events = after.events_since(before, id, &cause);
@@ -234,7 +234,7 @@ impl GroupShard {
         follow_ups: Vec<GroupWriteFollowUp>,
     ) {
         let mut update = self.begin_consumer_update(cx, context, id);
-        let before = rebalance_progress(update.image());
+        let before = group_stability_status(update.image());
         if migration::may_downgrade(update.image(), members, context.env.config) {
             let records = migration::downgrade_records(id, update, members);
             self.apply_outcome(
@@ -247,7 +247,7 @@ impl GroupShard {
             return;
         }
         heartbeat::fence_members(&mut update, members);
-        let after = rebalance_progress(update.image());
+        let after = group_stability_status(update.image());
         let (records, events) = (update.into_records(), after.events_since(before, id, cause));
         self.apply_outcome(
             cx,
@@ -290,7 +290,7 @@ impl GroupShard {
     ) {
         let has_new_topics = self.has_metadata_changed(context, id);
         let mut update = self.begin_consumer_update(cx, context, id);
-        let before = rebalance_progress(update.image());
+        let before = group_stability_status(update.image());
         let member = if join.member.is_empty() { &join.new_member } else { &join.member };
         let is_new = update.image().member(member).is_none();
         let joined = classic::check_join(update.image(), join, context.env.config)
@@ -325,7 +325,7 @@ impl GroupShard {
             self.with_classic_group(cx, context, id, |group, at, out| group.prepare_rebalance(at, cause, out));
             return;
         }
-        let after = rebalance_progress(update.image());
+        let after = group_stability_status(update.image());
         let cause = format!("{member} {}", if is_new { "joined" } else { "joined again" });
         let outcome = GroupOperationResult::respond_after_commit(update.into_records(), join.request.token, response);
         self.apply_outcome(

@@ -20,7 +20,7 @@ use kafkarium_protocol::error::ErrorCode;
 use kafkarium_protocol::messages::to_str_bytes;
 use std::sync::Arc;
 
-fn rebalance_progress(image: &ShareGroupImage) -> GroupStabilityStatus {
+fn group_stability_status(image: &ShareGroupImage) -> GroupStabilityStatus {
     GroupStabilityStatus { epoch: image.epoch(), is_stable: image.members().len() > 0, members: image.members().len() }
 }
 
@@ -85,10 +85,11 @@ impl GroupShard {
                 update.delete_classic_group();
             }
         }
-        let (before, is_new) = (rebalance_progress(update.image()), update.image().member(&heartbeat.member).is_none());
+        let (before, is_new) =
+            (group_stability_status(update.image()), update.image().member(&heartbeat.member).is_none());
         let (current, sends_assignment) = update.handle_heartbeat(heartbeat, context.env.config.share.max_size)?;
         let missing = if self.is_initializing_states(id) { Vec::new() } else { update.mark_initializing() };
-        let after = rebalance_progress(update.image());
+        let after = group_stability_status(update.image());
         let cause = match is_new {
             true => format!("{} joined", heartbeat.member),
             false => "subscriptions or partitions have changed".to_owned(),
@@ -168,9 +169,9 @@ impl GroupShard {
         follow_ups: Vec<GroupWriteFollowUp>,
     ) {
         let mut update = self.begin_share_update(context, id);
-        let before = rebalance_progress(update.image());
+        let before = group_stability_status(update.image());
         update.remove_members(members);
-        let after = rebalance_progress(update.image());
+        let after = group_stability_status(update.image());
         let (records, events) = (update.into_records(), after.events_since(before, id, cause));
         self.apply_outcome(
             cx,

@@ -33,7 +33,7 @@ const STALE_TOPOLOGY: i8 = 0;
 const SHUTDOWN_APPLICATION: i8 = 4;
 const ASSIGNMENT_DELAYED: i8 = 5;
 
-fn rebalance_progress(image: &StreamsGroupImage) -> GroupStabilityStatus {
+fn group_stability_status(image: &StreamsGroupImage) -> GroupStabilityStatus {
     GroupStabilityStatus {
         epoch: image.epoch(),
         is_stable: image.state() == StreamsGroupState::Stable,
@@ -149,9 +149,9 @@ impl GroupShard {
         if initial_delay_until.is_some() {
             update.delay_assignment();
         }
-        let before = rebalance_progress(update.image());
+        let before = group_stability_status(update.image());
         let result = update.handle_heartbeat(heartbeat, known)?;
-        let after = rebalance_progress(update.image());
+        let after = group_stability_status(update.image());
         let settings = group_settings(context, id);
         let response = self.streams_response(&settings, id, heartbeat, &result, update.image());
         let outcome = GroupOperationResult::respond_after_commit(update.into_records(), token, response);
@@ -270,9 +270,9 @@ impl GroupShard {
         follow_ups: Vec<GroupWriteFollowUp>,
     ) {
         let mut update = self.begin_streams_update(cx, context, id);
-        let before = rebalance_progress(update.image());
+        let before = group_stability_status(update.image());
         update.remove_members(members);
-        let after = rebalance_progress(update.image());
+        let after = group_stability_status(update.image());
         let (records, events) = (update.into_records(), after.events_since(before, id, cause));
         self.apply_outcome(
             cx,

@@ -2,7 +2,7 @@
 
 use super::votes::QuizVotes;
 use crate::list::ListState;
-use crate::search::lesson_matches;
+use crate::search::{lesson_matches, lesson_mentions};
 use kafkarium_lessons::lessons;
 use kafkarium_observer::lesson_model::{Lesson, LessonFocus, ShownLessonPart};
 use kafkarium_observer::view::LessonView;
@@ -37,7 +37,11 @@ impl LearnScreen {
     /// The lessons that match the filter.
     pub fn matching_lessons(&self) -> Vec<&'static Lesson> {
         let filter = self.list.active_filter();
-        lessons().iter().map(|lesson| &**lesson).filter(|lesson| lesson_matches(lesson, filter)).collect()
+        lessons()
+            .iter()
+            .map(|lesson| &**lesson)
+            .filter(|lesson| lesson_matches(lesson, filter) || lesson_mentions(lesson, filter))
+            .collect()
     }
 
     /// The selected lesson; `None` if none matches the filter.

@@ -110,7 +110,11 @@ pub(super) fn follow_newest(model: &mut Model) -> Vec<Cmd> {
 
 /// Returns to the present; in the present to the newest records.
 pub(super) fn go_to_newest(model: &mut Model) -> Vec<Cmd> {
-    if model.past.is_some() || model.view.is_past() { time::go_to_present_or_end(model) } else { follow_newest(model) }
+    if model.past.is_some() || model.view.is_past() {
+        time::go_to_present_or_list_end(model)
+    } else {
+        follow_newest(model)
+    }
 }
 
 /// Copies the record's value.

@@ -5,19 +5,17 @@
 //!
 //! Not here: the general description of a command (the catalogue of the language).
 
+mod partitions;
+
 use super::Observer;
 use super::coordinators::format_member_count;
 use super::partition::{BrokerAvailability, ObservedPartition, liveness_of};
 use crate::view::{BrokerState, CommandEffectSeverity, FaultGlyphKind, PredictedCommandEffect};
 use kafkarium_command::link_faults::CLIENTS;
-use kafkarium_command::placement::{
-    ClusterReplicaPlacement, CurrentPartitionPlacement, ReassignmentGoal, ReassignmentPlan,
-};
-use kafkarium_command::values::{LinkSelector, PartitionArg, format_duration_arg, join_ids};
+use kafkarium_command::values::{LinkSelector, format_duration_arg, join_ids};
 use kafkarium_command::{
     AclCommand, BrokerCommand, BrokerSelector, CertCommand, Command, DiskFaultCommand, ElectCommand, GroupCommand,
     LinkFaultCommand, ReassignCommand, ScramUserCommand, TopicCommand, TransactionCommand, UserAccountCommand,
-    resolve_selector,
 };
 use kafkarium_engine::time::format_duration;
 use kafkarium_protocol::ids::BrokerId;
@@ -608,222 +606,6 @@ impl Observer {
                     format!("Acknowledgements with acks=all of {} {wait} {by} longer.", format_partition_count(count)),
                 )
             }
-        }
-    }
-
-    fn predict_topic_command(&self, command: &TopicCommand) -> Option<PredictedCommandEffect> {
-        let find = |name: &str| self.image.topic_by_name(name);
-        let missing =
-            |name: &str| predicted_effect(CommandEffectSeverity::Refused, format!("There is no topic {name}."));
-        match command {
-            TopicCommand::Create { name, .. } if find(name).is_some() => {
-                predicted_effect(CommandEffectSeverity::Refused, format!("There is a topic {name} already."))
-            }
-            TopicCommand::Create { replicas: Some(replicas), .. } => {
-                // Brokers that are down count: they create their replicas when they are back.
-                let (known, requested) = (self.brokers.len(), usize::try_from(*replicas).unwrap_or(0));
-                (requested > known).then(|| {
-                    predicted_effect(
-                        CommandEffectSeverity::Refused,
-                        format!("{requested} replicas need {requested} brokers and there are {known}."),
-                    )
-                })?
-            }
-            TopicCommand::Delete { name } => {
-                let Some(topic) = find(name) else { return missing(name) };
-                let known = self.partitions.iter().filter(|partition| partition.id.topic == topic.id);
-                let size = known.map(known_log_bytes).sum::<Option<u64>>();
-                let records =
-                    size.map_or("all their records".to_owned(), |size| format!("{} of records", format_bytes(size)));
-                predicted_effect(
-                    CommandEffectSeverity::Severe,
-                    format!("This removes {} and {records}.", format_partition_count(topic.partitions.len())),
-                )
-            }
-            TopicCommand::Alter { name, partitions: Some(requested), .. } => {
-                let Some(topic) = find(name) else { return missing(name) };
-                let have = topic.partitions.len();
-                if usize::try_from(*requested).unwrap_or(0) <= have {
-                    return predicted_effect(
-                        CommandEffectSeverity::Refused,
-                        format!("{name} has {have} partitions, and they can only grow."),
-                    );
-                }
-                predicted_effect(
-                    CommandEffectSeverity::Notice,
-                    "Keys go to other partitions from then on; their order holds only within one.",
-                )
-            }
-            TopicCommand::DeleteRecords { partition, before } => {
-                let Some(known) = self.find_partition(partition) else {
-                    return predicted_effect(
-                        CommandEffectSeverity::Refused,
-                        format!("There is no partition {partition}."),
-                    );
-                };
-                let replica = known.replica_report(known.reachable_leader(&self.liveness)?)?;
-                let until = before.or(known.high_watermark)?;
-                let down = until.min(replica.log_end) - replica.log_start;
-                (down > 0).then(|| {
-                    predicted_effect(
-                        CommandEffectSeverity::Severe,
-                        format!("This removes {down} records of {partition}."),
-                    )
-                })?
-            }
-            _ => None,
-        }
-    }
-
-    fn predict_unclean_election(&self, named: &[PartitionArg]) -> Option<PredictedCommandEffect> {
-        let mut lost = Vec::new();
-        for name in named {
-            let Some(partition) = self.find_partition(name) else {
-                return predicted_effect(CommandEffectSeverity::Refused, format!("There is no partition {name}."));
-            };
-            if partition.reachable_leader(&self.liveness).is_some() {
-                continue;
-            }
-            // The replica that the controller elects, which may not have the most records: the last leader, else the first replica that is up.
-            let state = &partition.state;
-            let is_up = state.replicas.iter().any(|broker| self.is_up(*broker));
-            let last_known = state.last_known_elr.first().filter(|_| state.isr.is_empty() && state.elr.is_empty());
-            let mut candidates = last_known.into_iter().chain(&state.replicas).filter(|broker| self.is_up(**broker));
-            let best = candidates.find_map(|broker| partition.replica_report(*broker));
-            let (Some(best), Some(watermark)) = (best, partition.high_watermark) else {
-                return match is_up {
-                    true => predicted_effect(
-                        CommandEffectSeverity::Severe,
-                        format!("How many records of {name} are lost is not known."),
-                    ),
-                    false => predicted_effect(CommandEffectSeverity::Refused, format!("No replica of {name} is up.")),
-                };
-            };
-            let records = (watermark - best.log_end).max(0);
-            lost.push((name, best.broker, records));
-        }
-        match lost.as_slice() {
-            [] => predicted_effect(CommandEffectSeverity::Harmless, "They have leaders: nothing happens."),
-            [(name, broker, 0)] => predicted_effect(
-                CommandEffectSeverity::Notice,
-                format!("{broker} leads {name} and has every committed record."),
-            ),
-            [(name, broker, records)] => predicted_effect(
-                CommandEffectSeverity::Severe,
-                format!("{broker} leads {name}, and {records} committed records are lost."),
-            ),
-            several => {
-                let records: i64 = several.iter().map(|(_, _, records)| *records).sum();
-                let count = format_partition_count(several.len());
-                predicted_effect(
-                    CommandEffectSeverity::Severe,
-                    format!("{count} get leaders, and {records} committed records are lost."),
-                )
-            }
-        }
-    }
-
-    fn predict_preferred_election(&self, named: &[PartitionArg]) -> Option<PredictedCommandEffect> {
-        let is_named = |partition: &ObservedPartition| {
-            named.is_empty() || named.iter().any(|name| partition.name.to_string() == name.to_string())
-        };
-        let moves = |partition: &&ObservedPartition| {
-            let preferred = partition.state.preferred_leader();
-            is_named(partition)
-                && partition.state.leader != preferred
-                && preferred.is_some_and(|broker| self.is_up(broker) && partition.state.isr.contains(&broker))
-        };
-        match self.partitions.iter().filter(moves).count() {
-            0 => predicted_effect(
-                CommandEffectSeverity::Harmless,
-                "Every preferred replica that is in sync leads already.",
-            ),
-            1 => predicted_effect(CommandEffectSeverity::Harmless, "1 partition moves its leader."),
-            count => {
-                predicted_effect(CommandEffectSeverity::Harmless, format!("{count} partitions move their leaders."))
-            }
-        }
-    }
-
-    /// The partitions to move, and the brokers that can take them.
-    fn cluster_placement(&self) -> ClusterReplicaPlacement {
-        let placed = |partition: &ObservedPartition| {
-            let state = &partition.state;
-            let stays = |broker: &&BrokerId| !state.removing.contains(broker);
-            let leader = partition.reachable_leader(&self.liveness);
-            let size = leader.and_then(|leader| partition.replica_report(leader));
-            CurrentPartitionPlacement {
-                partition: PartitionArg {
-                    topic: partition.name.topic.to_string(),
-                    partition: partition.name.partition,
-                },
-                replicas: state.replicas.iter().filter(stays).copied().collect(),
-                in_sync: state.isr.iter().filter(stays).copied().collect(),
-                leader,
-                // A size of 0 for a log with records means that the size is not known.
-                size_bytes: size
-                    .filter(|replica| replica.size_bytes > 0 || replica.log_end == replica.log_start)
-                    .map(|replica| replica.size_bytes),
-            }
-        };
-        let mut partitions: Vec<CurrentPartitionPlacement> = self.partitions.iter().map(placed).collect();
-        partitions.sort_by(|a, b| a.partition.cmp(&b.partition));
-        let brokers = self.image.brokers.iter().filter(|(id, _)| self.is_up(**id));
-        ClusterReplicaPlacement {
-            brokers: brokers.map(|(id, broker)| (*id, broker.rack.clone())).collect(),
-            partitions,
-        }
-    }
-
-    /// What moves, how long it takes, and which partitions have fewer replicas meanwhile.
-    fn predict_moves(&self, command: &Command) -> Option<PredictedCommandEffect> {
-        if self.partitions.len() > PLANNED_MAX {
-            return predicted_effect(CommandEffectSeverity::Notice, "With --plan it shows what would move.");
-        }
-        let command = match resolve_selector(command.clone(), |selector| self.resolve_brokers(selector)) {
-            Ok(command) => command,
-            Err(reason) => return rejection_effect(&reason),
-        };
-        let (request, moving) = ReassignmentGoal::from_command(&command)?;
-        let placement = self.cluster_placement();
-        let plan = match placement.plan_moves(&request) {
-            Ok(moves) => ReassignmentPlan::new(moves, moving).detect_obstacles(&placement),
-            Err(reason) => return rejection_effect(&reason),
-        };
-        let severity =
-            if plan.new_replica_count() == 0 { CommandEffectSeverity::Harmless } else { CommandEffectSeverity::Notice };
-        predicted_effect(severity, plan.summary().join(" "))
-    }
-
-    fn predict_reassignment(&self, named: &[PartitionArg], to: &[BrokerId]) -> Option<PredictedCommandEffect> {
-        if let Some(unknown) = to.iter().find(|id| !self.brokers.contains_key(id)) {
-            return predicted_effect(CommandEffectSeverity::Refused, format!("There is no broker {unknown}."));
-        }
-        let (mut copied, mut unreported) = (0, 0);
-        for name in named {
-            let Some(partition) = self.find_partition(name) else {
-                return predicted_effect(CommandEffectSeverity::Refused, format!("There is no partition {name}."));
-            };
-            let new = to.iter().filter(|broker| !partition.state.replicas.contains(broker)).count();
-            match known_log_bytes(partition) {
-                Some(size) => copied += size * new as u64,
-                None => unreported += new,
-            }
-        }
-        match copied {
-            _ if unreported > 0 => predicted_effect(
-                CommandEffectSeverity::Notice,
-                format!(
-                    "{} are copied to {}. Their size is not known.",
-                    format_replica_count(unreported),
-                    join_ids(to)
-                ),
-            ),
-            0 => predicted_effect(CommandEffectSeverity::Harmless, "Nothing has to be copied."),
-            copied => predicted_effect(
-                CommandEffectSeverity::Notice,
-                format!("{} are copied to {}.", format_bytes(copied), join_ids(to)),
-            ),
         }
     }
 }
