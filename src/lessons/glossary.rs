@@ -156,11 +156,7 @@ pub const GLOSSARY: &[GlossaryTerm] = &[
         "A consumer group assigns its partitions again, because a member has joined or left.",
     ),
     define_term("record", "what-kafka-is-for", "What a producer writes: a value, and often a key."),
-    define_term(
-        "replica, replication",
-        "what-kafka-is-for",
-        "One of the copies of a partition, each on another broker.",
-    ),
+    define_term("replica", "what-kafka-is-for", "One of the copies of a partition, each on another broker."),
     define_term("retention", "retention-overtakes", "How long Kafka keeps records before it deletes them."),
     define_term("schema", "renamed-on-friday", "Which fields records have, and what they mean."),
     define_term(

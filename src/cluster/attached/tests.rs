@@ -488,7 +488,7 @@ fn group_lag_is_polled_when_groups_come_into_view() {
         let lags: Vec<AttachedGroupLag> = window.iter().map(|name| harness.observer.group_lag(name)).collect();
         assert_eq!(lags, [AttachedGroupLag::Records(70); 20]);
     }
-    assert_eq!(harness.observer.group_lag(&names[100]), AttachedGroupLag::None, "it was not polled");
+    assert_eq!(harness.observer.group_lag(&names[100]), AttachedGroupLag::Pending, "it was not polled");
     // Its committed offset is known, and the log end offset is not: no lag is invented.
     let (last, now_ms) = (&names[199], harness.now_ms);
     // The 200th group of ten brokers.

@@ -27,29 +27,20 @@ impl ClusterPoller {
         };
         let shows_groups = self.scope.groups.is_some();
         let alone = |to: RequestTarget, request: Request| Some((to, request, Vec::new()));
+        let hosted = |broker, timestamp| {
+            alone(RequestTarget::Broker(broker), some(self.hosted_partitions(broker), DEBUGGING_REPLICA_ID, timestamp)?)
+        };
         match poll_kind {
             Kind::Metadata => alone(self.any_broker(), ClientMetadataCache::build_request(None, false)),
-            Kind::MetadataInView => {
-                let is_large = self.partition_count() > FULL_POLL_PARTITIONS_MAX;
-                let topics = self.topics_in_view();
-                let is_due = is_large && !topics.is_empty();
-                is_due
-                    .then(|| (self.any_broker(), ClientMetadataCache::build_request(Some(&topics), false), Vec::new()))
-            }
+            Kind::MetadataInView => alone(self.any_broker(), self.build_metadata_in_view_request()?),
             Kind::Probe(broker) => {
                 alone(RequestTarget::Broker(broker), ClientMetadataCache::build_request(Some(&[]), false))
             }
             Kind::HighWatermarks(broker) => {
                 alone(RequestTarget::Broker(broker), some(self.led_partitions(broker), CONSUMER_REPLICA_ID, LATEST)?)
             }
-            Kind::EndOffsets(broker) => alone(
-                RequestTarget::Broker(broker),
-                some(self.hosted_partitions(broker), DEBUGGING_REPLICA_ID, LATEST)?,
-            ),
-            Kind::StartOffsets(broker) => alone(
-                RequestTarget::Broker(broker),
-                some(self.hosted_partitions(broker), DEBUGGING_REPLICA_ID, EARLIEST)?,
-            ),
+            Kind::EndOffsets(broker) => hosted(broker, LATEST),
+            Kind::StartOffsets(broker) => hosted(broker, EARLIEST),
             Kind::Quorum => {
                 alone(self.failover_target(self.remote.quorum_failure_count()), requests::build_describe_quorum())
             }
@@ -87,6 +78,13 @@ impl ClusterPoller {
             Kind::Reassignments => alone(self.any_broker(), requests::build_list_reassignments()),
             poll_kind => self.build_detail_request(poll_kind),
         }
+    }
+
+    /// On a large cluster, the metadata of the topics in view is requested more often than that of all.
+    fn build_metadata_in_view_request(&self) -> Option<Request> {
+        let topics = self.topics_in_view();
+        let is_due = self.partition_count() > FULL_POLL_PARTITIONS_MAX && !topics.is_empty();
+        is_due.then(|| ClientMetadataCache::build_request(Some(&topics), false))
     }
 
     /// The request for the settings of the topics in view: `min.insync.replicas` decides whether a partition accepts writes.

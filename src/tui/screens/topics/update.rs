@@ -94,7 +94,7 @@ pub(super) fn browse_records(model: &mut Model) -> Vec<Cmd> {
 /// Opens the Pipelines screen on the selected topic.
 pub(super) fn open_pipeline(model: &mut Model) -> Vec<Cmd> {
     let Some(topic) = selected_topic(model) else { return Vec::new() };
-    model.pipelines.chosen = Some(SelectablePipelineNode::Topic(topic.into()));
+    model.pipelines.chosen = Some(SelectablePipelineNode::Topic(topic));
     model.pipelines.is_choice_unchecked = true;
     vec![Cmd::Open(Screen::Pipelines)]
 }
@@ -194,7 +194,7 @@ pub(super) fn open_actions(model: &mut Model) -> Vec<Cmd> {
     if model.view.brokers.len() > 1 {
         items.push(changes::new_menu_item('m', "spread", "equal shares for all brokers", format!("spread {name}")));
     }
-    items.push(changes::new_menu_item('D', "delete", "with all its records", changes::delete_topic_line(&name)));
+    items.push(changes::new_menu_item('D', "delete", "with all its records", changes::delete_topic_line(name)));
     let title = format!("Topic {name}");
     changes::open_menu(model, title, items)
 }
