@@ -308,6 +308,7 @@ impl Broker {
             requested_groups: scope.groups.clone(),
             transactions: if scope.groups.is_none() { self.txns.snapshot() } else { Vec::new() },
             shares: self.shares.snapshot(&self.image, &self.config.cluster),
+            stored_shares: self.share_coordinators.stored_progress(),
             parked_requests: self.early_requests.len()
                 + self.replicas.parked_count()
                 + self.shares.parked_count()

@@ -9,7 +9,7 @@ use crate::group::snapshot::GroupSnapshot;
 use crate::io_metrics::BrokerIoMetrics;
 use crate::log::{CleanerStats, DescribedProducerState};
 use crate::quota::limit::{QuotaLimit, QuotaType};
-use crate::share::snapshot::SharePartitionSnapshot;
+use crate::share::snapshot::{SharePartitionSnapshot, StoredShareProgress};
 use crate::time::{Instant, Wake};
 use crate::txn::snapshot::TransactionalIdSnapshot;
 use kafkarium_protocol::batch::BatchHeader;
@@ -279,6 +279,8 @@ pub struct BrokerSnapshot {
     pub transactions: Vec<TransactionalIdSnapshot>,
     /// The partitions that it leads and that share groups read, with their records' states.
     pub shares: Vec<SharePartitionSnapshot>,
+    /// The share partitions that it coordinates.
+    pub stored_shares: Vec<StoredShareProgress>,
     /// The number of waiting requests.
     pub parked_requests: usize,
     /// Its next timer.

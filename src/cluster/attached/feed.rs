@@ -360,6 +360,7 @@ impl PolledClusterEventEmitter {
             groups: remote.groups.get(&broker).into_iter().flatten().map(|(_, group)| group.snapshot.clone()).collect(),
             requested_groups: None,
             shares: Vec::new(),
+            stored_shares: Vec::new(),
             transactions: remote.transactions.get(&broker).into_iter().flatten().map(|(_, one)| one.clone()).collect(),
             parked_requests: 0,
             io: BrokerIoMetrics::default(),

@@ -10,6 +10,7 @@ use crate::coordinator::{CoordinatorContext, CoordinatorPartition, CoordinatorSh
 use crate::io::Ctx;
 use crate::mutant::Mutant;
 use crate::share::record::{ShareStateRecord, StoredShareState, merge_state_batches};
+use crate::share::snapshot::StoredShareProgress;
 use crate::share::{SHARE_TOPIC, ShareCoordinators, SharePartitionKey};
 use crate::time::Instant;
 use kafkarium_protocol::batch::Batch;
@@ -53,6 +54,18 @@ pub struct ShareCoordinatorShard {
 }
 
 impl ShareCoordinators {
+    /// The progress in each share partition that is coordinated here and was read.
+    pub(crate) fn stored_progress(&self) -> Vec<StoredShareProgress> {
+        let states = self.shards().flat_map(|shard| &shard.states).filter(|(_, state)| state.start_offset >= 0);
+        let to_progress = |(key, state): (&SharePartitionKey, &StoredShareState)| StoredShareProgress {
+            group: key.group.clone(),
+            partition: key.partition,
+            start: state.start_offset,
+            finished: state.complete_count.max(0).into(),
+        };
+        states.map(to_progress).collect()
+    }
+
     /// Handles a request about a share partition. [`ShareStateOutbox`] gets the response, at once or after the commit.
     pub(crate) fn operation(
         &mut self,

@@ -66,6 +66,17 @@ pub struct SharePartitionSnapshot {
     pub ranges: Vec<ShareRecordRange>,
 }
 
+/// The progress of a share group in a partition, as its coordinator has stored it. A leader forgets a partition without members.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StoredShareProgress {
+    pub group: Arc<str>,
+    pub partition: PartitionId,
+    /// The first unfinished record.
+    pub start: i64,
+    /// The number of finished records from there on.
+    pub finished: i64,
+}
+
 impl SharePartitionManager {
     /// The share partitions that this broker leads and that members read.
     pub fn snapshot(&self, image: &MetadataImage, cluster: &ClusterConfig) -> Vec<SharePartitionSnapshot> {

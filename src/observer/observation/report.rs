@@ -134,9 +134,7 @@ impl Observer {
 
     fn group_report(&self, group: &GroupDetail) -> GroupReport {
         let mut report = group_report(group);
-        let mut shared = self.group_data_source().share_partition_lags(&group.name);
-        shared.sort_by(|one, other| one.name.cmp(&other.name));
-        for one in shared {
+        for one in self.group_data_source().share_partition_lags(&group.name) {
             report.lag = Some(report.lag.unwrap_or(0) + one.lag);
             let PartitionName { topic, partition } = one.name;
             let (high_watermark, lag) = (Some(one.end), Some(one.lag));

@@ -122,6 +122,7 @@ impl SnapshotFeed {
             transactions: Vec::new(),
             groups: Vec::new(),
             shares: Vec::new(),
+            stored_shares: Vec::new(),
             requested_groups: None,
             parked_requests: 0,
             io: BrokerIoMetrics::default(),

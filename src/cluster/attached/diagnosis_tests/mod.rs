@@ -195,7 +195,8 @@ fn every_cause_of_lag_is_named() {
         produce orders --partition 1 --rate 60/s --name hot";
     let hanging = "produce orders --partition 0 --open-transaction checkout";
     let throttle = "quota set consumer_byte_rate=100 --client worker";
-    let cases: [(&str, DiagnosisCase, &[&str]); 8] = [
+    let cases: [(&str, DiagnosisCase, &[&str]); 9] = [
+        ("--protocol share", case("consume stop worker".into(), &readers, NoMember, "no member"), &[]),
         ("", case(slow(), &readers, SlowConsumer, "worker takes"), &[]),
         ("--protocol share", case(slow(), &readers, SlowConsumer, "takes"), &[]),
         ("--protocol consumer", case("consume stop worker".into(), &readers, NoMember, "no member"), &[]),
@@ -208,6 +209,17 @@ fn every_cause_of_lag_is_named() {
     assert_all_right(
         cases.iter().map(|(options, case, each_second)| case.run(&mut reading_group(options), 20, each_second)),
     );
+}
+
+#[test]
+fn a_reset_is_no_growing_lag() {
+    let mut simulation = reading_group("");
+    simulation.run_for(12_000);
+    simulation.execute("produce stop\nconsume stop worker");
+    simulation.run_for(2_000);
+    let reset = "group reset billing orders --to earliest --execute";
+    let case = DiagnosisCase { fault: reset.into(), culprits: Vec::new(), expected: None };
+    assert_all_right([case.run(&mut simulation, 16, &[])].into_iter());
 }
 
 #[test]

@@ -51,7 +51,13 @@ impl PolledClusterState {
                     member_snapshot([&member.member_id, &member.client_id, &member.client_host], topics.collect())
                 });
                 let (state, members) = (parse_group_state(&group.group_state), members.collect());
-                self.update_group(now_ms, broker, &group.group_id, |known| GroupSnapshot { state, members, ..known });
+                let protocol = Some(Arc::from(group.assignor_name.as_str()));
+                self.update_group(now_ms, broker, &group.group_id, |known| GroupSnapshot {
+                    state,
+                    members,
+                    protocol,
+                    ..known
+                });
             }
         }
     }

@@ -9,7 +9,7 @@ use super::super::partition::{BrokerAvailability, LivenessByBroker, liveness_of}
 use crate::view::{GroupsView, GroupsViewParameters, OpenTransaction, PartitionName, TransactionRow};
 use kafkarium_command::CompletionCandidate;
 use kafkarium_engine::observe::BrokerSnapshot;
-use kafkarium_engine::share::snapshot::SharePartitionSnapshot;
+use kafkarium_engine::share::snapshot::{SharePartitionSnapshot, StoredShareProgress};
 use kafkarium_protocol::ids::BrokerId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -67,12 +67,16 @@ pub(crate) struct CoordinatorSnapshots {
     /// The records of share groups, by the leader of their partitions.
     #[serde(default, with = "crate::once::values")]
     pub(super) shares: BTreeMap<BrokerId, Arc<Vec<SharePartitionSnapshot>>>,
+    /// The stored progress of share groups, by the coordinator of their partitions.
+    #[serde(default, with = "crate::once::values")]
+    pub(super) stored_shares: BTreeMap<BrokerId, Arc<Vec<StoredShareProgress>>>,
 }
 
 impl CoordinatorSnapshots {
     /// Stores the groups and transactional ids that a broker coordinates.
     pub(crate) fn apply_snapshot(&mut self, snapshot: &BrokerSnapshot) {
         replace_if_changed(&mut self.shares, snapshot.broker, snapshot.shares.clone());
+        replace_if_changed(&mut self.stored_shares, snapshot.broker, snapshot.stored_shares.clone());
         if snapshot.requested_groups.is_some() {
             // The snapshot has only some groups. The last one with all of them remains.
             return;

@@ -5,22 +5,24 @@
 use super::super::partition::{LivenessByBroker, ObservedPartition};
 use super::super::{ObservedPartitions, Observer};
 use super::coordinators::CoordinatorSnapshots;
+use crate::observation::partition::{BrokerAvailability, liveness_of};
 use crate::view::{GroupPartitionView, GroupsView, PartitionName, SharePartitionView};
 use kafkarium_command::predicate::ShareRecordCounts;
 use kafkarium_engine::share::snapshot::{SharePartitionSnapshot, ShareRecordRange, ShareRecordState};
+use kafkarium_protocol::ids::BrokerId;
+use std::collections::BTreeMap;
 
 impl Observer {
     /// Adds the records of share groups to the groups in view.
     pub(super) fn fill_share_partitions(&self, view: &mut GroupsView) {
-        if self.coordinated.shares.values().all(|known| known.is_empty()) {
-            return;
-        }
         let Some(detail) = view.detail.as_mut().filter(|detail| detail.is_share()) else { return };
         detail.shared = share_partitions(&self.coordinated, &self.partitions, &self.liveness, &detail.name);
-        for one in &detail.shared {
+        for one in share_partition_lags(&self.coordinated, &self.partitions, &self.liveness, &detail.name) {
             // It may have no reader at the moment.
             if !detail.partitions.iter().any(|partition| partition.name == one.name) {
-                detail.partitions.push(empty_partition_view(one.name.clone()));
+                detail
+                    .partitions
+                    .push(GroupPartitionView { committed: Some(one.start), ..empty_partition_view(one.name) });
             }
         }
         detail.partitions.sort_by(|left, right| left.name.cmp(&right.name));
@@ -58,7 +60,7 @@ pub(crate) struct SharePartitionLag {
     pub(crate) lag: u64,
 }
 
-/// The lag of a share group in each partition whose leader reports it.
+/// The lag of a share group in each partition: as its leader reports it, or else as its coordinator has stored it.
 pub(crate) fn share_partition_lags(
     coordinated: &CoordinatorSnapshots,
     partitions: &ObservedPartitions,
@@ -71,7 +73,16 @@ pub(crate) fn share_partition_lags(
         end: share_end_offset(one, of.high_watermark),
         lag: unfinished_record_count(one, of.high_watermark),
     };
-    leader_reports(coordinated, partitions, liveness, group).map(to_lag).collect()
+    let is_up = |broker: &BrokerId| matches!(liveness_of(liveness, *broker), BrokerAvailability::Up { .. });
+    let stored = coordinated.stored_shares.iter().filter(|(broker, _)| is_up(broker)).flat_map(|(_, all)| all.iter());
+    let stored = stored.filter(|one| *one.group == *group).filter_map(|one| {
+        let partition = partitions.get(one.partition)?;
+        let end = partition.high_watermark?;
+        let lag = u64::try_from(end - one.start - one.finished).unwrap_or(0);
+        Some(SharePartitionLag { name: partition.name.clone(), start: one.start, end, lag })
+    });
+    let all = stored.chain(leader_reports(coordinated, partitions, liveness, group).map(to_lag));
+    all.map(|one| (one.name.clone(), one)).collect::<BTreeMap<_, _>>().into_values().collect()
 }
 
 /// The reports of the current leaders about a share group.

@@ -116,7 +116,11 @@ fn draw_table(pen: &mut Pen<'_>, model: &Model, group: &GroupDetail, area: Rect)
     let rest = |count| format!("and {}", pluralize(count, "more partition"));
     table.draw_rows(pen, model, rest, |pen, one, y| {
         let share = group.shared.iter().find(|share| share.name == one.name);
-        for ((begin, end), value) in table.column_spans().zip(column_values(share, is_wide)) {
+        let mut values = column_values(share, is_wide);
+        if let (None, Some(start)) = (share, one.committed) {
+            values[0] = format_offset(start);
+        }
+        for ((begin, end), value) in table.column_spans().zip(values) {
             pen.draw_text_right(begin, end, y, &value, theme.fg(ColorRole::Text));
         }
         if let Some(share) = share.filter(|_| strip.width >= STRIP_MIN) {

@@ -116,6 +116,15 @@ impl ObservedGroup {
             // A topic or an offset was deleted.
             self.histories.retain(|known, _| samples.iter().any(|(key, _)| key == known));
         }
+        let has_moved_back = |(key, sample): &(TopicAndPartition, (u64, i64))| {
+            let before = self.histories.get(key).and_then(|history| history.newest_samples(1).pop());
+            before.is_some_and(|before| position_of(sample) < position_of(&before) && sample.0 > before.0)
+        };
+        if samples.iter().any(has_moved_back) {
+            // After a reset, the history says nothing about the group's rate.
+            self.histories.clear();
+            self.is_lag_growing = false;
+        }
         for (key, sample) in samples {
             let empty = || TimeSeriesRing::new(PARTITION_SAMPLE_MS, PARTITION_SAMPLES);
             self.histories.entry(key).or_insert_with(empty).push(at_ms, sample);
