@@ -33,14 +33,13 @@ pub use demo::{
 };
 pub use load::LoadProducerStatus;
 pub use one_shot::{
-    OneShotConsumer, OneShotProduceSpec, OneShotProducer, records_reply, to_decoded_record, to_display_record,
-    to_start_offset,
+    OneShotConsumer, OneShotProduceSpec, OneShotProducer, records_reply, to_display_record, to_start_offset,
 };
 pub use pacer::{ClockSpeed, RecordPacer};
 pub use source::LoadRecordSource;
 
 #[cfg(not(target_family = "wasm"))]
-pub use tasks::WorkloadTasks;
+pub use tasks::{WorkloadTasks, to_decoded_record};
 
 use kafkarium_command::Acks;
 use std::time::Duration;

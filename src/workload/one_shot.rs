@@ -18,7 +18,6 @@ use kafkarium_command::values::{ConsumeStartPosition, KeyValueArg};
 use kafkarium_command::{Acks, ConsumeOptions, DisplayRecord, ProduceCommandArgs, ProduceFormInput, Reply};
 use kafkarium_command::{NULL_ESCAPE, RawRecordFields, decode_byte_escapes};
 use kafkarium_engine::time::Instant;
-use kafkarium_schemas::cache::SchemaCache;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -390,17 +389,8 @@ pub fn to_display_record(read: &ConsumerRecord) -> DisplayRecord {
     }
 }
 
-/// The same with key and value decoded by their schemas. Decoding may send a request to a registry.
-pub fn to_decoded_record(read: &ConsumerRecord, schemas: Option<&SchemaCache>) -> DisplayRecord {
-    let mut decoded = read.clone();
-    if !schemas.is_some_and(|schemas| schemas.decode_in_place(&mut decoded)) {
-        return to_display_record(read);
-    }
-    DisplayRecord { original: Some(Box::new(copy_record_bytes(read))), ..to_display_record(&decoded) }
-}
-
 /// A copy, because a reference would keep the whole response in memory.
-fn copy_record_bytes(read: &ConsumerRecord) -> RawRecordFields {
+pub(crate) fn copy_record_bytes(read: &ConsumerRecord) -> RawRecordFields {
     let copy = |bytes: &Option<Bytes>| bytes.as_deref().map(<[u8]>::to_vec);
     let headers = read.record.headers.iter().map(|(name, value)| (name.clone(), copy(value))).collect();
     RawRecordFields { key: copy(&read.record.key), value: copy(&read.record.value), headers }

@@ -11,6 +11,8 @@ mod one_shot;
 mod reassigner;
 mod tail;
 
+pub use one_shot::to_decoded_record;
+
 use crate::one_shot::OneShotProduceSpec;
 use crate::{ClockSpeed, DEMO, LoadProducerStatus, demo};
 use consumer::BackgroundConsumerTask;

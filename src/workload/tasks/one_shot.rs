@@ -2,7 +2,7 @@
 
 use crate::any_consumer::{AnyConsumer, new_member_id};
 use crate::one_shot::{
-    OneShotConsumer, OneShotProduceSpec, OneShotProducer, ProduceSummary, to_decoded_record, to_display_record,
+    OneShotConsumer, OneShotProduceSpec, OneShotProducer, ProduceSummary, copy_record_bytes, to_display_record,
     to_start_offset,
 };
 use kafkarium_client::consumer::{ConsumerOptions, ConsumerRecord};
@@ -79,6 +79,15 @@ pub(super) async fn consume_until_done(
     let outcome = driver.client.outcome().expect("a reader that is done");
     let records = outcome.map(<[ConsumerRecord]>::to_vec).map_err(str::to_owned)?;
     Ok(decode_records(records, schemas.as_ref()).await)
+}
+
+/// A record as the console shows it, with key and value decoded by their schemas. Decoding may send a request to a registry.
+pub fn to_decoded_record(read: &ConsumerRecord, schemas: Option<&SchemaCache>) -> DisplayRecord {
+    let mut decoded = read.clone();
+    if !schemas.is_some_and(|schemas| schemas.decode_in_place(&mut decoded)) {
+        return to_display_record(read);
+    }
+    DisplayRecord { original: Some(Box::new(copy_record_bytes(read))), ..to_display_record(&decoded) }
 }
 
 /// Records as the console shows them, with keys and values decoded by their schemas.
