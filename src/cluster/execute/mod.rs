@@ -318,7 +318,9 @@ fn label_undo_reply(undo: &Command, reply: Reply) -> Reply {
 }
 
 /// How long `status --why` observes offsets to see a stalled high watermark, in milliseconds, and a growing lag.
+#[cfg(not(target_family = "wasm"))]
 pub(crate) const STALL_TREND_MS: u64 = 3_000;
+#[cfg(not(target_family = "wasm"))]
 pub(crate) const LAG_TREND: Duration = Duration::from_secs(18);
 
 /// Executes `produce`, and says if that has created the topic.
