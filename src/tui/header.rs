@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  kafkarium  1 Cluster   2 Partition …   local · 3 brokers   2 faults  u undo   ● LIVE  12:04:31.520
-//!  kfk  1 Cluster  2  3  4  5  6  7  9             2 faults    ● LIVE  12:04:31.5
+//!  1 Cluster  2Pa 3Wi 4Gr 5To 6Qu 7Fa 8Pi 9Le 0Ac        :9092 2 faults    ● LIVE
 //! ```
 //! Invariants: the open tab has its name, and so has the tab with the lessons if there is room. Active faults are shown
 //! at every width. Drawing and clicks use the same layout ([`layout_tabs`]).

@@ -53,7 +53,7 @@ impl Observer {
         let suspects = vec![FaultSuspect::Broker { broker }];
         let mut diagnosis = certain_diagnosis(DiagnosisCause::BrokerDown, suspects, symptom, summary, since_ms);
         if self.is_attached && self.image.brokers.get(&broker).is_some_and(|registered| !registered.fenced) {
-            // Only the controller's verdict tells a dead broker from one that this console cannot reach.
+            // Until the controller fences it, a dead broker looks like one that this console cannot reach.
             diagnosis.is_certain = false;
             diagnosis.suspects.push(FaultSuspect::ClientLink { broker });
             if self.time.at_ms > since_ms + self.setup.cluster.broker_session_timeout_ms {
